@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the state of catalogs over a restart: the members of each catalog when it was last valid,
- * and which of them it owns.
+ * Saves the state of catalog zones (RFC 9432) in `catalogs.json`, so that it survives a restart:
+ * the members of each catalog when it was last valid, and which of them it owns.
  *
  * The table does not have this state. It holds a broken catalog in its broken form, while the
  * members must still be served (RFC 9432 §5.1). And if two catalogs list a zone, or its label has
  * changed, the result depends on the previous owner (§5.2, §5.4).
  *
  * Invariants
- *   M1  Without a file that can be used, only the table is used.
+ *   M1  If the file is missing or unusable, the state is taken from the table alone.
  */
 
 import type { CatalogMember, Membership } from "../../serving/transfer/catalog.ts";
@@ -28,17 +28,17 @@ export interface CatalogMemory {
 }
 
 const FILE_NAME = "catalogs.json";
-/** Form of the file. */
+/** The version of the file format. */
 const FORMAT = 1;
-/** A million members have about a tenth of it. */
+/** A file with a million members has about a tenth of this size. */
 const SIZE_MAX = 1024 * 1024 * 1024;
 
-/** A member, and whether its catalog is the one that has it. */
+/** A member, and whether this catalog owns it. */
 type Row = CatalogMember & { readonly owned: boolean };
 
 const file = stateFile(FILE_NAME, { sizeMax: SIZE_MAX, parse });
 
-/** What the file has of a catalog. */
+/** The entry of one catalog in the file. */
 interface Entry {
   readonly serial: number;
   readonly members: readonly Row[];
@@ -48,24 +48,28 @@ interface Entry {
 export function writeCatalogs(stateFolder: string, { lists, memberships }: CatalogMemory): void {
   const owners = new Map(memberships.map(({ zone, catalog }) => [zone, catalog]));
   const entries = [...lists].map(([catalog, { serial, members }]): [string, Entry] => {
-    const rows = members.map((one): Row => ({ ...one, owned: owners.get(one.zone) === catalog }));
+    const rows = members.map(
+      (member): Row => ({ ...member, owned: owners.get(member.zone) === catalog }),
+    );
     return [catalog, { serial, members: rows }];
   });
   file.write(stateFolder, { format: FORMAT, catalogs: Object.fromEntries(entries) });
 }
 
-/** Empty if there is no file that can be used (M1). */
+/** Returns an empty state if the file is missing or unusable (M1). */
 export function readCatalogs(stateFolder: string, log: StateLog): CatalogMemory {
   const { value, ...status } = file.read(stateFolder);
   logProblem(log, FILE_NAME, status);
+
   const lists = new Map<string, CatalogList>();
   const memberships = new Map<string, Membership>();
   for (const [catalog, { serial, members }] of Object.entries(value ?? {})) {
-    lists.set(catalog, { serial, members: members.map(({ owned: _owned, ...one }) => one) });
-    for (const { owned, ...one } of members) {
-      if (owned) memberships.set(one.zone, { ...one, catalog });
+    lists.set(catalog, { serial, members: members.map(({ owned: _owned, ...member }) => member) });
+    for (const { owned, ...member } of members) {
+      if (owned) memberships.set(member.zone, { ...member, catalog });
     }
   }
+
   const sorted = [...memberships.values()].sort((a, b) => (a.zone < b.zone ? -1 : 1));
   return { lists, memberships: sorted };
 }
@@ -90,6 +94,6 @@ function isRow(row: Partial<Row> | null): boolean {
     typeof row.owned === "boolean" &&
     (row.coo === null || typeof row.coo === "string") &&
     Array.isArray(row.groups) &&
-    row.groups.every((one) => typeof one === "string")
+    row.groups.every((group) => typeof group === "string")
   );
 }

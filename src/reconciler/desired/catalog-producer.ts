@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the transactions that bring the rows of the produced catalogs in line with the zones.
+ * Keeps the catalog zones (RFC 9432) that this server publishes in line with its list of zones.
+ * Their records are rows in the store, and this file finds the transactions that update them.
  *
- * Every server of a cluster does so. The first one to commit makes a change, and the others find it made.
+ * Every server of a cluster does this. The first one to commit makes a change, and the others find
+ * nothing left to do.
  *
  * Invariants
- *   P1  Only zones that have changed are looked at. All are compared after a start, after another
- *       selection, and when the store was replaced.
+ *   P1  Only zones that have changed are checked. All are compared after a start, after a change of
+ *       the catalog's settings, and after the store was replaced.
  *   P2  A transaction reads the rows of its zones, and its sender names the revision. So a server that is
  *       behind cannot undo what a later change has brought.
  *   P3  The serial rises with each transaction that changes members, also over a removal of the catalog.
@@ -37,20 +39,20 @@ import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts"
 import type { DesiredState, ProducedCatalog } from "../../steering/resource/types.ts";
 import { ZONES_SCOPE } from "./stored-zone-rows.ts";
 
-/** P4: about ten milliseconds of the control thread. */
+/** The zones that one call checks (P4). That takes the control thread about ten milliseconds. */
 const ZONES_OF_STEP = 250;
 
 type Zones = Pick<DesiredState, "zones" | "catalogs">;
 export type Change = Pick<Transaction, "reads" | "writes">;
 
 export interface Producer {
-  /** The zones of the files and of the API are these now. */
+  /** Sets the current zones, from the files and the API, and the catalogs to produce. */
   want(state: Zones): void;
-  /** The rows may be any others than before. */
+  /** Has all zones checked again, because any row may have changed. */
   doubt(): void;
   /**
-   * The change to be made next. It is given again until the store has it. `more`: nothing was found
-   * among the zones that this call has looked at.
+   * Returns the next change to commit. The same change is returned until the store has it. "more"
+   * means that the zones of this call needed none, and that others remain to be checked.
    */
   next(reader: StoreReader): Change | "more" | "done";
 }
@@ -59,57 +61,68 @@ interface Work {
   readonly catalog: ProducedCatalog;
   /** Zones whose rows may be wrong. */
   readonly unchecked: Set<string>;
-  /** The key after which rows are still to be searched for zones that are gone; null if none are. */
+  /**
+   * The key after which to go on searching the rows for removed zones. Null when that search is
+   * finished.
+   */
   cursor: string | null;
 }
 
-/** `isHeld`: a catalog that the store lacks may not be made yet. */
+/** `isHeld` returns true for a catalog that must not be created in the store yet. */
 export function createProducer(
   unixNow = Date.now,
   isHeld: (apex: string) => boolean = () => false,
 ): Producer {
   let state: Zones = { zones: [] };
   let works = new Map<string, Work>();
-  const whole = (catalog: ProducedCatalog): Work => {
+  const createFullCheck = (catalog: ProducedCatalog): Work => {
     return { catalog, unchecked: new Set(Array.from(state.zones, apexOf)), cursor: "" };
   };
+
   return {
     want(next) {
       const before = state;
       state = next;
       const { removed = [], put = [] } = works.size === 0 ? {} : zoneChanges(before, next);
-      const workOf = (catalog: ProducedCatalog): Work => {
+
+      const updateWork = (catalog: ProducedCatalog): Work => {
         const work = works.get(catalog.apex);
-        if (work === undefined || !sameValue(work.catalog, catalog)) return whole(catalog);
+        if (work === undefined || !sameValue(work.catalog, catalog))
+          return createFullCheck(catalog);
         for (const apex of [...removed, ...put.map(apexOf)]) work.unchecked.add(apex);
         return work;
       };
-      works = new Map((next.catalogs ?? []).map((one) => [one.apex, workOf(one)]));
+      works = new Map((next.catalogs ?? []).map((catalog) => [catalog.apex, updateWork(catalog)]));
     },
     doubt() {
-      for (const [apex, { catalog }] of works) works.set(apex, whole(catalog));
+      for (const [apex, { catalog }] of works) works.set(apex, createFullCheck(catalog));
     },
     next(reader) {
       const states = readStates(reader);
       const unixSecs = Math.floor(unixNow() / 1000);
       const isWanted = (apex: string): boolean => works.has(apex) && !zoneAt(state, apex);
+
       for (const [apex, { phase }] of states) {
-        if (phase !== "removed" && !isWanted(apex)) return removal(reader, state, apex);
+        if (phase !== "removed" && !isWanted(apex)) return planRemoval(reader, state, apex);
       }
+
       for (const [apex, work] of works) {
         if (!isWanted(apex)) continue;
-        const known = states.get(apex);
-        if (known === undefined && isHeld(apex)) continue;
-        if (known === undefined || known.phase === "removed") {
-          works.set(apex, whole(work.catalog));
-          return creation(apex, known, unixSecs);
+
+        const stored = states.get(apex);
+        if (stored === undefined && isHeld(apex)) continue;
+        if (stored === undefined || stored.phase === "removed") {
+          works.set(apex, createFullCheck(work.catalog));
+          return planCreation(apex, stored, unixSecs);
         }
-        const step = stepOf(reader, state, work);
+
+        const step = planMemberUpdates(reader, state, work);
         if (step === "more") return step;
-        if (step === "done" && known.phase === "complete") continue;
-        const { reads, writes } = step === "done" ? completion(apex) : step;
+        if (step === "done" && stored.phase === "complete") continue;
+
+        const { reads, writes } = step === "done" ? planCompletion(apex) : step;
         const scope = zoneScope(apex);
-        const serial = serialAfter(readZoneHead(reader, scope).serial, unixSecs);
+        const serial = chooseNextSerial(readZoneHead(reader, scope).serial, unixSecs);
         return { reads, writes: [...writes, putSerial(scope, serial)] };
       }
       return "done";
@@ -117,23 +130,23 @@ export function createProducer(
   };
 }
 
-function serialAfter(serial: number, unixSecs: number): number {
+function chooseNextSerial(serial: number, unixSecs: number): number {
   return serialNewer(unixSecs, serial) ? unixSecs : nextCount(serial);
 }
 
-function completion(apex: string): Change {
+function planCompletion(apex: string): Change {
   return { reads: [], writes: [putState(apex, { phase: "complete" })] };
 }
 
 const rowOfZone = (key: string) => ({ scope: ZONES_SCOPE, key });
 
-function creation(apex: string, known: CatalogState | undefined, unixSecs: number): Change {
-  const serial = known?.phase === "removed" ? serialAfter(known.serial, unixSecs) : unixSecs;
+function planCreation(apex: string, stored: CatalogState | undefined, unixSecs: number): Change {
+  const serial = stored?.phase === "removed" ? chooseNextSerial(stored.serial, unixSecs) : unixSecs;
   const writes = [...writesOfNewCatalog(apex, serial), putState(apex, { phase: "filling" })];
   return { reads: [rowOfZone(apex)], writes };
 }
 
-function removal(reader: StoreReader, state: Zones, apex: string): Change {
+function planRemoval(reader: StoreReader, state: Zones, apex: string): Change {
   const scope = zoneScope(apex);
   const { serial } = readZoneHead(reader, scope);
   // A zone of the API that has taken the name has replaced the rows with its own.
@@ -142,7 +155,15 @@ function removal(reader: StoreReader, state: Zones, apex: string): Change {
   return { reads, writes: [...rows, putState(apex, { phase: "removed", serial })] };
 }
 
-function stepOf(reader: StoreReader, state: Zones, work: Work): Change | "more" | "done" {
+/**
+ * Checks up to ZONES_OF_STEP zones. When none are left, it searches the next page of members for
+ * removed zones.
+ */
+function planMemberUpdates(
+  reader: StoreReader,
+  state: Zones,
+  work: Work,
+): Change | "more" | "done" {
   const { catalog, unchecked, cursor } = work;
   if (unchecked.size === 0) {
     if (cursor === null) return "done";
@@ -151,16 +172,18 @@ function stepOf(reader: StoreReader, state: Zones, work: Work): Change | "more" 
     work.cursor = page.next;
     return "more";
   }
+
   const reads = [{ scope: CATALOGS_SCOPE, key: catalog.apex }];
   const writes: Write[] = [];
   let left = ZONES_OF_STEP;
   for (const name of unchecked) {
-    const own = writesOfMember(reader, catalog, name, zoneAt(state, name));
-    if (own.length === 0) unchecked.delete(name);
+    const memberWrites = writesOfMember(reader, catalog, name, zoneAt(state, name));
+    if (memberWrites.length === 0) unchecked.delete(name);
     else reads.push(rowOfZone(name));
-    writes.push(...own);
+    writes.push(...memberWrites);
     left -= 1;
     if (left === 0) break;
   }
+
   return writes.length === 0 ? "more" : { reads, writes };
 }

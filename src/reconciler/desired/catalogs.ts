@@ -1,24 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Catalog zones (RFC 9432): serves the zones that they list beside those of the configuration.
+ * Consumes catalog zones (RFC 9432): adds the member zones that they list to the zones of the
+ * configuration.
  *
- * A catalog is loaded, checked and published like any other zone, and read from the table here. Its
- * members are secondary zones with the settings that the catalog has for their group. They are
- * added to the configuration each time it is passed on and never change it, so a reload of the
- * settings reaches them.
+ * A catalog is loaded, checked and published like any other zone, and is read from the table here.
+ * Its members are secondary zones, with the settings (template) that the catalog has for their
+ * group. They are added to a copy of the configuration each time it is passed on, so a reload of
+ * the settings also applies to them.
  *
- * A member that has to be reset (§5.6) is left out of the configuration until the table has nothing
- * of it. Then it is added again, and all others see a new zone, which is transferred at once.
+ * A member that has to be reset (§5.6) is left out of the configuration until it has left the
+ * table. Then it is added again, and the rest of the server sees a new zone, which is transferred
+ * at once.
  *
  * Invariants
  *   G1  A catalog that is broken, expired or without data keeps the members of its last good
- *       version (§5.1), also after a restart (io/catalog-file.ts).
+ *       version (§5.1), also after a restart (catalog-file.ts).
  *   G2  A catalog never changes a zone of the configuration, or one that was made by API.
  *   G3  The data of a member is removed when no catalog has it any more, and before another catalog
  *       gets it (§5.3, §5.4). The new state is written afterwards, so that a crash repeats the
  *       removal.
- *   G4  A start does not go back: if the saved table is older than the remembered state of a
- *       catalog, the table does not decide about its members.
+ *   G4  A start does not return to older members. If the saved table has an older version of a
+ *       catalog than the saved state, that version is ignored.
  *   G5  A version that would remove most zones of the server removes none until an operator
  *       confirms it (src/reconciler/core/removals.ts, RFC 9432 §6). Its other changes apply.
  */
@@ -57,18 +59,27 @@ import { countGuarded, massRemoval } from "../core/removals.ts";
 import { type CatalogList, readCatalogs, writeCatalogs } from "./catalog-file.ts";
 
 export interface Catalogs {
-  /** Reads the catalogs of `state` in the table of `root`; true if extend() gives something else now. */
+  /**
+   * Reads the catalogs of `state` from the table at `root`. Returns true if the result of `extend`
+   * has changed.
+   */
   check(state: DesiredState, views: TableViews, root: number): boolean;
   /**
-   * `state` and the members on top of it. Of a state that no check has seen, those that are members
-   * now and would be so then.
+   * Returns `state` with the member zones added. For a state that `check` has not seen, it adds the
+   * current members that would remain members.
    */
   extend(state: DesiredState): DesiredState;
-  /** What extend() gave is in force. Removes what was kept of others, and gives those files. */
+  /**
+   * Called when the result of `extend` is in force. Deletes the saved copies of removed and reset
+   * members, and returns their paths.
+   */
   handedOn(): readonly string[];
-  /** G5: the next check removes the members that the present versions no longer list. */
+  /**
+   * Confirms a mass removal (G5): the next check removes the members that the current versions no
+   * longer list.
+   */
   confirm(): void;
-  /** Of the catalogs. */
+  /** The apexes of the catalogs. */
   apexes(): readonly string[];
   /** The catalogs of which no check has seen a version yet. */
   listUnread(): readonly string[];
@@ -85,28 +96,31 @@ export interface CatalogMembership {
   readonly catalog: string;
   /** Values of its property `group`. */
   readonly groups: readonly string[];
-  /** The one whose settings it has; null for those of all members. */
+  /** The group whose settings the zone has. Null if it has the default settings for all members. */
   readonly group: string | null;
 }
 
 export interface CatalogStatus {
-  /** Zones that are its own, and those of them without known primaries. */
+  /** The number of zones that the catalog owns, and how many of them have no known primaries. */
   readonly members: number;
   readonly withoutPrimaries: number;
-  /** Why the version in force is none; null for a good one. */
+  /** The reason why the served version of the catalog is not fully applied. Null if it is. */
   readonly broken: string | null;
   readonly clashes: readonly Clash[];
 }
 
-/** Names of one kind that a log line has at most. */
+/** The most names that one log line lists. */
 const NAMED_MAX = 20;
 
-/** What was read of a catalog's version. */
+/** The version of a catalog that was read last. */
 interface Seen {
   readonly serial: number;
   readonly digests: Uint8Array;
   readonly broken: string | null;
-  /** G5: members stay that it does not list. Also set while its new members do not fit into memory. */
+  /**
+   * The version waits for an operator: it would remove most zones (G5), or its new members do not
+   * fit into memory.
+   */
   readonly isHeld?: boolean;
 }
 
@@ -115,30 +129,31 @@ interface CatalogState {
   readonly folders: { readonly state: string; readonly zones: string };
   readonly log: Pick<Log, "warn" | "info" | "error">;
   readonly warnOnce: ReturnType<typeof createWarner>;
-  /** What the last good version of each catalog lists. */
+  /** The members of each catalog's last good version. */
   readonly lists: Map<string, CatalogList>;
   readonly seen: Map<string, Seen>;
   memberships: readonly Membership[];
-  /** The same by zone. */
+  /** The same memberships, by zone. */
   owned: ReadonlyMap<string, Membership>;
   clashes: readonly Clash[];
-  /** Members that begin anew, and whether their removal has been announced. */
+  /** The members that are being reset, each with whether a state without it has come into force. */
   readonly leaving: Map<string, boolean>;
-  /** Zones whose kept files are to go. */
+  /** The zones whose saved copies are to be deleted. */
   readonly forgotten: Set<string>;
+  /** The desired state of the last check, without members. */
   given: DesiredState | null;
-  /** Of the catalogs among its zones. */
+  /** The apexes of the catalogs among the zones of `given`. */
   apexes: readonly string[];
   /** The zones of `given` and the members. */
   zones: SortedList<Zone> | null;
-  /** What extend() gave last: others recognise a state by its identity. */
+  /** The last result of `extend`. It is kept because callers compare states by identity. */
   extended: { readonly from: DesiredState; readonly state: DesiredState } | null;
-  /** By catalog, as long as `zones` holds. */
+  /** The cached counts by catalog. They are cleared together with `zones`. */
   readonly counts: Map<string, Pick<CatalogStatus, "members" | "withoutPrimaries">>;
   unsaved: boolean;
   /** Why the last write failed. It is tried again at each check, and logged once. */
   failure: string | null;
-  /** G5: catalogs whose present version may remove any members. */
+  /** The catalogs whose current version may remove any members (G5). */
   readonly confirmed: Set<string>;
 }
 
@@ -147,7 +162,7 @@ export function createCatalogs(
   log: CatalogState["log"],
 ): Catalogs {
   const { lists, memberships } = readCatalogs(folders.state, log);
-  const s: CatalogState = {
+  const tracker: CatalogState = {
     folders,
     log,
     warnOnce: createWarner(log),
@@ -169,120 +184,147 @@ export function createCatalogs(
   };
   const catalogsIn = createFilter<Zone>(apexOf, ({ transfer }) => Boolean(transfer.catalog));
   return {
-    check(given, views, root) {
-      const isGiven = given.zones !== s.given?.zones && !takeUnrelated(s, given);
-      if (isGiven) s.apexes = [...catalogsIn(given.zones).keys()].sort();
-      s.given = given;
-      const isNew = readAll(s, views, root);
-      // Asked after each publication, and most of them are none of ours.
-      const mayChange = (isNew || isGiven) && s.lists.size + s.memberships.length > 0;
-      const changed = mayChange ? settle(s) : false;
-      const isBack = takeBack(s, views, root);
-      if (isNew || isGiven || isBack) {
-        s.zones = null;
-        s.counts.clear();
+    check(desired, views, root) {
+      const hasOtherZones =
+        desired.zones !== tracker.given?.zones && !applyUnrelatedChanges(tracker, desired);
+      if (hasOtherZones) tracker.apexes = [...catalogsIn(desired.zones).keys()].sort();
+      tracker.given = desired;
+
+      const hasNewLists = readNewVersions(tracker, views, root);
+      // This runs after each publication, and most of those concern no catalog.
+      const mayChange =
+        (hasNewLists || hasOtherZones) && tracker.lists.size + tracker.memberships.length > 0;
+      const changed = mayChange ? assignMembers(tracker) : false;
+
+      const hasRestoredMembers = restoreResetMembers(tracker, views, root);
+      if (hasNewLists || hasOtherZones || hasRestoredMembers) {
+        tracker.zones = null;
+        tracker.counts.clear();
       }
-      if (isNew || isGiven) warnOfSettings(s);
-      save(s);
-      return changed || isBack;
+      if (hasNewLists || hasOtherZones) warnOfMissingSettings(tracker);
+
+      saveIfChanged(tracker);
+      return changed || hasRestoredMembers;
     },
-    listUnread: () => s.apexes.filter((apex) => !s.seen.has(apex)),
-    extend(given) {
-      if (s.memberships.length === 0) return given;
-      if (given.zones !== s.given?.zones) return { ...given, zones: withMembers(s, given) };
-      s.zones ??= withMembers(s, given);
-      if (s.extended?.from !== given || s.extended.state.zones !== s.zones) {
-        s.extended = { from: given, state: { ...given, zones: s.zones } };
+    listUnread: () => tracker.apexes.filter((apex) => !tracker.seen.has(apex)),
+    extend(desired) {
+      if (tracker.memberships.length === 0) return desired;
+      if (desired.zones !== tracker.given?.zones)
+        return { ...desired, zones: addMemberZones(tracker, desired) };
+
+      tracker.zones ??= addMemberZones(tracker, desired);
+      if (tracker.extended?.from !== desired || tracker.extended.state.zones !== tracker.zones) {
+        tracker.extended = { from: desired, state: { ...desired, zones: tracker.zones } };
       }
-      return s.extended.state;
+      return tracker.extended.state;
     },
     handedOn() {
-      for (const zone of s.leaving.keys()) s.leaving.set(zone, true);
-      const files = forget(s);
-      save(s);
+      for (const zone of tracker.leaving.keys()) tracker.leaving.set(zone, true);
+      const files = deleteSavedCopies(tracker);
+      saveIfChanged(tracker);
       return files;
     },
     confirm() {
-      for (const [apex, { isHeld }] of s.seen) if (isHeld === true) s.confirmed.add(apex);
+      for (const [apex, { isHeld }] of tracker.seen)
+        if (isHeld === true) tracker.confirmed.add(apex);
     },
-    apexes: () => s.apexes,
-    memberOf: (apex) => memberOf(s, apex),
-    statusOf: (apex) => statusOf(s, apex),
-    warnings: () => warningsOf(s),
+    apexes: () => tracker.apexes,
+    memberOf: (apex) => findMembership(tracker, apex),
+    statusOf: (apex) => getCatalogStatus(tracker, apex),
+    warnings: () => listWarnings(tracker),
   };
 }
 
 /**
- * Takes other zones than before without a pass over all, if they are not catalogs and no catalog lists
- * them. So zones can be made by API beside a large catalog.
+ * Applies changed zones without a pass over all zones, and returns true, if none of them is a
+ * catalog or is listed by one. This keeps it cheap to create zones by API beside a large catalog.
  */
-function takeUnrelated(s: CatalogState, given: DesiredState): boolean {
-  if (s.given === null) return false;
-  const changes = zoneChanges(s.given, given);
-  const listed = new Set(s.clashes.map(({ zone }) => zone));
+function applyUnrelatedChanges(tracker: CatalogState, desired: DesiredState): boolean {
+  if (tracker.given === null) return false;
+  const changes = zoneChanges(tracker.given, desired);
+
+  const listed = new Set(tracker.clashes.map(({ zone }) => zone));
   const isRelated = (apex: string): boolean =>
-    s.owned.has(apex) || listed.has(apex) || s.apexes.includes(apex);
+    tracker.owned.has(apex) || listed.has(apex) || tracker.apexes.includes(apex);
   if (changes.removed.some(isRelated)) return false;
   if (changes.put.some(({ apex, transfer }) => transfer.catalog || isRelated(apex))) return false;
-  s.zones &&= withChanges(s.zones, changes, apexOf);
+
+  tracker.zones &&= withChanges(tracker.zones, changes, apexOf);
   return true;
 }
 
-function warningsOf({ seen }: CatalogState): readonly string[] {
+function listWarnings({ seen }: CatalogState): readonly string[] {
   const count = [...seen.values()].filter(({ broken }) => broken !== null).length;
   return count === 0
     ? []
     : [`catalogs whose latest version is not fully applied: ${count}; see azimuth zones`];
 }
 
-/** Reads each catalog whose version is new; true if any list is another one now. */
-function readAll(s: CatalogState, views: TableViews, root: number): boolean {
+/**
+ * Forgets removed catalogs, and reads those with a new version. Returns true if any member list has
+ * changed.
+ */
+function readNewVersions(tracker: CatalogState, views: TableViews, root: number): boolean {
   let isNew = false;
-  for (const apex of new Set([...s.lists.keys(), ...s.seen.keys()])) {
-    if (templatesOf(s.given, apex) !== null) continue;
-    s.seen.delete(apex);
-    isNew = s.lists.delete(apex) || isNew;
+  for (const apex of new Set([...tracker.lists.keys(), ...tracker.seen.keys()])) {
+    if (findCatalogTemplates(tracker.given, apex) !== null) continue;
+    tracker.seen.delete(apex);
+    isNew = tracker.lists.delete(apex) || isNew;
   }
-  for (const apex of s.apexes) isNew = read(s, apex, views, root) || isNew;
+
+  for (const apex of tracker.apexes) isNew = readCatalogIfNew(tracker, apex, views, root) || isNew;
   return isNew;
 }
 
-/** True if it lists other members now. */
-function read(s: CatalogState, apex: string, views: TableViews, root: number): boolean {
-  const { lists, seen, log } = s;
+/**
+ * Reads the catalog if the table has a new version of it. Returns true if its member list was
+ * replaced.
+ */
+function readCatalogIfNew(
+  tracker: CatalogState,
+  apex: string,
+  views: TableViews,
+  root: number,
+): boolean {
+  const { lists, seen, log } = tracker;
   const name = nameFromText(apex)!;
   const header = sourceZone(views, root, name);
-  // G1
+  // A catalog without data keeps its last good members (G1).
   if (header === null) return false;
+
   const { serial, shardDigests } = header;
   const before = seen.get(apex);
   const isSeen = before?.serial === serial && sameOctets(before.digests, shardDigests);
-  const isConfirmed = s.confirmed.delete(apex) && isSeen;
+  const isConfirmed = tracker.confirmed.delete(apex) && isSeen;
   if (isSeen && !isConfirmed) return false;
-  const now = { serial, digests: shardDigests.slice() };
-  const known = lists.get(apex);
-  // G4
-  if (before === undefined && known !== undefined && serialNewer(known.serial, serial)) {
-    seen.set(apex, { ...now, broken: null });
+
+  const version = { serial, digests: shardDigests.slice() };
+  const lastGood = lists.get(apex);
+  // After a start, a version that is older than the saved state is ignored (G4).
+  if (before === undefined && lastGood !== undefined && serialNewer(lastGood.serial, serial)) {
+    seen.set(apex, { ...version, broken: null });
     return false;
   }
-  const catalog = readWithinMemory(views, header, known);
+
+  const catalog = readWithinMemory(views, header, lastGood);
   if ("broken" in catalog) {
-    seen.set(apex, { ...now, broken: catalog.broken, isHeld: "isShort" in catalog });
+    seen.set(apex, { ...version, broken: catalog.broken, isHeld: "isShort" in catalog });
     const text = "catalog cannot be used; its members stay as they were";
     log.warn({ zone: apex, serial, reason: catalog.broken }, text);
     return false;
   }
-  // G5
-  const gone = droppedMembers(s, apex, catalog.members);
-  const total = gone.length === 0 ? 0 : countGuarded(s.given!) + s.memberships.length;
+
+  // Members are kept if their removal would take most zones and is not confirmed (G5).
+  const gone = listDroppedMembers(tracker, apex, catalog.members);
+  const total = gone.length === 0 ? 0 : countGuarded(tracker.given!) + tracker.memberships.length;
   const reason = isConfirmed
     ? null
     : massRemoval(
         gone.map(({ zone }) => zone),
         total,
       );
-  seen.set(apex, { ...now, broken: reason, isHeld: reason !== null });
+
+  seen.set(apex, { ...version, broken: reason, isHeld: reason !== null });
   lists.set(apex, { serial, members: [...catalog.members, ...(reason === null ? [] : gone)] });
   if (reason !== null) {
     const fields = { zone: apex, serial, code: "CONFIG_ZONES_REMOVED", reason };
@@ -292,7 +334,11 @@ function read(s: CatalogState, apex: string, views: TableViews, root: number): b
 }
 
 /** A version whose new members do not fit counts as broken. An operator's reload reads it again. */
-function readWithinMemory(views: TableViews, header: ZoneHeader, known: CatalogList | undefined) {
+function readWithinMemory(
+  views: TableViews,
+  header: ZoneHeader,
+  lastGood: CatalogList | undefined,
+) {
   const refuse = (shortage: string) => ({
     broken: `to serve its members, ${shortage}`,
     isShort: true,
@@ -304,13 +350,13 @@ function readWithinMemory(views: TableViews, header: ZoneHeader, known: CatalogL
   if ("broken" in catalog) return catalog;
 
   const shortage = explainShortage(
-    estimateZones(catalog.members.length - (known?.members.length ?? 0)),
+    estimateZones(catalog.members.length - (lastGood?.members.length ?? 0)),
   );
   return shortage === null ? catalog : refuse(shortage);
 }
 
 /** Members of a catalog that neither its new version, nor another catalog, nor the configuration has. */
-function droppedMembers(
+function listDroppedMembers(
   { lists, owned, given }: CatalogState,
   apex: string,
   members: readonly CatalogMember[],
@@ -322,23 +368,27 @@ function droppedMembers(
   );
 }
 
-/** Decides whose each listed zone is; true if the members are others than before. */
-function settle(s: CatalogState): boolean {
-  const { log, leaving, forgotten } = s;
-  const members = new Map([...s.lists].map(([apex, list]) => [apex, list.members]));
-  const configured = new Set(Array.from(s.given?.zones ?? [], apexOf));
-  const settled = settleCatalogs(members, configured, s.memberships);
+/** Decides which catalog owns each listed zone. Returns true if the members have changed. */
+function assignMembers(tracker: CatalogState): boolean {
+  const { log, leaving, forgotten } = tracker;
+  const members = new Map([...tracker.lists].map(([apex, list]) => [apex, list.members]));
+  const configured = new Set(Array.from(tracker.given?.zones ?? [], apexOf));
+  const settled = settleCatalogs(members, configured, tracker.memberships);
   const { memberships, clashes, reset, removed } = settled;
-  const changed = !isSame(memberships, s.memberships);
-  s.clashes = clashes;
-  s.memberships = memberships;
-  s.owned = byZone(memberships);
-  s.unsaved = true;
+  const changed = !areMembershipsEqual(memberships, tracker.memberships);
+
+  tracker.clashes = clashes;
+  tracker.memberships = memberships;
+  tracker.owned = byZone(memberships);
+  tracker.unsaved = true;
+
   for (const zone of reset) leaving.set(zone, false);
   for (const zone of removed) leaving.delete(zone);
   for (const zone of [...reset, ...removed]) forgotten.add(zone);
-  const taken = "catalogs list zones that already belong to another catalog or the configuration";
-  s.warnOnce("clashes", clashes, taken);
+
+  const clashWarning =
+    "catalogs list zones that already belong to another catalog or the configuration";
+  tracker.warnOnce("clashes", clashes, clashWarning);
   if (changed) log.info({ members: memberships.length }, "the members of catalogs have changed");
   if (reset.length > 0) {
     log.info({ zones: reset.slice(0, NAMED_MAX) }, "members were reset and are fetched again");
@@ -346,127 +396,160 @@ function settle(s: CatalogState): boolean {
   return changed || reset.length > 0;
 }
 
-/** Those of which the table has nothing any more come back; true if there are any. */
-function takeBack({ leaving }: CatalogState, views: TableViews, root: number): boolean {
-  let any = false;
+/**
+ * Ends the reset of members that have left the table, so that they are added again. Returns true if
+ * there are any.
+ */
+function restoreResetMembers({ leaving }: CatalogState, views: TableViews, root: number): boolean {
+  let hasRestored = false;
   for (const [zone, isAnnounced] of leaving) {
     if (!isAnnounced || findZoneHeader(views, root, nameFromText(zone)!) !== 0) continue;
     leaving.delete(zone);
-    any = true;
+    hasRestored = true;
   }
-  return any;
+  return hasRestored;
 }
 
 /** Null for a zone that is no catalog. */
-function templatesOf(given: DesiredState | null, catalog: string): CatalogTemplates | null {
-  return (given && zoneAt(given, catalog)?.transfer.catalog) ?? null;
+function findCatalogTemplates(
+  desired: DesiredState | null,
+  catalog: string,
+): CatalogTemplates | null {
+  return (desired && zoneAt(desired, catalog)?.transfer.catalog) ?? null;
 }
 
-function memberOf(s: CatalogState, apex: string, given = s.given): CatalogMembership | null {
-  const member = s.owned.get(apex);
+function findMembership(
+  tracker: CatalogState,
+  apex: string,
+  desired = tracker.given,
+): CatalogMembership | null {
+  const member = tracker.owned.get(apex);
   if (member === undefined) return null;
   const { catalog, groups } = member;
-  const known = templatesOf(given, catalog)?.groups.map(({ group }) => group) ?? [];
-  return { catalog, groups, group: groupOf(groups, known) };
+  const configuredGroups =
+    findCatalogTemplates(desired, catalog)?.groups.map(({ group }) => group) ?? [];
+  return { catalog, groups, group: groupOf(groups, configuredGroups) };
 }
 
-/** Null if such members have no known primaries. */
-function templateOf(s: CatalogState, apex: string, given = s.given): MemberTemplate | null {
-  const { catalog, group } = memberOf(s, apex, given)!;
-  const templates = templatesOf(given, catalog);
-  const own = templates?.groups.find((one) => one.group === group)?.template;
-  const template = own ?? templates?.members;
+/** Returns the settings for a member, or null if they have no primaries. */
+function findMemberTemplate(
+  tracker: CatalogState,
+  apex: string,
+  desired = tracker.given,
+): MemberTemplate | null {
+  const { catalog, group } = findMembership(tracker, apex, desired)!;
+  const templates = findCatalogTemplates(desired, catalog);
+  const groupTemplate = templates?.groups.find((entry) => entry.group === group)?.template;
+  const template = groupTemplate ?? templates?.members;
   return template === undefined || template.transfer.primaries.length === 0 ? null : template;
 }
 
-function withMembers(s: CatalogState, given: DesiredState): SortedList<Zone> {
-  const members = s.memberships.flatMap(({ zone }) =>
-    zoneAt(given, zone) ? [] : (zoneOf(s, zone, given) ?? []),
+function addMemberZones(tracker: CatalogState, desired: DesiredState): SortedList<Zone> {
+  const members = tracker.memberships.flatMap(({ zone }) =>
+    zoneAt(desired, zone) ? [] : (createMemberZone(tracker, zone, desired) ?? []),
   );
-  return withChanges(given.zones, { removed: [], put: members }, apexOf);
+  return withChanges(desired.zones, { removed: [], put: members }, apexOf);
 }
 
-/** A member as a zone; null while it begins anew, or without template. */
-function zoneOf(s: CatalogState, apex: string, given: DesiredState): Zone | null {
-  const template = s.leaving.has(apex) ? null : templateOf(s, apex, given);
+/** Returns the zone of a member, or null while it is being reset or has no template. */
+function createMemberZone(tracker: CatalogState, apex: string, desired: DesiredState): Zone | null {
+  const template = tracker.leaving.has(apex) ? null : findMemberTemplate(tracker, apex, desired);
   if (template === null) return null;
   const { transfer, strict } = template;
-  const file = savedFile(s.folders.zones, apex);
+  const file = savedFile(tracker.folders.zones, apex);
   return { apex, file, steered: [], transfer, strict, ...dnssecOf(template) };
 }
 
-function warnOfSettings(s: CatalogState): void {
-  const all = s.memberships.map(({ zone }) => ({ zone, ...memberOf(s, zone)! }));
-  const unknown = all.filter(({ groups, group }) => groups.length > 0 && group === null);
-  s.warnOnce(
+function warnOfMissingSettings(tracker: CatalogState): void {
+  const members = tracker.memberships.map(({ zone }) => ({
+    zone,
+    ...findMembership(tracker, zone)!,
+  }));
+  const inUnknownGroups = members.filter(
+    ({ groups, group }) => groups.length > 0 && group === null,
+  );
+  tracker.warnOnce(
     "groups",
-    unknown,
+    inUnknownGroups,
     "members are in groups without settings of their own; the settings for all members are used",
   );
-  const nobodys = all.filter(({ zone }) => templateOf(s, zone) === null);
-  s.warnOnce("members", nobodys, "members have no primaries and cannot be fetched");
+
+  const withoutPrimaries = members.filter(({ zone }) => findMemberTemplate(tracker, zone) === null);
+  tracker.warnOnce("members", withoutPrimaries, "members have no primaries and cannot be fetched");
 }
 
-/** G3. */
-function forget({ given, zones, forgotten, folders }: CatalogState): string[] {
+/**
+ * Deletes the saved copies of former members, unless another zone uses the file, and returns their
+ * paths (G3).
+ */
+function deleteSavedCopies({ given, zones, forgotten, folders }: CatalogState): string[] {
   if (forgotten.size === 0) return [];
   const inUse = new Set(Array.from(zones ?? given?.zones ?? [], ({ file }) => file));
   const files = [...forgotten].map((zone) => savedFile(folders.zones, zone));
-  const idle = files.filter((file) => !inUse.has(file));
-  for (const file of idle) removeSavedZone(file);
+  const unused = files.filter((file) => !inUse.has(file));
+  for (const file of unused) removeSavedZone(file);
   forgotten.clear();
-  return idle;
+  return unused;
 }
 
-function statusOf(s: CatalogState, apex: string): CatalogStatus | null {
-  if (templatesOf(s.given, apex) === null) return null;
+function getCatalogStatus(tracker: CatalogState, apex: string): CatalogStatus | null {
+  if (findCatalogTemplates(tracker.given, apex) === null) return null;
   return {
-    ...(s.counts.get(apex) ?? countsOf(s, apex)),
-    broken: s.seen.get(apex)?.broken ?? null,
-    clashes: s.clashes.filter(({ catalog }) => catalog === apex),
+    ...(tracker.counts.get(apex) ?? countMembers(tracker, apex)),
+    broken: tracker.seen.get(apex)?.broken ?? null,
+    clashes: tracker.clashes.filter(({ catalog }) => catalog === apex),
   };
 }
 
-function countsOf(s: CatalogState, apex: string) {
-  const own = s.memberships.filter(({ catalog }) => catalog === apex);
-  const withoutPrimaries = own.filter(({ zone }) => templateOf(s, zone) === null).length;
-  const made = { members: own.length, withoutPrimaries };
-  s.counts.set(apex, made);
-  return made;
+function countMembers(tracker: CatalogState, apex: string) {
+  const members = tracker.memberships.filter(({ catalog }) => catalog === apex);
+  const withoutPrimaries = members.filter(
+    ({ zone }) => findMemberTemplate(tracker, zone) === null,
+  ).length;
+  const counts = { members: members.length, withoutPrimaries };
+  tracker.counts.set(apex, counts);
+  return counts;
 }
 
-function save(s: CatalogState): void {
-  const { lists, memberships, folders, log } = s;
-  if (!s.unsaved || s.leaving.size + s.forgotten.size > 0) return;
+function saveIfChanged(tracker: CatalogState): void {
+  const { lists, memberships, folders, log } = tracker;
+  if (!tracker.unsaved || tracker.leaving.size + tracker.forgotten.size > 0) return;
   try {
     writeCatalogs(folders.state, { lists, memberships });
-    s.unsaved = false;
-    s.failure = null;
+    tracker.unsaved = false;
+    tracker.failure = null;
   } catch (error) {
     const reason = reasonOf(error);
-    if (reason !== s.failure) log.error({ reason }, "the members of catalogs could not be saved");
-    s.failure = reason;
+    if (reason !== tracker.failure)
+      log.error({ reason }, "the members of catalogs could not be saved");
+    tracker.failure = reason;
   }
 }
 
 function byZone(memberships: readonly Membership[]): ReadonlyMap<string, Membership> {
-  return new Map(memberships.map((one) => [one.zone, one]));
+  return new Map(memberships.map((membership) => [membership.zone, membership]));
 }
 
-/** Whether the same zones are served in the same way; another label is told of by itself. */
-function isSame(a: readonly Membership[], b: readonly Membership[]): boolean {
+/**
+ * Whether the same zones are served in the same way. Labels are ignored, since a changed label is
+ * reported as a reset.
+ */
+function areMembershipsEqual(a: readonly Membership[], b: readonly Membership[]): boolean {
   const key = ({ zone, catalog, groups }: Membership): string =>
     JSON.stringify([zone, catalog, groups]);
-  return a.length === b.length && a.every((one, i) => key(one) === key(b[i]!));
+  return a.length === b.length && a.every((membership, i) => key(membership) === key(b[i]!));
 }
 
-/** Warns of a list when it is another one than the last time, and has something in it. */
+/**
+ * Returns a function that logs a warning about a list, unless the list is empty or the same as last
+ * time.
+ */
 function createWarner(log: Pick<Log, "warn">) {
   const logged = new Map<string, string>();
   return (kind: string, list: readonly unknown[], text: string): void => {
-    const now = JSON.stringify(list);
-    if (now === (logged.get(kind) ?? "[]")) return;
-    logged.set(kind, now);
+    const serialized = JSON.stringify(list);
+    if (serialized === (logged.get(kind) ?? "[]")) return;
+    logged.set(kind, serialized);
     if (list.length === 0) return;
     log.warn({ count: list.length, [kind]: list.slice(0, NAMED_MAX) }, text);
   };

@@ -28,7 +28,10 @@ export interface Step {
   preview?(state: DesiredState): DesiredState;
 }
 
-/** All steps as one. All of them read a transaction before any extends the state, so it is never served in part. */
+/**
+ * All steps combined. Every step reads a transaction before any extends the state, so no
+ * transaction is served in part.
+ */
 export interface Composer extends Required<Step> {
   use(name: (typeof STEPS)[number], step: Step): void;
 }
@@ -39,9 +42,10 @@ export function createComposer(): Composer {
     use(name, step) {
       steps[STEPS.indexOf(name)] = step;
     },
-    extend: (given) => steps.reduce((state, step) => step.extend(state), given),
+    extend: (configured) => steps.reduce((state, step) => step.extend(state), configured),
     // Not `some`, which would skip the steps after the first that returns true.
     read: (changes) => steps.map((step) => step.read?.(changes)).includes(true),
-    preview: (given) => steps.reduce((state, step) => step.preview?.(state) ?? state, given),
+    preview: (configured) =>
+      steps.reduce((state, step) => step.preview?.(state) ?? state, configured),
   };
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A zone that was a secondary once still has its copy in the state folder. If it becomes one again
- * after a time with a file of its own, that copy would replace the newer data in service, or have
- * expired, until a primary answers.
+ * Deletes the outdated saved copy of a zone that becomes a secondary again. A former secondary
+ * keeps its copy in the state folder while it is a primary. If it were used again, that copy would
+ * replace the newer data in service, or count as expired, until a primary answers.
  */
 
 import { removeSavedZone } from "../../state/files/saved-zone.ts";
@@ -13,8 +13,8 @@ import type { DesiredState } from "../../steering/resource/types.ts";
 type Zones = Pick<DesiredState, "zones">;
 
 /**
- * To be called before `after` is in force. Copies are not removed when a zone gets its file, because
- * the operator may still need them to make that file.
+ * Must be called before `after` is in force. The copy is not deleted earlier, when the zone becomes
+ * a primary, because the operator may need it to make the zone file.
  */
 export function removeFormerCopies(
   before: Zones,

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A server that joins a cluster serves what it has, until the cluster has its changes
- * (src/features/takeover). The revision or the store of the cluster alone would lack its records and zones,
- * and have lower serials. So both are held back, and then come into force together.
+ * Holds back a cluster's configuration and store on a server that is joining it. The server keeps
+ * serving its own data until the cluster has merged that server's changes (src/features/takeover).
+ * Before that, the cluster's revision and store would lack its records and zones, and have lower
+ * serials. When the hold ends, both come into force together.
  */
 import { replacedStores } from "../../state/store/database.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
@@ -11,18 +12,24 @@ import { openStoreReader } from "../../state/store/reader.ts";
 const HOLD_MS_MAX = 30_000;
 
 export interface Joining {
-  /** Whether a change has to wait, which begins the hold. `isRevision`: it is a revision of the cluster. */
+  /**
+   * Whether a change has to wait. The first such change begins the hold. `isRevision` is true for a
+   * revision of the cluster.
+   */
   holds(isRevision: boolean): boolean;
   isHolding(): boolean;
-  /** A part was merged. */
+  /** Reports that the merge has made progress, which extends the hold. */
   progressed(): void;
-  /** Ends the hold if its time has come, and returns true then. */
+  /**
+   * Ends the hold if the merge is done or has timed out. Returns true if it has ended with this
+   * call.
+   */
   release(): boolean;
 }
 
 export interface JoiningOptions {
   readonly stateFolder: string;
-  /** It is configured for a cluster, and has a table that can go on serving. */
+  /** Whether the server is configured for a cluster, and has a table that it can go on serving. */
   readonly canHold: () => boolean;
   readonly now: () => number;
 }
@@ -31,9 +38,10 @@ export function createJoining({ stateFolder, canHold, now }: JoiningOptions): Jo
   let phase: "free" | "holding" | "given up" = "free";
   let endsAt = 0;
   const progressed = (): void => void (endsAt = now() + HOLD_MS_MAX);
-  // In this order: the own store is set aside before it is replaced.
+  // The order matters, because the server's own store is set aside before it is replaced.
   const isUnmerged = (isRevision: boolean): boolean =>
     (isRevision && hasOwnStore(stateFolder)) || replacedStores(stateFolder).length > 0;
+
   return {
     holds(isRevision) {
       if (phase === "free" && canHold() && isUnmerged(isRevision)) {
@@ -53,7 +61,7 @@ export function createJoining({ stateFolder, canHold, now }: JoiningOptions): Jo
   };
 }
 
-/** It has changes, and none of them came from a cluster. */
+/** Whether the store has changes, and none of them came from a cluster. */
 function hasOwnStore(stateFolder: string): boolean {
   const reader = openStoreReader(stateFolder);
   try {

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps endpoints from outside within what the table and the signer can take, so that a source that
- * grows too much never causes a table or a configuration to be refused.
+ * Limits the "outside" endpoints, which come from discovery sources and host name lookups, to what
+ * the table and the signer can take. So a source that grows too much never causes a table or a
+ * configuration to be refused.
  *
- * The newest endpoints of the largest sources are left out. So those that serve stay, and a small
- * source can still replace its endpoints while another one has run wild.
+ * The newest endpoints of the largest sources are left out. So the endpoints in service stay, and a
+ * small source can still replace its endpoints while another one grows without bound.
  */
 import { sameValue } from "../../base/common/same-value.ts";
 import { createFilter } from "../../base/common/sorted-list.ts";
@@ -17,7 +18,10 @@ import { isToBeSigned } from "../../steering/resource/signing.ts";
 import { policiesIn } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Endpoint, Pool, Zone } from "../../steering/resource/types.ts";
 
-/** Endpoints of one source, or addresses of one host endpoint, for which a pool has no room. */
+/**
+ * Describes the endpoints of one source, or the addresses of one host endpoint, that were left out
+ * of a pool.
+ */
 export interface Cut {
   readonly pool: string;
   readonly from: NonNullable<Endpoint["from"]>;
@@ -36,59 +40,89 @@ export interface Limits {
   readonly endpointsMax?: number;
 }
 
-/** Its result has the same pools as the last one where they have not changed. */
+/**
+ * Returns a function that applies the limits to a state. Its results reuse the objects of pools
+ * that have not changed.
+ */
 export function createLimiter(): <S extends DesiredState>(state: S, limits: Limits) => Limited<S> {
-  const signedIn = createFilter<Zone>(
+  const filterSignedZones = createFilter<Zone>(
     apexOf,
     (zone) => zone.steered.length > 0 && isToBeSigned(zone),
   );
-  let last = new Map<string, Pool>();
-  let lastList: readonly Pool[] = [];
+  const reuseEqualPools = createPoolReuser();
+
   return (state, { variantsMax, endpointsMax = ENDPOINTS_MAX }) => {
     const { policies } = state;
     if (!state.pools.some(hasOutside)) return { state, cuts: [] };
-    const zones = [...signedIn(state.zones).values()];
+
+    const zones = [...filterSignedZones(state.zones).values()];
     const cuts: Cut[] = [];
     let pools = state.pools;
+
     const excess = pools.reduce((sum, { endpoints }) => sum + endpoints.length, 0) - endpointsMax;
     if (excess > 0) {
       const why = `a configuration has at most ${endpointsMax} endpoints`;
-      const queue = queueOf(pools);
-      pools = without(pools, queue.slice(-excess), why, cuts);
+      const queue = rankOutsideEndpoints(pools);
+      pools = removeEndpoints(pools, queue.slice(-excess), why, cuts);
     }
-    const signatures = (own: readonly Pool[]) =>
-      budgetOf({ pools: own, policies, zones }).signatures;
-    if (zones.length > 0 && signatures(pools) > variantsMax) {
+
+    const countSignatures = (candidate: readonly Pool[]) =>
+      budgetOf({ pools: candidate, policies, zones }).signatures;
+    if (zones.length > 0 && countSignatures(pools) > variantsMax) {
       const why = `signed names would need more than ${variantsMax} signatures (node.signing.variantsMax)`;
-      const signed = poolsBehind(zones, state);
-      const queue = queueOf(pools.filter(({ id }) => signed.has(id)));
-      const fits = (kept: number) => signatures(without(pools, queue.slice(kept))) <= variantsMax;
-      // If the written endpoints are too many already, leaving out others does not help.
-      if (fits(0)) pools = without(pools, queue.slice(mostThat(fits, queue.length)), why, cuts);
+      const signedPoolIds = findReachablePools(zones, state);
+      const queue = rankOutsideEndpoints(pools.filter(({ id }) => signedPoolIds.has(id)));
+      const fits = (kept: number) =>
+        countSignatures(removeEndpoints(pools, queue.slice(kept))) <= variantsMax;
+      // If the configured endpoints alone are too many, leaving out discovered ones does not help.
+      if (fits(0)) {
+        const keptCount = findLargestFitting(fits, queue.length);
+        pools = removeEndpoints(pools, queue.slice(keptCount), why, cuts);
+      }
     }
+
     if (cuts.length === 0) return { state, cuts };
-    pools = pools.map((pool) => (sameValue(last.get(pool.id), pool) ? last.get(pool.id)! : pool));
-    if (pools.length !== lastList.length || pools.some((pool, i) => pool !== lastList[i])) {
-      [last, lastList] = [new Map(pools.map((pool) => [pool.id, pool])), pools];
-    }
-    return { state: { ...state, pools: lastList }, cuts };
+    return { state: { ...state, pools: reuseEqualPools(pools) }, cuts };
   };
 }
 
-const outside = new WeakMap<Pool, boolean>();
+/** Returns a function that replaces pools, and their whole list, with the equal objects of its last result. */
+function createPoolReuser(): (pools: readonly Pool[]) => readonly Pool[] {
+  let lastById = new Map<string, Pool>();
+  let lastList: readonly Pool[] = [];
+
+  return (limited) => {
+    const pools = limited.map((pool) =>
+      sameValue(lastById.get(pool.id), pool) ? lastById.get(pool.id)! : pool,
+    );
+    const hasChanged =
+      pools.length !== lastList.length || pools.some((pool, i) => pool !== lastList[i]);
+    if (hasChanged) {
+      lastById = new Map(pools.map((pool) => [pool.id, pool]));
+      lastList = pools;
+    }
+    return lastList;
+  };
+}
+
+const hasOutsideByPool = new WeakMap<Pool, boolean>();
 
 export function hasOutside(pool: Pool): boolean {
-  if (!outside.has(pool)) {
-    outside.set(
+  if (!hasOutsideByPool.has(pool)) {
+    hasOutsideByPool.set(
       pool,
       pool.endpoints.some(({ from }) => from !== undefined),
     );
   }
-  return outside.get(pool)!;
+  return hasOutsideByPool.get(pool)!;
 }
 
-function poolsBehind(zones: readonly Zone[], { policies }: DesiredState): ReadonlySet<string> {
-  const byId = new Map(policies.map((one) => [one.id, one]));
+/** The ids of all pools that the steered names of these zones can answer from. */
+function findReachablePools(
+  zones: readonly Zone[],
+  { policies }: DesiredState,
+): ReadonlySet<string> {
+  const byId = new Map(policies.map((policy) => [policy.id, policy]));
   const used = [...new Set(zones.flatMap(({ steered }) => policiesIn(steered)))];
   return new Set(
     used.flatMap((id) => (byId.has(id) ? [...reachOf(byId.get(id)!, byId).pools] : [])),
@@ -102,8 +136,11 @@ interface Queued {
   readonly sinceMs: number;
 }
 
-/** The oldest endpoint of each origin, then the second oldest, and so on. Addresses follow their host. */
-function queueOf(pools: readonly Pool[]): readonly Queued[] {
+/**
+ * Orders the outside endpoints by their right to stay: the oldest of each origin, then the second
+ * oldest, and so on. The addresses of a discovered host count towards that host's source.
+ */
+function rankOutsideEndpoints(pools: readonly Pool[]): readonly Queued[] {
   const ranked = pools.flatMap(({ id: pool, endpoints }) => {
     const origins = new Map(endpoints.map(({ id, from }) => [id, from]));
     const queued = endpoints.flatMap((endpoint): Queued[] => {
@@ -113,33 +150,47 @@ function queueOf(pools: readonly Pool[]): readonly Queued[] {
       if ("endpoint" in from) return [{ pool, endpoint, from, sinceMs: 0 }];
       return [{ pool, endpoint, from: { source: from.source }, sinceMs: from.sinceMs ?? 0 }];
     });
-    return [...Map.groupBy(queued, originText).values()].flatMap((own) =>
-      own
+
+    return [...Map.groupBy(queued, originText).values()].flatMap((ofOrigin) =>
+      ofOrigin
         .sort((a, b) => a.sinceMs - b.sinceMs || byCode(a.endpoint.id, b.endpoint.id))
-        .map((one, rank) => ({ one, rank })),
+        .map((entry, rank) => ({ entry, rank })),
     );
   });
-  return ranked.sort((a, b) => a.rank - b.rank).map(({ one }) => one);
+  return ranked.sort((a, b) => a.rank - b.rank).map(({ entry }) => entry);
 }
 
 const originText = ({ from }: Queued): string =>
   "source" in from ? `${from.source}:` : from.endpoint;
 
-function without(pools: readonly Pool[], left: readonly Queued[], why = "", cuts: Cut[] = []) {
-  const byPool = Map.groupBy(left, ({ pool }) => pool);
+/**
+ * Returns the pools without the endpoints of `leftOut`, and appends a `Cut` for each origin to
+ * `cuts`.
+ */
+function removeEndpoints(
+  pools: readonly Pool[],
+  leftOut: readonly Queued[],
+  why = "",
+  cuts: Cut[] = [],
+) {
+  const byPool = Map.groupBy(leftOut, ({ pool }) => pool);
   return pools.map((pool) => {
-    const own = byPool.get(pool.id);
-    if (own === undefined) return pool;
-    for (const all of Map.groupBy(own, originText).values()) {
-      cuts.push({ pool: pool.id, from: all[0]!.from, count: all.length, why });
+    const ofPool = byPool.get(pool.id);
+    if (ofPool === undefined) return pool;
+
+    for (const ofOrigin of Map.groupBy(ofPool, originText).values()) {
+      cuts.push({ pool: pool.id, from: ofOrigin[0]!.from, count: ofOrigin.length, why });
     }
-    const gone = new Set(own.map(({ endpoint }) => endpoint));
-    return { ...pool, endpoints: pool.endpoints.filter((one) => !gone.has(one)) };
+    const gone = new Set(ofPool.map(({ endpoint }) => endpoint));
+    return { ...pool, endpoints: pool.endpoints.filter((endpoint) => !gone.has(endpoint)) };
   });
 }
 
-/** `fits(0)` holds, and `fits(limit)` does not. */
-function mostThat(fits: (count: number) => boolean, limit: number): number {
+/**
+ * Finds the largest count that fits, by binary search. `fits(0)` must be true, and `fits(limit)`
+ * false.
+ */
+function findLargestFitting(fits: (count: number) => boolean, limit: number): number {
   let [good, bad] = [0, limit];
   while (bad - good > 1) {
     const middle = (good + bad) >> 1;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Whether the plans of more policies fit. Planning cannot be stopped, and is needed again at each start, so steering
- * that is too large has to be refused before it is in force.
+ * Estimates whether the plans of more policies fit into memory. Planning cannot be interrupted, and
+ * is needed again at each start, so steering that is too large has to be refused before it is in
+ * force.
  */
 
 import { explainShortage, MIB, measureRoom } from "../../base/system/budget/room.ts";
@@ -11,24 +12,34 @@ import type { DesiredState, GeoMap } from "../../steering/resource/types.ts";
 type Steering = Pick<DesiredState, "maps" | "policies" | "pools">;
 
 /**
- * Octets for each region: of a rule, and of each POP that it may choose. `failover` is for the new plans while a POP
- * is out, and is divided by the number of POPs. Equal policies share all this.
+ * The octets that plans take for each region: per policy (`rule`), per POP that it may choose
+ * (`popOfRule`), and per POP of each distinct set of pools (`popOfPool`). `failover` is for the new
+ * plans while a POP is out, and is divided by the number of POPs. Equal policies share all this.
  */
 const PER_REGION = { rule: 80, popOfRule: 0.7, popOfPool: 18, failover: 800 } as const;
-/** About as many as the built-in map and a city database have, and a country database. */
+/**
+ * The approximate number of regions of a map: `states` with the built-in or a city database,
+ * `countries` with a country database.
+ */
 const REGIONS = { states: 500, countries: 250 } as const;
-/** A map with a database, in the table. */
+/** The size that a map with a database has in the table. */
 const MAP_SIZE = 12 * MIB;
-/** A change plans the steering anew beside the present plans. This part of them must stay free for that. */
+/**
+ * A change makes new plans while the current ones still exist. This share of their size must stay
+ * free for that.
+ */
 const REPLAN_SHARE = 0.6;
-/** So much of that has room in the reserve. */
+/** This much of the replanning fits into the general reserve of memory. */
 const NOTABLE_SIZE = 32 * MIB;
-/** What a failover of many policies leaves behind until the next collection. */
+/** The most garbage that a failover of many policies leaves until the next collection. */
 const FAILOVER_GARBAGE_MAX = 60 * MIB;
 /** With so much room for each policy, no estimate is needed. */
 const PLENTY_PER_POLICY = 4 * MIB;
 
-/** Null if the growth from `before` to `after` fits. */
+/**
+ * Returns the reason why the growth from `before` to `after` does not fit into memory, or null if
+ * it does.
+ */
 export function explainSteeringShortage(before: Steering, after: Steering): string | null {
   if (before.policies === after.policies && before.maps === after.maps) return null;
   if (measureRoom() > PLENTY_PER_POLICY * after.policies.length + 2 * MAP_SIZE * after.maps.length)
@@ -43,7 +54,10 @@ export function explainSteeringShortage(before: Steering, after: Steering): stri
   return explainShortage(growth + replanning + failover + garbage);
 }
 
-/** Octets: what the steering takes, and how much more while a POP is down or drained. */
+/**
+ * Estimates the octets that the steering takes (`total`), and how many more while a POP is down or
+ * drained (`failover`).
+ */
 export function estimateSteering({ maps, policies, pools }: Steering) {
   const popCounts = new Map(
     pools.map(({ id, endpoints }) => [id, new Set(endpoints.map(({ pop }) => pop)).size]),

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The store in the control thread: passes its changes to the services, reports how much of it is
- * served, and commits the changes of services.
+ * The control thread's access to the store, the database of all changes made at run time. It passes
+ * changed rows to the services, reports up to which version they are served, and commits the
+ * services' own changes. A lag is a change that is stored but not served yet.
  *
  * Invariant
- *   one-way-in  Services get the rows from the file, not from the writer. So a change of this server, one of
- *       another server and one that was missed during a restart all take the same way.
+ *   one-way-in  Services get the rows from the database file, not from the writer. So a change of this server, one
+ *       of another server and one that was missed during a restart all take the same path.
  */
 
 import { reasonOf } from "../../base/common/reason.ts";
@@ -40,7 +41,10 @@ export type Committed<T> =
     }
   /** `prepare` has returned no transaction. */
   | { readonly kind: "declined"; readonly value: T }
-  /** Nothing can be changed at the moment. `reason` states if the change may still be made. */
+  /**
+   * Nothing can be changed at the moment. `reason` also mentions whether the change may have been
+   * made anyway.
+   */
   | { readonly kind: "unavailable"; readonly reason: string };
 
 /** The result of `prepare`: a transaction without its base, or any other result, such as a refusal. */
@@ -62,9 +66,9 @@ export interface ControlStore {
    * were acknowledged before, and is called again after a conflict.
    */
   commit<T>(prepare: () => Prepared<T> | Promise<Prepared<T>>): Promise<Committed<T>>;
-  /** Passes the new rows of the file to the services. */
+  /** Passes the rows that are new in the database file to the services. */
   poll(): void;
-  /** Reports the progress if it has changed; `again`: in any case. */
+  /** Reports the progress if it has changed, or in any case if `again` is true. */
   report(again?: boolean): void;
   close(): void;
 }
@@ -84,7 +88,7 @@ export interface ControlStoreOptions {
 const ROWS_MAX = 100_000;
 /** A change that has a conflict is prepared again for so long. Milliseconds. */
 const CONFLICTS_MS_MAX = 10_000;
-/** A report with lags that may end soon is held back for so long. Milliseconds. */
+/** How long a report is delayed if its lags may end soon. */
 const PASSING_MS = 5;
 
 export function createControlStore(options: ControlStoreOptions): ControlStore {
@@ -125,15 +129,15 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
     if (joining?.isHolding()) return;
 
     const wasUnreadable = trouble !== "";
-    const found = tryReading(() => readChanges(reader, seen));
-    if (found === null) return;
+    const news = tryReading(() => readChanges(reader, seen));
+    if (news === null) return;
     // The cluster has replaced the store, and the server's own rows are not merged into it yet.
-    if (found.changes === null && joining?.holds(false)) return;
+    if (news.changes === null && joining?.holds(false)) return;
 
-    seen = found.head;
+    seen = news.head;
     // The services' own reads may have failed too, so they read everything again.
     if (wasUnreadable) services.onStore(null);
-    else if (found.changes?.length !== 0) services.onStore(found.changes);
+    else if (news.changes?.length !== 0) services.onStore(news.changes);
   };
 
   const poll = (): void => {

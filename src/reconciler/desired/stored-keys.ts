@@ -3,8 +3,8 @@
  * Adds the TSIG keys that were made by API to those of the configuration, before the zones that name them.
  *
  * Invariants
- *   T1  A key of the files hides a stored one of its name or id, unless it has `fromApi`. So the API
- *       cannot replace a secret of the operator.
+ *   T1  A key of the files hides a stored key of the same name or id, unless it has `fromApi`. So
+ *       the API cannot replace a secret of the operator.
  *   T2  A store that cannot be read changes no key.
  */
 import { hash } from "node:crypto";
@@ -26,7 +26,10 @@ export function putKey(name: string, key: StoredKey | null): Write {
   return { kind: "put", scope: TSIG_SCOPE, key: name, value };
 }
 
-/** What settings call the key of this absolute name. It is valid as an id in the files. */
+/**
+ * The id by which settings refer to the key with this absolute name. It is also valid as an id in
+ * the files.
+ */
 export function storedKeyId(name: string): string {
   const bare = name.slice(0, -1);
   return /^[a-z0-9][\w.-]{0,62}$/.test(bare) ? bare : `key-${hash("sha256", name).slice(0, 16)}`;
@@ -39,51 +42,55 @@ function readKeys(reader: StoreReader): readonly TsigKey[] {
   });
 }
 
-/** T1 */
-function withKeys(state: DesiredState, stored: readonly TsigKey[]): DesiredState {
+/** Merges the stored keys into those of the files, which take precedence (T1). */
+function mergeKeys(state: DesiredState, stored: readonly TsigKey[]): DesiredState {
   if (stored.length === 0) return state;
-  const rest = new Map(stored.map((key) => [key.name, key]));
+
+  const unmatched = new Map(stored.map((key) => [key.name, key]));
   const ofFiles = state.keys.map((key) => {
-    const row = rest.get(key.name);
-    rest.delete(key.name);
+    const row = unmatched.get(key.name);
+    unmatched.delete(key.name);
     return key.isFromApi && row ? { ...key, algorithm: row.algorithm, secret: row.secret } : key;
   });
+
   const ids = new Set(ofFiles.map(({ id }) => id));
-  const keys = [...ofFiles, ...rest.values().filter(({ id }) => !ids.has(id))];
+  const keys = [...ofFiles, ...unmatched.values().filter(({ id }) => !ids.has(id))];
   return { ...state, keys: keys.sort((a, b) => (a.id < b.id ? -1 : 1)) };
 }
 
-/** `zones`, with the keys added to each state that it gets. */
+/** Wraps `zones`, so that the stored keys are added to each state that is passed to it. */
 export function withStoredKeys(zones: StoredZones, reader: () => StoreReader): StoredZones {
   let stored: readonly TsigKey[] = [];
   let isRead = false;
-  let add = (state: DesiredState): DesiredState => state;
-  /** True if the keys are others now. */
-  const read = (): boolean => {
+  let addKeys = (state: DesiredState): DesiredState => state;
+  /** Reads the stored keys. Returns true if they have changed. */
+  const reloadKeys = (): boolean => {
     const before = stored;
     try {
       stored = readKeys(reader());
       isRead = true;
     } catch {
-      // T2. The zones report it.
+      // The keys stay as they are (T2). The error is logged where the zones are read.
       isRead = false;
     }
+
     if (sameValue(before, stored)) return false;
-    add = remembered((state: DesiredState) => withKeys(state, stored));
+    addKeys = remembered((state: DesiredState) => mergeKeys(state, stored));
     return true;
   };
+
   return {
     ...zones,
     extend(state) {
-      if (!isRead) read();
-      return zones.extend(add(state));
+      if (!isRead) reloadKeys();
+      return zones.extend(addKeys(state));
     },
     take(changes) {
       const isDue = !isRead || (changes?.some(({ scope }) => scope === TSIG_SCOPE) ?? true);
-      return [isDue && read(), zones.take(changes)].includes(true);
+      return [isDue && reloadKeys(), zones.take(changes)].includes(true);
     },
-    stage: (files) => zones.stage(files && add(files)),
-    preview: (next) => zones.preview(add(next)),
-    brokenBy: (next) => zones.brokenBy(add(next)),
+    stage: (files) => zones.stage(files && addKeys(files)),
+    preview: (next) => zones.preview(addKeys(next)),
+    brokenBy: (next) => zones.brokenBy(addKeys(next)),
   };
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a server has last found for host names and sources, for commands that ask no network. */
+/**
+ * Reads from the store what a server has last looked up for host names and discovery sources. This
+ * is for commands that do not use the network.
+ */
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { signingOf } from "../../state/config/node/section.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
@@ -13,7 +16,10 @@ import { createLimiter } from "./outside-limits.ts";
 
 const NAMED_MAX = 5;
 
-/** Reads the rows at the first call. A store that cannot be read has none. */
+/**
+ * Returns a finder that reads the rows at its first call. If the store cannot be read, it finds
+ * nothing.
+ */
 export function storedLookups(stateFolder: string): FindLookup {
   let find: FindLookup | undefined;
   const read = (): FindLookup => {
@@ -29,7 +35,10 @@ export function storedLookups(stateFolder: string): FindLookup {
   return (lookup) => (find ??= read())(lookup);
 }
 
-/** The state with the endpoints from outside, and a warning if some are not known. */
+/**
+ * Returns the state with the discovered and looked-up endpoints, and a warning if some lookups have
+ * no stored result.
+ */
 export function withLookups(
   file: string,
   state: PlainState,
@@ -39,13 +48,15 @@ export function withLookups(
   const find = storedLookups(stateFolder);
   const unknown = new Set<string>();
   const expanded = expandPools(state, (lookup) => {
-    const found = find(lookup);
-    // A CNAME is answered without its addresses.
-    if (found === null && !isOnlyProbed(state, lookup)) unknown.add(lookupText(lookupKey(lookup)));
-    return found;
+    const result = find(lookup);
+    // A CNAME target is answered without its addresses, so its lookup is not missed.
+    if (result === null && !isOnlyProbed(state, lookup)) unknown.add(lookupText(lookupKey(lookup)));
+    return result;
   });
+
   const limited = createLimiter()(expanded, signingOf(node)).state;
   if (unknown.size === 0) return { state: limited, faults: [] };
+
   const more = unknown.size > NAMED_MAX ? ` and ${unknown.size - NAMED_MAX} more` : "";
   const detail = `no server has stored a lookup result in ${stateFolder} for ${[...unknown].slice(0, NAMED_MAX).join(", ")}${more}, so this command does not know their endpoints`;
   return {
@@ -54,22 +65,31 @@ export function withLookups(
   };
 }
 
-/** For reports that have no findings. */
+/** Returns the warnings about missing lookups, for reports that have no list of faults. */
 export function lookupWarnings(faults: readonly Fault[]): { readonly warnings?: string[] } {
-  const own = faults.filter(({ key }) => key === "CONFIG_NOT_LOOKED_UP");
-  return own.length === 0 ? {} : { warnings: [...new Set(own.map(({ detail }) => detail))] };
+  const missing = faults.filter(({ key }) => key === "CONFIG_NOT_LOOKED_UP");
+  return missing.length === 0
+    ? {}
+    : { warnings: [...new Set(missing.map(({ detail }) => detail))] };
 }
 
 const targetNames = new WeakMap<PlainState, ReadonlySet<string | null>>();
 
+/**
+ * Whether the name is only a CNAME target of endpoints, whose addresses are needed for probes but
+ * not for answers.
+ */
 function isOnlyProbed(state: PlainState, lookup: Parameters<FindLookup>[0]): boolean {
   if (lookup.kind !== "host") return false;
+
   if (!targetNames.has(state)) {
-    const all = state.pools.flatMap(({ endpoints }) => endpoints);
-    const hosts = new Set(all.map(({ host }) => host));
+    const allEndpoints = state.pools.flatMap(({ endpoints }) => endpoints);
+    const hosts = new Set(allEndpoints.map(({ host }) => host));
     targetNames.set(
       state,
-      new Set(all.map(({ target }) => target).filter((one) => !hosts.has(one!))),
+      new Set(
+        allEndpoints.map(({ target }) => target).filter((targetName) => !hosts.has(targetName!)),
+      ),
     );
   }
   return targetNames.get(state)!.has(lookup.name);

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The zones and steering resources of the store on top of a configuration, for offline commands. */
+/**
+ * Applies the zones and steering resources of the store to a configuration, for commands that run
+ * without a server. An export is a configuration that was written with the changes of the API in
+ * it.
+ */
 
 import { dirname, resolve } from "node:path";
 import { type Fault, fault } from "../../base/common/faults.ts";
@@ -25,7 +29,7 @@ import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
 import { withStoredKeys } from "./stored-keys.ts";
 import { createStoredZones } from "./stored-zones.ts";
 
-/** `node` is asked each time, since a reload may change the location of the server. */
+/** `node` is called each time, since a reload may change the location of the server. */
 export function combineContext(configFile: string, node: () => NodeConfig): CombineContext {
   const folder = dirname(resolve(configFile));
   return {
@@ -46,14 +50,14 @@ export interface Stored {
   readonly state: PlainState;
   /** Null if no steering resource was changed by API. */
   readonly merged: Merged | null;
-  /** Of a zone of the API. */
+  /** The settings of a zone of the API, or null for any other. */
   settingsOf(apex: string): ZoneSettings | null;
   exportedOf(apex: string): Exported | undefined;
-  /** Zones of the files that the API has deleted. It may have made them again. */
+  /** Zones of the files that the API has deleted. It may have created them again. */
   readonly deleted: readonly string[];
-  /** Settings of zones that give way to these files. */
+  /** One line for each zone setting of the API that these files override. */
   readonly overridden: readonly string[];
-  /** The highest number that an export has had, one that was rolled back too. */
+  /** The highest number of any export, including one that was rolled back. */
   readonly lastExport: number;
 }
 
@@ -63,6 +67,7 @@ export function readStored(configFile: string, loaded: LastGood, reader: StoreRe
   const error = (fields: object): never => {
     throw new Error((fields as { readonly reason: string }).reason);
   };
+
   const { stateFolder } = node;
   const zones = createStoredZones({
     reader: () => reader,
@@ -72,11 +77,13 @@ export function readStored(configFile: string, loaded: LastGood, reader: StoreRe
   });
   const state = plainState(withStoredKeys(zones, () => reader).extend(loaded.state));
   const settingsOf = (apex: string) => zones.rowOf(apex)?.settings ?? null;
+
   const overrides = createOverridesAfterExport(() => reader)(readOverrides(reader), state);
   const lastExport = overrides.rows
     .values()
     .flatMap(({ taken = [] }) => taken)
-    .reduce((last, one) => Math.max(last, one.exportNumber), zones.lastExport());
+    .reduce((last, exported) => Math.max(last, exported.exportNumber), zones.lastExport());
+
   const ofZones = {
     lastExport: Math.max(lastExport, state.exportNumber ?? 0),
     settingsOf,
@@ -86,13 +93,17 @@ export function readStored(configFile: string, loaded: LastGood, reader: StoreRe
       .filter((apex) => isDeleted(loaded.state, zones.rowOf(apex))),
     overridden: [...zones.unsettled.keys()].flatMap(zones.overriddenOf),
   };
+
   if (overrides.rows.size === 0) return { state, merged: null, ...ofZones };
   const context = combineContext(configFile, () => node);
   const merged = merge(viewOfFiles(state), overrides, revision, context);
   return { state: plainState(withCombined(state, merged)), merged, ...ofZones };
 }
 
-/** The same from a state folder, with a warning for each change by API that these files override. */
+/**
+ * Like `readStored`, but opens the store in a state folder. It adds a warning for each change by
+ * API that these files override.
+ */
 export function withStored(
   configFile: string,
   loaded: LastGood,

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The rows of all zones in memory, and how one row and the files together make a zone. stored-zones.ts keeps the cache
- * for the files in force, and stored-zone-preview.ts makes copies of it for other files.
+ * Holds the settings rows of all zones of the API in memory, and resolves each zone from its row
+ * and the configuration files. stored-zones.ts keeps the cache for the files in force, and
+ * stored-zone-preview.ts copies it for other files. An export is a configuration that was written
+ * with the API's zones in it. A row is "unsettled" while a change of the files has yet to be
+ * written to it.
  */
 
 import { join } from "node:path";
@@ -28,13 +31,16 @@ export interface ZoneCache {
   readonly stateFolder: string;
   /** By apex, as the store has them. */
   readonly rows: Map<string, StoredZone>;
-  /** The last argument and result of `extend`. */
+  /** The last argument (`given`, the state from the files) and result of `StoredZones.extend`. */
   last: { readonly given: DesiredState; readonly state: DesiredState } | null;
   /** By the text of the settings: zones with equal settings share the result. */
   readonly decoded: Map<string, DecodedSettings>;
-  /** By apex: the rows that the files have changed, as the store is to get them. */
+  /** By apex: the rows that must be rewritten because of the files, with their new contents. */
   readonly unsettled: Map<string, StoredZone>;
-  /** By apex: changes that the export in the files has not seen, until their rows are settled. */
+  /**
+   * By apex: the changes that were made after the export in the files, until their rows are
+   * settled.
+   */
   later: Map<string, LaterZone>;
   /** By apex: the error of a zone that refers to a key, remote or signing policy that the files lack. */
   readonly broken: Map<string, string>;
@@ -45,7 +51,10 @@ export const COPIES_FOLDER = "zones/api";
 
 export const NO_ROW: StoredZone = { settings: null, attributes: {} };
 
-/** Stands in for the row of a served zone while the store cannot be read. */
+/**
+ * The substitute for the row of a served zone while the store cannot be read. It allows no
+ * transfers and updates.
+ */
 const CLOSED_ROW: StoredZone = {
   settings: { allowTransfer: [], allowUpdate: [], notify: [] },
   attributes: {},
@@ -53,7 +62,10 @@ const CLOSED_ROW: StoredZone = {
 
 const standIns = new WeakSet([CLOSED_ROW]);
 
-/** `allowQuery` is the list that the table has. Without it a private zone would become public. */
+/**
+ * Creates such a substitute row. `allowQuery` is the list that the table has. Without it a private
+ * zone would become public.
+ */
 export function createStandIn(allowQuery: ZoneSettings["allowQuery"]): StoredZone {
   if (allowQuery === undefined) return CLOSED_ROW;
 
@@ -64,7 +76,10 @@ export function createStandIn(allowQuery: ZoneSettings["allowQuery"]): StoredZon
 
 const NO_STEERED_NAMES: Zone["steered"] = [];
 
-/** The zone of this name beside these files, if there is one. Also updates its entries in `unsettled` and `broken`. */
+/**
+ * Resolves the zone with this apex from the files and its row. Undefined if there is no such zone.
+ * Also updates its entries in `unsettled` and `broken`.
+ */
 export function resolveZone(cache: ZoneCache, files: DesiredState, apex: string): Zone | undefined {
   const stored = findRow(cache, files, apex);
   const inFiles = zoneOfFiles(files, apex, stored);
@@ -97,7 +112,7 @@ export function resolveZone(cache: ZoneCache, files: DesiredState, apex: string)
   return dnssec === undefined ? zone : { ...zone, dnssec };
 }
 
-/** The same for several names, as changes to a list of zones. */
+/** Resolves several zones, and returns them as changes to a list of zones. */
 export function resolveZones(cache: ZoneCache, files: DesiredState, apexes: Iterable<string>) {
   const removed: string[] = [];
   const put: Zone[] = [];
@@ -149,14 +164,15 @@ export function findLaterZones(
     for (const apex of keysInExport(reader(), files, ZONES_SCOPE, prefix)) {
       const row = rows.get(apex) ?? NO_ROW;
       const zone = zoneAt(files, apex);
-      const seen = { settings: row.settings ?? {}, wasDeleted: false };
+      const atExport = { settings: row.settings ?? {}, wasDeleted: false };
       if (!zone && row.settings !== null && !row.wasExported)
-        later.set(apex, { ...seen, isTakenOut: true });
-      else if (isEditedIn(files, zone, row)) later.set(apex, { ...seen, isEdited: true });
+        later.set(apex, { ...atExport, isTakenOut: true });
+      else if (isEditedIn(files, zone, row)) later.set(apex, { ...atExport, isEdited: true });
     }
     return later;
   } catch {
-    // unreadable-keeps-zones. The error is logged where the rows are read.
+    // A store that cannot be read removes no zone (unreadable-keeps-zones). The error is logged
+    // where the rows are read.
     return new Map();
   }
 }

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What other files than those in force would do to the zones of the API: for a review, and during a rollout. */
+/**
+ * Predicts what other configuration files would do to the zones of the API: which zones would end,
+ * and which settings would be overridden. This is used by reviews, and during a rollout.
+ * stored-zone-cache.ts explains the terms.
+ */
 
 import { sameValue } from "../../base/common/same-value.ts";
 import { withChanges } from "../../base/common/sorted-list.ts";
@@ -89,7 +93,11 @@ export function previewZones(cache: ZoneCache, next: DesiredState): ZonesPreview
   return { state, ended, overridden: [...lines] };
 }
 
-/** `state`: as it would be served with `files`. An edit of the export in force has seen what that export serves. */
+/**
+ * Lists the settings that are lost because `files` are another export than that in force. `state`
+ * is what would be served with `files`. An edit of the export in force loses nothing here, since it
+ * was made with knowledge of what that export serves.
+ */
 function listLostToOtherExport(
   trial: ZoneCache,
   files: DesiredState,
@@ -104,7 +112,8 @@ function listLostToOtherExport(
       return lostAfterExport(files, apex, findRow(trial, files, apex) ?? NO_ROW, versions);
     });
   } catch {
-    // unreadable-keeps-zones. The error is logged where the rows are read.
+    // A store that cannot be read removes no zone (unreadable-keeps-zones). The error is logged
+    // where the rows are read.
     return [];
   }
 }
@@ -151,20 +160,21 @@ export function listRolloutLosses(
 ): string[] {
   const { before, after } = request;
   const { apex } = after;
-  const theirs = previewZone(cache, staged, apex);
+  const stagedZone = previewZone(cache, staged, apex);
 
   // The revision has a zone of this name that the API has deleted. The new zone stays, and that one is ignored.
   const isReplaced =
-    !theirs || isDeleted(staged, { settings: null, ...deletionIn(cache.rows.get(apex)) });
+    !stagedZone || isDeleted(staged, { settings: null, ...deletionIn(cache.rows.get(apex)) });
   if (!before && isReplaced && zoneAt(staged, apex)) return [ignoredZoneText(apex)];
 
-  if (theirs === undefined) return before ? [lostToRolloutText(`removes the zone ${apex}`)] : [];
-  // It can differ only by other `zoneDefaults`, which override nothing.
-  if (theirs.isFromApi) return [];
+  if (stagedZone === undefined)
+    return before ? [lostToRolloutText(`removes the zone ${apex}`)] : [];
+  // A zone of the API can differ only by other `zoneDefaults`, which override nothing.
+  if (stagedZone.isFromApi) return [];
 
   const fields = new Set([
-    ...contestedFields(staged, before, after, theirs),
-    ...tryPromotion(cache, staged, request),
+    ...contestedFields(staged, before, after, stagedZone),
+    ...listFieldsLostAtPromotion(cache, staged, request),
   ]);
   return [...fields].map((field) => lostToRolloutText(`replaces ${field} of the zone ${apex}`));
 }
@@ -173,7 +183,7 @@ export function listRolloutLosses(
  * The fields of a request that the merge with `staged` drops. The served values cannot show them all: the staged files
  * may have been edited to the value that the API has set before, and that edit conflicts with the next change.
  */
-function tryPromotion(
+function listFieldsLostAtPromotion(
   cache: ZoneCache,
   staged: DesiredState,
   { before, after, writes }: ZoneRequest,

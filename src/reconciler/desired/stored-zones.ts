@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Adds the zones that were made by API to those of the configuration. Each has a row in the store with its settings.
- * Its records are other rows (src/state/store/zone-rows.ts). This file follows the store and the files, and
- * stored-zone-cache.ts makes each zone.
+ * Adds the zones that were created by API to those of the configuration. Each has a row in the
+ * store with its settings. Its records are other rows (src/state/store/zone-rows.ts). This file
+ * tracks the changes of the store and the files, and stored-zone-cache.ts resolves each zone and
+ * explains the terms.
  *
  * Invariants
  *   files-own-settings  While the files name a zone, its settings are theirs. The API cannot create a zone that they
@@ -55,15 +56,15 @@ export interface StoredZones {
   extend(state: DesiredState): DesiredState;
   /** Takes changes of the store, or reads it again after a failure. True if a row has changed. */
   take(changes: StoreChanges): boolean;
-  /** The row as it counts beside the files in force. */
+  /** The row as it applies with the files in force. */
   rowOf(apex: string): StoredZone | undefined;
-  /** By apex: the rows that the files have changed, as the store is to get them. */
+  /** By apex: the rows that must be rewritten because of the files, with their new contents. */
   readonly unsettled: ReadonlyMap<string, StoredZone>;
   /** The highest number of an export that any row knows. */
   lastExport(): number;
   /** One line for each setting that the files in force override, until the row is settled. */
   overriddenOf(apex: string): readonly string[];
-  /** What other files would do to these zones. */
+  /** Predicts the effect of other configuration files on these zones. */
   preview(next: DesiredState): ZonesPreview;
   /** Sets the files that are being rolled out; null ends the rollout. */
   stage(files: DesiredState | null): void;
@@ -123,7 +124,7 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
   let staged: DesiredState | null = null;
 
   return {
-    extend: (given) => extend(cache, given),
+    extend: (files) => applyStoredZones(cache, files),
     take: (changes) => takeChanges(cache, changes),
     rowOf: (apex) => cache.unsettled.get(apex) ?? cache.rows.get(apex),
     unsettled: cache.unsettled,
@@ -143,31 +144,31 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
       if (first === undefined) return [];
 
       const [apex, error] = first;
-      const what = "zones whose settings were made by API and do not fit the configuration";
-      return [`${what}: ${cache.broken.size}, such as ${apex} (${error})`];
+      const summary = "zones whose settings were made by API and do not fit the configuration";
+      return [`${summary}: ${cache.broken.size}, such as ${apex} (${error})`];
     },
   };
 }
 
-/** Applies the zones that the API has created, changed or deleted to `given`, the state from the files. */
-function extend(cache: LiveCache, given: DesiredState): DesiredState {
+/** Applies the zones that the API has created, changed or deleted to the state from the files. */
+function applyStoredZones(cache: LiveCache, files: DesiredState): DesiredState {
   if (cache.reading === "none") readAllRows(cache);
 
   const { last, outdated } = cache;
-  if (!isSameExport(last?.given ?? {}, given)) {
+  if (!isSameExport(last?.given ?? {}, files)) {
     const before = cache.later;
-    cache.later = findLaterZones(cache, given);
+    cache.later = findLaterZones(cache, files);
     for (const apex of [...before.keys(), ...cache.later.keys()]) outdated.add(apex);
   }
-  if (last === null && outdated.size === 0) return given;
-  if (last?.given === given && outdated.size === 0) return last.state;
+  if (last === null && outdated.size === 0) return files;
+  if (last?.given === files && outdated.size === 0) return last.state;
 
   // work-per-row: only the outdated zones are replaced in the last result.
-  if (last !== null) markOutdated(cache, last.given, given);
-  const changes = resolveZones(cache, given, outdated);
-  const zones = withChanges((last?.state ?? given).zones, changes, apexOf);
+  if (last !== null) markOutdated(cache, last.given, files);
+  const changes = resolveZones(cache, files, outdated);
+  const zones = withChanges((last?.state ?? files).zones, changes, apexOf);
   outdated.clear();
-  cache.last = { given, state: { ...given, zones } };
+  cache.last = { given: files, state: { ...files, zones } };
   return cache.last.state;
 }
 
@@ -211,7 +212,8 @@ function readAllRows(cache: LiveCache): boolean {
     cache.reading = "done";
     return hasChanged;
   } catch (error) {
-    // unreadable-keeps-zones
+    // The known rows are kept, and at a start the served zones get substitutes
+    // (unreadable-keeps-zones).
     if (cache.reading !== "failed") {
       cache.log.error({ reason: reasonOf(error) }, "the zones of the store cannot be read");
     }
@@ -223,12 +225,12 @@ function readAllRows(cache: LiveCache): boolean {
   }
 }
 
-/** Null deletes the row. False if the row is as it was. */
+/** Sets a row, or deletes it if `row` is null. Returns false if nothing has changed. */
 function setRow(cache: LiveCache, apex: string, row: StoredZone | null): boolean {
   const before = cache.rows.get(apex) ?? null;
   if (before === row || (before !== null && sameValue(before, row))) return false;
 
-  // fresh-copy
+  // A secondary that is created again gets another file, so the old copy is unused (fresh-copy).
   if (before?.copy !== undefined && before.copy !== row?.copy)
     cache.unusedCopies.push(locateCopy(cache, apex, before));
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The channel to the transfer thread: sends it the wanted transfers and each publication, also
- * after it was restarted.
+ * The control thread's channel to the transfer thread, which does zone transfers and writes the
+ * store. It sends that thread the wanted zones, each publication and requests, and sends the
+ * current state again after that thread was restarted.
  */
 import type { MessagePort } from "node:worker_threads";
 import type { Fault } from "../../base/common/faults.ts";
@@ -35,23 +36,26 @@ import { isPacked } from "../../steering/resource/steered-names.ts";
 import type { Steering } from "../../steering/resource/types.ts";
 
 export interface ControlTransfer {
-  /** A new transfer thread, or a new channel to it. */
+  /** Attaches a new transfer thread, or a new channel to it. */
   connect(port: MessagePort): void;
   /** The configuration changed. */
   configured(): void;
   /** A table was published. */
   published(): void;
-  /** Files of zones that are wanted no more: sent after the configuration. */
+  /** Passes on the files of zones that are no longer wanted. Called after `configured`. */
   forget(files: readonly string[]): void;
-  /** An operator asks. */
+  /** Passes on an operator's command for a zone. */
   ask(apex: string, action: TransferAction): void;
-  /** Has the primaries of these zones asked, as after a NOTIFY. */
+  /** Has the primaries of these zones queried, as after a NOTIFY. */
   wake(zones: NotifiedZones): void;
   /** Resolves when the change is served, or refused. */
   change(apex: string, change: ZoneChange): Promise<ChangeResult>;
-  /** Rejects with a reason for people. */
+  /**
+   * Calls a method of the store in the transfer thread. Rejects with a reason that can be shown to
+   * an operator.
+   */
   store<C extends StoreCall>(call: C): Promise<StoreReturns[C["method"]]>;
-  /** This server serves so much of the store. */
+  /** Reports how much of the store this server serves. */
   progressed(progress: Progress): void;
   close(): void;
 }
@@ -62,16 +66,19 @@ export type TransferNotice = Exclude<
   { kind: "check" | "basis" | "served" | "changed" | "store-returned" }
 >;
 
-/** What control does upon the words of the transfer thread. */
+/** The control thread's handlers for messages of the transfer thread. */
 export interface TransferHandlers {
   onReport(report: TransferNotice): void;
-  /** What is wrong with a text that is to become the file of a zone; null if there is no such zone. */
+  /** Checks a received text that is to become the file of a zone. Null if there is no such zone. */
   check(apex: string, text: ReceivedText, value?: ReceivedValue): Promise<readonly Fault[]> | null;
-  /** What a change of a zone can be prepared against, or why there is nothing. */
+  /**
+   * Returns the basis that a change of the zone can be prepared against, or the reason why there is
+   * none.
+   */
   basisOf(apex: string): Promise<ZoneBasis | string>;
-  /** Whether the table has the zone as its source says, once what is under way is published. */
+  /** Whether the table has the zone's current data, once the work in progress is published. */
   isServed(apex: string): Promise<boolean>;
-  /** There is work, but no transfer thread: called until there is a channel. */
+  /** Called when there is work but no transfer thread, until a channel is connected. */
   onNeeded(): void;
 }
 
@@ -84,8 +91,8 @@ const TIMEOUT = { ms: CHANGE_MS_MAX, error: `the transfer thread did not answer$
 const LOST = { value: null, error: `the transfer thread was restarted${MAYBE}` };
 
 /**
- * `wanted` gives null before the first configuration. `zones` are the same zones as they are
- * configured: while there is no transfer thread, nothing is made for it.
+ * `wanted` returns null before the first configuration. `zones` returns the same zones as
+ * configured, so that `wanted` need not be computed while there is no transfer thread.
  */
 export function createControlTransfer(
   wanted: () => TransferWanted | null,
@@ -95,37 +102,44 @@ export function createControlTransfer(
   let link: MessagePort | null = null;
   let progress: TransferOrder | null = null;
   const pending = createPending({ timeout: TIMEOUT });
+
   const receive = async (port: MessagePort, report: TransferReport): Promise<void> => {
     if (report.kind === "changed") pending.settle({ id: report.id, value: report.result });
     else if (report.kind === "store-returned") pending.settle(report);
-    else await answer(port, report, handlers);
+    else await handleTransferReport(port, report, handlers);
   };
+
   const post = (order: TransferOrder): void => link?.postMessage(order);
-  /** Orders that wait for a transfer thread: they are sent only once. */
+  /** Orders that wait for a transfer thread. Unlike the state, they are sent only once. */
   const waiting: TransferOrder[] = [];
-  const insist = (order: TransferOrder): void => {
+  const postOrQueue = (order: TransferOrder): void => {
     if (link !== null) post(order);
     else {
       waiting.push(order);
       handlers.onNeeded();
     }
   };
-  /** What the other end has: a reload mostly wants the same again. */
+
+  /**
+   * The state that the transfer thread already has. A reload usually leaves most of it unchanged.
+   */
   let sent: TransferWanted | null = null;
-  const needing = createFilter<TransferZone>(apexOf, (zone) => needsTransfer([zone]));
+  const filterTransferZones = createFilter<TransferZone>(apexOf, (zone) => needsTransfer([zone]));
   const orders = {
     configured: () => {
       if (link === null) {
-        if (needing(zones()).size > 0) handlers.onNeeded();
+        if (filterTransferZones(zones()).size > 0) handlers.onNeeded();
         return;
       }
-      const now = wanted();
-      if (now === null || now === sent) return;
-      post(orderFor(sent, now));
-      sent = now;
+
+      const current = wanted();
+      if (current === null || current === sent) return;
+      post(createUpdateOrder(sent, current));
+      sent = current;
     },
     published: () => post({ kind: "published" }),
   };
+
   return {
     ...orders,
     connect(port) {
@@ -133,21 +147,22 @@ export function createControlTransfer(
       link?.close();
       link = port;
       sent = null;
+
       port.on("message", (report: TransferReport) => void receive(port, report));
       orders.configured();
       orders.published();
       if (progress !== null) post(progress);
       for (const order of waiting.splice(0)) post(order);
     },
-    forget: (files) => insist({ kind: "forget", files }),
-    ask: (apex, action) => insist({ kind: "zone", apex, action }),
-    // A new transfer thread asks all primaries anyway.
+    forget: (files) => postOrQueue({ kind: "forget", files }),
+    ask: (apex, action) => postOrQueue({ kind: "zone", apex, action }),
+    // This is not queued, because a new transfer thread queries all primaries anyway.
     wake: (notified) => post({ kind: "notified", zones: notified }),
     change: (apex, change) =>
       pending
-        .request<ChangeResult>((id) => insist({ kind: "change", id, apex, change }))
+        .request<ChangeResult>((id) => postOrQueue({ kind: "change", id, apex, change }))
         .catch(({ message }) => ({ outcome: "unavailable", reason: message, serial: 0 })),
-    store: (call) => pending.request((id) => insist({ kind: "store-call", id, call })),
+    store: (call) => pending.request((id) => postOrQueue({ kind: "store-call", id, call })),
     progressed(next) {
       progress = { kind: "store-progress", progress: next };
       post(progress);
@@ -159,7 +174,7 @@ export function createControlTransfer(
   };
 }
 
-async function answer(
+async function handleTransferReport(
   port: MessagePort,
   report: Exclude<TransferReport, { kind: "changed" | "store-returned" }>,
   handlers: TransferHandlers,
@@ -172,6 +187,7 @@ async function answer(
     const isServed = await handlers.isServed(report.apex);
     return port.postMessage({ kind: "served", id: report.id, isServed } satisfies TransferOrder);
   }
+
   if (report.kind !== "check") return handlers.onReport(report);
   const { id, apex, text, value } = report;
   const faults = await handlers.check(apex, text, value);
@@ -181,27 +197,33 @@ async function answer(
 /** If more zones differ, and more than half of them, all are sent. */
 const CHANGED_ZONES_MAX = 256;
 
-/** What brings a thread that has `sent` up to date. */
-function orderFor(sent: TransferWanted | null, wanted: TransferWanted): TransferOrder {
-  const whole = (): TransferOrder => ({
+/**
+ * Creates the message that brings a thread from `sent` to `wanted`: only the changed zones if they
+ * are few, and otherwise all.
+ */
+function createUpdateOrder(sent: TransferWanted | null, wanted: TransferWanted): TransferOrder {
+  const createFullOrder = (): TransferOrder => ({
     kind: "wanted",
     wanted: { ...wanted, zones: [...wanted.zones] },
   });
-  if (sent?.keys !== wanted.keys || sent.remotes !== wanted.remotes) return whole();
-  if (sent.resolvers !== wanted.resolvers) return whole();
+
+  if (sent?.keys !== wanted.keys || sent.remotes !== wanted.remotes) return createFullOrder();
+  if (sent.resolvers !== wanted.resolvers) return createFullOrder();
+
   const changes = changesOf(sent.zones, wanted.zones, apexOf);
   const count = changes.removed.length + changes.put.length;
   const isFew = count <= Math.max(CHANGED_ZONES_MAX, wanted.zones.length / 2);
   const aliases = sent.aliases === wanted.aliases ? {} : { aliases: wanted.aliases ?? new Map() };
-  if (!isFew) return whole();
+  if (!isFew) return createFullOrder();
 
-  // One more name must not cost a copy of all others.
+  // Only the changed pages of steered names are sent, so that one more name does not cost a copy of
+  // all others.
   const names = new Map<string, SentPages<Steering>>();
   const put = changes.put.map((zone) => {
     const { steeredNames = [], ...rest } = zone;
-    const known = findRow(sent.zones, zone.apex, apexOf)?.steeredNames ?? [];
-    if (!isPacked(known) || !isPacked(steeredNames)) return zone;
-    names.set(zone.apex, omitKnownPages(known, steeredNames));
+    const sentNames = findRow(sent.zones, zone.apex, apexOf)?.steeredNames ?? [];
+    if (!isPacked(sentNames) || !isPacked(steeredNames)) return zone;
+    names.set(zone.apex, omitKnownPages(sentNames, steeredNames));
     return rest;
   });
   return { kind: "wanted-zones", changes: { ...changes, put }, names, ...aliases };

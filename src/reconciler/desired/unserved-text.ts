@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Why a server does not serve what its files say, in the words of `/readyz` and of a reload. */
+/**
+ * Texts that explain why a server does not serve what is configured, for `/readyz` and the reply to
+ * a reload. It also formats faults as lines.
+ */
 import {
   faults as catalogue,
   type Fault,
@@ -10,7 +13,7 @@ import { STORE_FILE } from "../../state/store/database.ts";
 
 export const NO_REVISION = "the cluster has sent no revision yet";
 export const ONLY_SAVED = `${NO_REVISION}: only the saved table is served`;
-/** No failure: the signer answers, and may still be at work. */
+/** This is no failure: the signer responds, and may still be working. */
 export const NOT_ARRIVED = "its signatures have not arrived yet";
 export const JOINING =
   "this server's run-time changes are being merged into its cluster, and it serves its previous data until that is done";
@@ -23,13 +26,18 @@ export function refusedText(hasLastGood: boolean): string {
     : "the configuration was refused and there is no last good one: only the saved table is served, without transfers";
 }
 
-/** Why a zone is served without signatures. Without an apex: any zone of the files. */
+/**
+ * Explains why a zone is served without signatures. Without an apex, it covers all zones of the
+ * files.
+ */
 export function keylessLines(
   keys: { whyUnsaved(apex?: string): Fault | null; missed(): readonly string[] },
   apex?: string,
 ): string[] {
   const unsaved = keys.whyUnsaved(apex);
-  const [first, ...more] = keys.missed().filter((one) => one === (apex ?? one));
+  const [first, ...more] = keys
+    .missed()
+    .filter((missedApex) => missedApex === (apex ?? missedApex));
   if (unsaved !== null) return [faultLine(unsaved)];
   const zones = more.length === 0 ? `${first} has` : `${first} and ${more.length} more zones have`;
   return first === undefined ? [] : [`${zones} no keys yet: see azimuth dnssec status`];
@@ -38,17 +46,17 @@ export function keylessLines(
 /** `file:line:column severity CODE detail`, on one line. */
 export function faultLine({ key, place, detail }: Fault): string {
   const { severity } = catalogue[key];
-  const at = place.line === 0 ? place.file : `${place.file}:${place.line}:${place.column}`;
-  return `${at} ${severity} ${key} ${detail}`.trim();
+  const location = place.line === 0 ? place.file : `${place.file}:${place.line}:${place.column}`;
+  return `${location} ${severity} ${key} ${detail}`.trim();
 }
 
 /** `file:line:column: detail`, for people. */
 export function faultText({ place, detail }: Fault): string {
-  const at = place.line === 0 ? place.file : `${place.file}:${place.line}:${place.column}`;
-  return at === "" || detail.startsWith(at) ? detail : `${at}: ${detail}`;
+  const location = place.line === 0 ? place.file : `${place.file}:${place.line}:${place.column}`;
+  return location === "" || detail.startsWith(location) ? detail : `${location}: ${detail}`;
 }
 
-/** Whether a change of rows may repair it. */
+/** Whether a change of the zone's rows may repair the fault. */
 export function mayBeOfRows(fault: Fault): boolean {
   const { key, place } = fault;
   const isRelated = place.file === STORE_FILE || key === "ZONE_STORE_UNREADABLE";

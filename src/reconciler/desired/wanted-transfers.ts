@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The parts of the configuration that the transfer thread needs: keys with their secrets, other
- * servers, the access rules of each zone, and the records that replace steered names in transfers.
+ * Derives from the configuration what the transfer thread needs: keys with their secrets, other
+ * servers, the access rules of each zone, and flattened records. Those are the plain records that
+ * replace steered names in a transfer to a secondary that cannot steer.
  */
 
 import { aliasOf, isHidden } from "../../base/common/alias-id.ts";
@@ -29,14 +30,17 @@ import {
 } from "../../steering/rules/flatten.ts";
 import { listOrders, type Orders } from "../../steering/rules/orders.ts";
 
-/** `keys` are those of the state, as the keyring has them. */
+/**
+ * Builds the whole description for the transfer thread. `keys` are the state's keys with their
+ * secrets, from the keyring.
+ */
 export function wantedOf(
   state: DesiredState,
   keys: readonly WantedKey[],
   resolvers: readonly string[] = [],
   orders = listOrders(state.pops),
 ): TransferWanted {
-  const zones = wantedZones(state, orders, state.zones);
+  const zones = describeZones(state, orders, state.zones);
   const absentKeys = listAbsentKeys(state, keys);
   return {
     keys,
@@ -56,19 +60,20 @@ function listAbsentKeys(state: DesiredState, keys: readonly WantedKey[]) {
 
 const NOT_FLATTENED: WantedZone["flattened"] = [];
 
-function wantedZones(
+function describeZones(
   state: DesiredState,
   orders: Orders,
   zones: Iterable<Zone>,
 ): readonly WantedZone[] {
   let policies: ReadonlyMap<string, Policy> | null = null;
-  const made = new Map<string, Choice>();
+  const choices = new Map<string, Choice>();
   const choiceFor = (id: string): Choice => {
     policies ??= new Map(state.policies.map((policy) => [policy.id, policy]));
-    const known = made.get(id) ?? choiceOf({ pools: state.pools, orders }, policies, id);
-    made.set(id, known);
-    return known;
+    const choice = choices.get(id) ?? choiceOf({ pools: state.pools, orders }, policies, id);
+    choices.set(id, choice);
+    return choice;
   };
+
   return Array.from(zones, (zone) => ({
     apex: zone.apex,
     file: zone.file,
@@ -79,30 +84,36 @@ function wantedZones(
     ...(replacesSignatures(zone) && { dropsSignatures: true as const }),
     ...(zone.isFromStore === true ? { isFromStore: true } : {}),
     ...(zone.forward === undefined ? {} : { forward: zone.forward }),
-    flattened: isFlattened(zone) ? flatten(zone, choiceFor) : NOT_FLATTENED,
+    flattened: isFlattened(zone) ? flattenSteeredNames(zone, choiceFor) : NOT_FLATTENED,
   }));
 }
 
-interface Wants {
+/** The inputs and the result of the last call. */
+interface LastWanted {
   readonly state: DesiredState;
   readonly orders: Orders;
   readonly wanted: TransferWanted;
 }
 
-/** The same value as long as state and keys are the same: so the receiver can compare by identity. */
+/**
+ * Returns an incremental `wantedOf`. Its result is the same object as long as state and keys are
+ * the same, so callers can compare by identity.
+ */
 export function createWants(): typeof wantedOf {
-  let before: Wants | null = null;
-  const flattened = createFilter(apexOf, isFlattened);
+  let before: LastWanted | null = null;
+  const filterFlattened = createFilter(apexOf, isFlattened);
   return (state, keys, resolvers = [], orders = listOrders(state.pops)) => {
-    const steered = flattened(state.zones);
+    const flattenedZones = filterFlattened(state.zones);
     const isAlike =
       sameValue(before?.wanted.keys, keys) &&
       sameValue(before?.wanted.absentKeys ?? [], listAbsentKeys(state, keys)) &&
       sameValue(before?.wanted.resolvers ?? [], resolvers);
     const kept = isAlike ? before : null;
+
     let wanted =
-      (kept && editedWants(kept, state, orders, steered)) ??
+      (kept && updateWanted(kept, state, orders, flattenedZones)) ??
       wantedOf(state, keys, resolvers, orders);
+
     const aliases = transferredAliases(state, orders);
     if (aliases !== (wanted.aliases ?? NO_ALIASES)) wanted = { ...wanted, aliases };
     before = { state, orders, wanted };
@@ -111,17 +122,22 @@ export function createWants(): typeof wantedOf {
 }
 
 const NO_ALIASES: AliasRecords = new Map();
-const aliasesOf = new WeakMap<
+const aliasRecordsCache = new WeakMap<
   object,
   Pick<DesiredState, "pools"> & { orders: Orders; records: AliasRecords }
 >();
 
-/** The same object for the same pools, policies and orders. */
+/**
+ * The addresses that transfers carry for each hidden ALIAS policy. Returns the same object for the
+ * same pools, policies and orders.
+ */
 export function transferredAliases(state: DesiredState, orders: Orders): AliasRecords {
   const { pools, policies } = state;
   if (!isHidden(policies.at(-1)?.id ?? "")) return NO_ALIASES;
-  const known = aliasesOf.get(policies);
-  if (known?.pools === pools && known.orders === orders) return known.records;
+
+  const cached = aliasRecordsCache.get(policies);
+  if (cached?.pools === pools && cached.orders === orders) return cached.records;
+
   const byId = new Map(policies.map((policy) => [policy.id, policy]));
   const entries = policies.flatMap(({ id }) => {
     const type = aliasOf(id)?.type;
@@ -132,44 +148,53 @@ export function transferredAliases(state: DesiredState, orders: Orders): AliasRe
     );
     return addresses.size === 0 ? [] : [[id, { ttl, addresses: [...addresses].sort() }] as const];
   });
-  aliasesOf.set(policies, { pools, orders, records: new Map(entries) });
-  return aliasesOf.get(policies)!.records;
+
+  aliasRecordsCache.set(policies, { pools, orders, records: new Map(entries) });
+  return aliasRecordsCache.get(policies)!.records;
 }
 
-/** Null if the remotes have changed. Zones that a change does not concern stay. */
-function editedWants(
-  { state: before, orders: earlierOrders, wanted }: Wants,
+/**
+ * Updates the last result, and keeps the zones that the change does not concern. Returns null if
+ * the remotes have changed.
+ */
+function updateWanted(
+  { state: before, orders: earlierOrders, wanted }: LastWanted,
   state: DesiredState,
   orders: Orders,
   allFlattened: ReadonlyMap<string, Zone>,
 ): TransferWanted | null {
   if (!sameValue(before.remotes, state.remotes)) return null;
+
   const { removed, put } = zoneChanges(before, state);
   const isSameSteering = before.policies === state.policies && before.pools === state.pools;
   const flattened = isSameSteering && orders === earlierOrders ? [] : allFlattened.values();
-  const fresh = wantedZones(state, orders, [...put, ...flattened]);
+  const fresh = describeZones(state, orders, [...put, ...flattened]);
   const zones = withChanges(wanted.zones, { removed, put: fresh }, apexOf);
   return zones === wanted.zones ? wanted : { ...wanted, zones };
 }
 
-/** Costs what differs from the list that it was given last. */
+/** This filter is incremental: it examines only the zones that differ from its last list. */
 const flattenedOf = createFilter(apexOf, isFlattened);
 
-/** The zones whose steered names are other records in a transfer after a change of steering. */
+/** The zones whose flattened records differ between the two states. */
 export function reflattenedZones(before: DesiredState, after: DesiredState): readonly string[] {
-  const [old, now] = [before, after].map((state) => {
-    const zones = wantedZones(state, listOrders(state.pops), flattenedOf(state.zones).values());
+  const [old, current] = [before, after].map((state) => {
+    const zones = describeZones(state, listOrders(state.pops), flattenedOf(state.zones).values());
     return new Map(zones.map(({ apex, flattened }) => [apex, flattened]));
   });
-  const apexes = new Set([...old!.keys(), ...now!.keys()]);
+
+  const apexes = new Set([...old!.keys(), ...current!.keys()]);
   return [...apexes].filter((apex) =>
-    differences(old!.get(apex) ?? [], now!.get(apex) ?? []).some(
-      ([, was, is]) => was?.length || is?.length,
+    differences(old!.get(apex) ?? [], current!.get(apex) ?? []).some(
+      ([, oldRecords, newRecords]) => oldRecords?.length || newRecords?.length,
     ),
   );
 }
 
-/** The zones whose secondaries need other records of steered names, and get no new serial for them. */
+/**
+ * The zones whose secondaries need new flattened records, but whose serial does not rise for that
+ * change.
+ */
 export function resentZones(before: DesiredState, after: DesiredState): string[] {
   const isSent = (state: DesiredState, apex: string): boolean =>
     (zoneAt(state, apex)?.transfer.allowTransfer.length ?? 0) > 0;
@@ -191,7 +216,7 @@ function withoutDrains(state: DesiredState): DesiredState {
   return { ...state, pools, pops: state.pops.map(undrain) };
 }
 
-function flatten(zone: Zone, choiceFor: (policy: string) => Choice): Flattened {
+function flattenSteeredNames(zone: Zone, choiceFor: (policy: string) => Choice): Flattened {
   return mapValues(packedNames(zone.steered), (steering) =>
     steering.flatMap(({ types, policy }) => {
       const { listSent, ttlSecs: ttl } = choiceFor(policy);
