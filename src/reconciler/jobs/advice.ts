@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Warnings that need a configuration and its compiled maps: missing failover, idle POPs, limits
- * that are almost reached.
+ * Finds "advice": the warnings that need a configuration and its compiled maps, such as missing
+ * failover, idle POPs, and limits that are almost reached.
  *
  * `azimuth check` reports all of them. A server logs each one once, so that a reload does not
  * repeat known warnings. It does so some time after a publication, because neither the first answer
@@ -34,11 +34,11 @@ const adviceByState = new WeakMap<
  * state.
  */
 export function adviceOn(state: DesiredState, maps: Maps, placeOf: PlaceOf): readonly Fault[] {
-  const known = adviceByState.get(state);
+  const cached = adviceByState.get(state);
   const isSame =
-    known?.maps.size === maps.size &&
-    maps.entries().every(([id, { regions }]) => known.maps.get(id)?.regions === regions);
-  if (isSame) return known.faults;
+    cached?.maps.size === maps.size &&
+    maps.entries().every(([id, { regions }]) => cached.maps.get(id)?.regions === regions);
+  if (isSame) return cached.faults;
 
   const faults = findAdvice(state, maps, placeOf);
   // The core changes `maps` in place, so the cache needs a copy to compare with.
@@ -48,11 +48,11 @@ export function adviceOn(state: DesiredState, maps: Maps, placeOf: PlaceOf): rea
 }
 
 /** Leaves out the hidden resources of ALIAS records, which an operator cannot edit. */
-function findAdvice(whole: DesiredState, maps: Maps, placeOf: PlaceOf): readonly Fault[] {
+function findAdvice(fullState: DesiredState, maps: Maps, placeOf: PlaceOf): readonly Fault[] {
   const isShown = ({ id }: { readonly id: string }): boolean => !isHidden(id);
-  const pops = whole.pops.filter(isShown);
-  const pools = whole.pools.filter(isShown);
-  const state = { ...whole, pops, pools, policies: whole.policies.filter(isShown) };
+  const pops = fullState.pops.filter(isShown);
+  const pools = fullState.pools.filter(isShown);
+  const state = { ...fullState, pops, pools, policies: fullState.policies.filter(isShown) };
 
   const regions = new Map([...maps].map(([id, map]) => [id, map.regions]));
   const regionCounts = new Map([...regions].map(([id, list]) => [id, list.length]));
@@ -69,7 +69,7 @@ type UnresolvedPlace = Place & { readonly at: Parameters<PlaceOf> };
 
 /** The input and the warnings of the last call of `adviseOnFailover`. */
 interface Examined extends Pick<DesiredState, "pools" | "policies"> {
-  /** What the warnings of all policies depend on. */
+  /** The inputs that the warnings of all policies depend on. */
   readonly common: readonly unknown[];
   readonly byPolicy: Map<string, Fault[]>;
 }
@@ -94,7 +94,7 @@ function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly 
   const due = new Set(
     policies.filter(({ id }) => changed.has(id) && !inner.has(id)).flatMap(reach),
   );
-  const found = failoverFaults({
+  const warnings = failoverFaults({
     state: { ...state, policies: [...due] },
     regions,
     placeOf: (...at): UnresolvedPlace => ({ file: "", line: 0, column: 0, at }),
@@ -103,7 +103,7 @@ function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly 
   const locate = ({ place }: Fault) => (place as UnresolvedPlace).at;
   const byPolicy = last?.byPolicy ?? new Map<string, Fault[]>();
   for (const id of changed) byPolicy.delete(id);
-  for (const warning of found) {
+  for (const warning of warnings) {
     const [path] = locate(warning);
     const id = String(path[1]);
     if (changed.has(id)) getOrCompute(byPolicy, id, () => []).push(warning);
@@ -111,11 +111,11 @@ function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly 
   examined = { pools, policies, common, byPolicy };
 
   // Steered names change without their policies, so this filter is not cached.
-  let askedForIpv6: ReadonlySet<string> | undefined;
+  let ipv6Policies: ReadonlySet<string> | undefined;
   const applies = ({ key }: Fault, id: string): boolean => {
     if (key !== "STEER_IPV6_DENIAL") return true;
-    askedForIpv6 ??= listAskedForIpv6(state);
-    return askedForIpv6.has(id);
+    ipv6Policies ??= listPoliciesSteeringAaaa(state);
+    return ipv6Policies.has(id);
   };
 
   return policies
@@ -123,13 +123,13 @@ function adviseOnFailover({ state, regions, placeOf }: FailoverInput): readonly 
     .map((warning) => ({ ...warning, place: placeOf(...locate(warning)) }));
 }
 
-function listAskedForIpv6({ zones }: Pick<DesiredState, "zones">): ReadonlySet<string> {
+function listPoliciesSteeringAaaa({ zones }: Pick<DesiredState, "zones">): ReadonlySet<string> {
   const steering = [...zones].flatMap(({ steered }) => steeringIn(steered));
   return new Set(steering.flatMap(({ policy, types }) => (types.includes("AAAA") ? policy : [])));
 }
 
 export interface Adviser {
-  /** Steering was published: new advice is reported soon. */
+  /** Called after steering was published. New advice is reported after a delay. */
   published(core: ControlCore): void;
   close(): void;
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Knows which ALIAS records the zones have, in the table or on their way there, and adds their hidden
- * policies to the desired state. A server and the commands that compile offline both use it.
+ * Tracks the ALIAS records of all zones, in the table or waiting for publication, and adds their
+ * hidden policies to the desired state. An ALIAS is served as a steered name whose policy is
+ * generated, and hidden from the operator. Its "chain" is the path from its target through local
+ * zones to the addresses. A server and the commands that compile offline both use this file.
  *
  * Invariants
  *   L1  The state has a policy for each id that a zone in the table names.
@@ -48,27 +50,35 @@ export interface Aliases {
   resolved(): ReadonlyMap<string, Resolved>;
   /** Why there is no room for a new version of a zone with these policies; null if there is. */
   admit(apex: string, policies: readonly string[]): Fault | null;
-  /** A version of a zone with these policies waits now, or the zone has changed in the table. False: nothing is to be done. */
+  /**
+   * Reports that a version of the zone with these policies is waiting, or that the zone has changed
+   * in the table. Returns false if `expand` has nothing to do.
+   */
   touch(apex: string, policies: readonly string[]): boolean;
   /** Whether the chain of an ALIAS passes through this zone. */
   isPassed(apex: string): boolean;
-  /** Whether `expand` may give something else for equal arguments. */
+  /** Whether `expand` may return another result for the same arguments. */
   isOutdated(nowMs: number): boolean;
+  /** Returns `state` with the hidden pools and policies of all ALIAS records. */
   expand(state: DesiredState, world: AliasWorld): DesiredState;
 }
 
 export type AliasWorld = Omit<Outside, "subnetsOf">;
 
+/** One hidden policy, which all equal ALIAS records share. */
 interface Entry {
   readonly alias: Alias;
   /** The apexes of the zones that name it. */
   readonly users: Set<string>;
-  /** Null: to be followed again. */
+  /** The end of its chain. Null if the chain must be followed again. */
   end: ChainEnd | null;
   resolved: Resolved | null;
   /** Its chain has led to a private zone. */
   meetsPrivateZone?: true;
-  /** Until then its zone waits for the first answer. UNIX time in milliseconds; null: not begun. */
+  /**
+   * Until this UNIX time, its zone waits for the first lookup result. Null before the wait begins,
+   * and 0 after it.
+   */
   holdUntilMs: number | null;
 }
 
@@ -81,7 +91,9 @@ interface State {
   /** The reverse of `zones`: apexes by target. */
   readonly byTarget: Map<string, Set<string>>;
   readonly entries: Map<string, Entry>;
+  /** Counts the ALIAS policies of each zone against the limits. */
   readonly room: Room;
+  /** The apexes of the zones that have changed and must be examined again. */
   readonly touched: Set<string>;
   /** By apex: the entries whose chains pass through that zone. */
   readonly passing: Map<string, Set<Entry>>;
@@ -89,8 +101,9 @@ interface State {
   /** The zones that one call of `expand` has opened. */
   readonly opened: Map<string, LocalZone | null>;
   last: (WithAliases & Inputs) | null;
-  /** Entries have come or gone, or are to be followed again. */
+  /** Entries were added or removed, or their chains must be followed again. */
   isChanged: boolean;
+  /** The time at which a wait ends or a result goes stale, so that `expand` must run again. */
   dueAtMs: number;
 }
 
@@ -99,7 +112,10 @@ interface Inputs {
   readonly maps: TableImage["maps"];
 }
 
-/** A zone that serves goes on as it is while a new target is looked up. A failure ends that sooner. */
+/**
+ * How long a served zone keeps its old version while a new target is looked up. A failed lookup
+ * ends the wait sooner.
+ */
 const HOLD_MS = 10_000;
 
 const NOTHING: ReadonlyMap<string, Resolved> = new Map();
@@ -109,7 +125,7 @@ export function createAliases(
   image: State["image"],
   holdMs = HOLD_MS,
 ): Aliases {
-  const s: State = {
+  const tracker: State = {
     core,
     holdMs,
     image,
@@ -126,182 +142,230 @@ export function createAliases(
     isChanged: false,
     dueAtMs: Infinity,
   };
+
   const saved = image();
   for (const zone of saved.steering?.policyIds.some(isHidden) ? allHeaders(saved) : []) {
     const ids = policiesAt(saved, zone).filter(isHidden);
-    if (ids.length > 0) setIds(s, nameToText(apexAt(saved.views, zone)), ids, false);
+    if (ids.length > 0)
+      setZonePolicyIds(tracker, nameToText(apexAt(saved.views, zone)), ids, false);
   }
+
   return {
-    zones: s.zones,
-    byTarget: s.byTarget,
-    resolved: () => s.last?.resolved ?? NOTHING,
+    zones: tracker.zones,
+    byTarget: tracker.byTarget,
+    resolved: () => tracker.last?.resolved ?? NOTHING,
     admit(apex, policies) {
-      const detail = policies.some(isHidden) ? s.room.take(apex, policies.filter(isHidden)) : null;
+      const detail = policies.some(isHidden)
+        ? tracker.room.take(apex, policies.filter(isHidden))
+        : null;
       if (detail === null) return null;
       const file = core.zones.get(apex)?.zone.file ?? "";
       return fault("ZONE_ALIAS_LIMIT", { file, line: 0, column: 0 }, detail);
     },
     touch(apex, policies) {
-      if (s.room.has(apex) || s.passing.has(apex) || policies.some(isHidden)) s.touched.add(apex);
-      return s.touched.size > 0 || s.isChanged;
+      if (tracker.room.has(apex) || tracker.passing.has(apex) || policies.some(isHidden))
+        tracker.touched.add(apex);
+      return tracker.touched.size > 0 || tracker.isChanged;
     },
-    isPassed: (apex) => s.passing.has(apex),
+    isPassed: (apex) => tracker.passing.has(apex),
     isOutdated(nowMs) {
-      takeTouched(s);
-      const hasOtherMaps = s.last !== null && !sameMaps(s.last.maps, image().maps);
-      return s.isChanged || hasOtherMaps || nowMs >= s.dueAtMs;
+      updateTouchedZones(tracker);
+      const hasOtherMaps = tracker.last !== null && !sameMaps(tracker.last.maps, image().maps);
+      return tracker.isChanged || hasOtherMaps || nowMs >= tracker.dueAtMs;
     },
-    expand: (state, world) => expand(s, state, world),
+    expand: (state, world) => addAliasPolicies(tracker, state, world),
   };
 }
 
 const sameMaps = (a: Inputs["maps"], b: Inputs["maps"]): boolean =>
   a.length === b.length && a.every((map, i) => map === b[i]);
 
-function takeTouched(s: State): void {
-  for (const apex of s.touched) {
-    const record = s.core.zones.get(apex);
-    const zone = headerOf(s.image(), nameFromText(apex)!);
+function updateTouchedZones(tracker: State): void {
+  for (const apex of tracker.touched) {
+    const record = tracker.core.zones.get(apex);
+    const zone = headerOf(tracker.image(), nameFromText(apex)!);
     const ids = [
-      ...(zone === 0 ? [] : policiesAt(s.image(), zone)),
+      ...(zone === 0 ? [] : policiesAt(tracker.image(), zone)),
       ...(record?.waiting?.policies ?? []),
     ];
+
     const mayWait = record !== undefined && (record.inForce || record.zone.isFromApi === true);
-    setIds(s, apex, [...new Set(ids.filter(isHidden))], mayWait);
-    for (const entry of s.passing.get(apex) ?? []) entry.end = null;
-    s.isChanged = s.passing.delete(apex) || s.isChanged;
+    setZonePolicyIds(tracker, apex, [...new Set(ids.filter(isHidden))], mayWait);
+    for (const entry of tracker.passing.get(apex) ?? []) entry.end = null;
+    tracker.isChanged = tracker.passing.delete(apex) || tracker.isChanged;
   }
-  s.touched.clear();
+  tracker.touched.clear();
 }
 
-function setIds(s: State, apex: string, ids: readonly string[], mayWait: boolean): void {
-  s.room.set(apex, ids);
+function setZonePolicyIds(
+  tracker: State,
+  apex: string,
+  ids: readonly string[],
+  mayWait: boolean,
+): void {
+  tracker.room.set(apex, ids);
   for (const id of ids) {
-    if (!s.entries.has(id)) {
+    if (!tracker.entries.has(id)) {
       const holdUntilMs = mayWait ? null : 0;
       const users = new Set<string>();
-      s.entries.set(id, { alias: aliasOf(id)!, users, end: null, resolved: null, holdUntilMs });
-      s.isChanged = true;
+      tracker.entries.set(id, {
+        alias: aliasOf(id)!,
+        users,
+        end: null,
+        resolved: null,
+        holdUntilMs,
+      });
+      tracker.isChanged = true;
     }
-    const entry = s.entries.get(id)!;
+    const entry = tracker.entries.get(id)!;
     if (!entry.users.has(apex)) {
       entry.users.add(apex);
-      recheckAccess(s, entry);
+      recheckAccess(tracker, entry);
     }
   }
 
   const kept = new Set(ids);
-  for (const id of s.zones.get(apex) ?? []) {
-    const entry = s.entries.get(id)!;
+  for (const id of tracker.zones.get(apex) ?? []) {
+    const entry = tracker.entries.get(id)!;
     const { target } = entry.alias;
-    s.byTarget.get(target)?.delete(apex);
-    if (s.byTarget.get(target)?.size === 0) s.byTarget.delete(target);
-    if (!kept.has(id) && entry.users.delete(apex)) recheckAccess(s, entry);
+    tracker.byTarget.get(target)?.delete(apex);
+    if (tracker.byTarget.get(target)?.size === 0) tracker.byTarget.delete(target);
+    if (!kept.has(id) && entry.users.delete(apex)) recheckAccess(tracker, entry);
     if (entry.users.size > 0) continue;
-    s.entries.delete(id);
-    s.isChanged = true;
+    tracker.entries.delete(id);
+    tracker.isChanged = true;
   }
 
   for (const id of ids) {
-    const { target } = s.entries.get(id)!.alias;
-    s.byTarget.set(target, (s.byTarget.get(target) ?? new Set<string>()).add(apex));
+    const { target } = tracker.entries.get(id)!.alias;
+    tracker.byTarget.set(target, (tracker.byTarget.get(target) ?? new Set<string>()).add(apex));
   }
-  if (ids.length > 0) s.zones.set(apex, ids);
-  else s.zones.delete(apex);
+  if (ids.length > 0) tracker.zones.set(apex, ids);
+  else tracker.zones.delete(apex);
 }
 
 /** Whether a chain may enter a private zone depends on the zones that use it. */
-function recheckAccess(s: State, entry: Entry): void {
+function recheckAccess(tracker: State, entry: Entry): void {
   if (!entry.meetsPrivateZone) return;
   entry.end = null;
-  s.isChanged = true;
+  tracker.isChanged = true;
 }
 
-function expand(s: State, state: DesiredState, world: AliasWorld): DesiredState {
-  takeTouched(s);
-  Object.assign(s, { isChanged: false, dueAtMs: Infinity });
-  const { last } = s;
-  if (s.entries.size === 0) {
-    s.last = null;
-    s.passing.clear();
+function addAliasPolicies(tracker: State, state: DesiredState, world: AliasWorld): DesiredState {
+  updateTouchedZones(tracker);
+  Object.assign(tracker, { isChanged: false, dueAtMs: Infinity });
+  const { last } = tracker;
+
+  if (tracker.entries.size === 0) {
+    tracker.last = null;
+    tracker.passing.clear();
     return state;
   }
+
   if (last?.from.zones !== state.zones) {
-    s.passing.clear();
-    for (const entry of s.entries.values()) entry.end = null;
+    tracker.passing.clear();
+    for (const entry of tracker.entries.values()) entry.end = null;
   }
-  const { maps } = s.image();
+
+  const { maps } = tracker.image();
   const outside: Outside = {
     ...world,
-    subnetsOf: ({ map, regions }) => subnetsOf(s, map)?.(regions) ?? null,
+    subnetsOf: ({ map, regions }) => getMapSubnets(tracker, map)?.(regions) ?? null,
   };
+
   const resolved = new Map<string, Resolved>();
-  for (const [id, entry] of s.entries) {
-    const now = resolveEntry(s, entry, state, outside);
-    if (now !== null) resolved.set(id, now);
+  for (const [id, entry] of tracker.entries) {
+    const result = resolveEntry(tracker, entry, state, outside);
+    if (result !== null) resolved.set(id, result);
   }
-  s.opened.clear();
+  tracker.opened.clear();
+
   const isSame =
     last?.resolved.size === resolved.size &&
-    resolved.entries().every(([id, one]) => last.resolved.get(id) === one);
+    resolved.entries().every(([id, result]) => last.resolved.get(id) === result);
   if (isSame && last.from === state) {
-    s.last = { ...last, maps };
+    tracker.last = { ...last, maps };
     return last.state;
   }
-  const regionCount = (id: string): number => maps.find((one) => one.id === id)?.regionCount ?? 0;
+
+  const regionCount = (id: string): number => maps.find((map) => map.id === id)?.regionCount ?? 0;
   const added = addAliases(state, resolved, regionCount);
-  s.last = { ...added, state: reusing(last?.state, added.state), from: state, maps };
-  return s.last.state;
+  tracker.last = {
+    ...added,
+    state: reuseUnchangedLists(last?.state, added.state),
+    from: state,
+    maps,
+  };
+  return tracker.last.state;
 }
 
-/** Lists that are the same objects as before are not looked at again by others. */
-function reusing(before: DesiredState | undefined, next: DesiredState): DesiredState {
-  const kept = <T>(old: readonly T[] | undefined, now: readonly T[]): readonly T[] =>
-    old?.length === now.length && now.every((one, i) => one === old[i]) ? old : now;
+/**
+ * Reuses the lists of the previous state if their elements are the same, so that later steps can
+ * skip them by identity.
+ */
+function reuseUnchangedLists(before: DesiredState | undefined, next: DesiredState): DesiredState {
+  const reuse = <T>(old: readonly T[] | undefined, current: readonly T[]): readonly T[] =>
+    old?.length === current.length && current.every((element, i) => element === old[i])
+      ? old
+      : current;
   const [pools, policies] = [
-    kept(before?.pools, next.pools),
-    kept(before?.policies, next.policies),
+    reuse(before?.pools, next.pools),
+    reuse(before?.policies, next.policies),
   ];
   return { ...next, pools, policies };
 }
 
-/** Null while its zone is to wait. */
+/** Resolves one ALIAS. Returns null while its zone must wait for the first lookup result. */
 function resolveEntry(
-  s: State,
+  tracker: State,
   entry: Entry,
   state: DesiredState,
   outside: Outside,
 ): Resolved | null {
-  entry.end ??= followAlias(entry.alias, zonesFor(s, entry, state));
+  entry.end ??= followAlias(entry.alias, createZoneFinder(tracker, entry, state));
   const { end } = entry;
-  // The zone of the target is about to be compiled for a configuration without that policy.
-  const isPassing = end.kind === "steered" && !hasPolicy(state, end.policy);
-  const now = resolveAlias(entry.alias.type, end, outside);
-  if (!sameValue(entry.resolved, now) && !(isPassing && entry.resolved)) entry.resolved = now;
-  entry.holdUntilMs ??= outside.nowMs + s.holdMs;
-  const isHeld = now.state === "waiting" && outside.nowMs < entry.holdUntilMs;
+
+  // The target is steered by a policy that the new state lacks, so its zone is about to be compiled
+  // again. The earlier result is kept until then.
+  const isTransient = end.kind === "steered" && !hasPolicy(state, end.policy);
+  const result = resolveAlias(entry.alias.type, end, outside);
+  if (!sameValue(entry.resolved, result) && !(isTransient && entry.resolved))
+    entry.resolved = result;
+
+  entry.holdUntilMs ??= outside.nowMs + tracker.holdMs;
+  const isHeld = result.state === "waiting" && outside.nowMs < entry.holdUntilMs;
   if (!isHeld) entry.holdUntilMs = 0;
-  s.dueAtMs = Math.min(s.dueAtMs, isHeld ? entry.holdUntilMs : (now.staleUntilMs ?? Infinity));
+  tracker.dueAtMs = Math.min(
+    tracker.dueAtMs,
+    isHeld ? entry.holdUntilMs : (result.staleUntilMs ?? Infinity),
+  );
   return isHeld ? null : entry.resolved;
 }
 
-function zonesFor(s: State, entry: Entry, state: DesiredState): ZoneAt {
+/**
+ * Returns the lookup of local zones for the chain of an entry. It also records which zones the
+ * chain passes through.
+ */
+function createZoneFinder(tracker: State, entry: Entry, state: DesiredState): ZoneAt {
   return (apex) => {
     const zone = zoneAt(state, apex);
     if (!zone) return null;
     if (zone.forward !== undefined) return "forwarded";
-    s.passing.set(apex, (s.passing.get(apex) ?? new Set<Entry>()).add(entry));
+    tracker.passing.set(apex, (tracker.passing.get(apex) ?? new Set<Entry>()).add(entry));
     if (zone.transfer.allowQuery !== undefined) {
       entry.meetsPrivateZone = true;
       if (exposesZone(entry, zone.transfer.allowQuery, state)) return "private";
     }
 
-    if (!s.opened.has(apex)) s.opened.set(apex, latestVersion(s, apex));
-    return s.opened.get(apex) ?? "empty";
+    if (!tracker.opened.has(apex)) tracker.opened.set(apex, openLatestVersion(tracker, apex));
+    return tracker.opened.get(apex) ?? "empty";
   };
 }
 
-/** Equal ALIAS records share one policy, so one zone with a wider list decides for all of them. */
+/**
+ * Whether a zone that uses the entry allows clients that the private zone does not. Equal ALIAS
+ * records share one policy, so one such zone decides for all of them.
+ */
 function exposesZone(
   { users }: Entry,
   allowed: readonly AccessRule[],
@@ -313,12 +377,16 @@ function exposesZone(
   });
 }
 
-/** The one that waits counts, since it may wait for an ALIAS that points into it. */
-function latestVersion({ core, table }: State, apex: string): LocalZone | null {
+/**
+ * Opens the latest version of a zone. A waiting version is preferred, since it may be waiting for
+ * an ALIAS that points into it.
+ */
+function openLatestVersion({ core, table }: State, apex: string): LocalZone | null {
   const record = core.zones.get(apex);
   const waiting = record?.waiting ? unpackZone(record.waiting) : null;
   const inForce = table.zoneOf(apex);
   if (waiting === null && !inForce?.header.negativeSoa.length) return null;
+
   const source = openSource(waiting?.signing?.source ?? waiting, inForce);
   return {
     policies: source.built.policies,
@@ -329,12 +397,13 @@ function latestVersion({ core, table }: State, apex: string): LocalZone | null {
   };
 }
 
-function subnetsOf(s: State, id: string): SubnetsOf | null {
-  const { maps, views } = s.image();
-  const map = maps.find((one) => one.id === id);
+function getMapSubnets(tracker: State, id: string): SubnetsOf | null {
+  const { maps, views } = tracker.image();
+  const map = maps.find((candidate) => candidate.id === id);
   if (map === undefined) return null;
-  if (s.subnets.get(id)?.digest !== map.digest) {
-    s.subnets.set(id, { digest: map.digest, of: subnetsIn(views, map.ref) });
+
+  if (tracker.subnets.get(id)?.digest !== map.digest) {
+    tracker.subnets.set(id, { digest: map.digest, of: subnetsIn(views, map.ref) });
   }
-  return s.subnets.get(id)!.of;
+  return tracker.subnets.get(id)!.of;
 }

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** For each zone with rows: the file and the version of the store that it is served from (its basis). */
+/**
+ * Tracks the basis of each zone that has rows in the store: the file and the version of the store
+ * that the zone was made from. There is one basis for the served version, and one for the version
+ * that waits for publication.
+ */
 import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
 import type { Children } from "../../serving/table/edit/edit-tree.ts";
 import { isPrimary } from "../../steering/resource/roles.ts";
@@ -7,24 +11,33 @@ import type { CoreView } from "../core/state.ts";
 import { openSerialFloors, type SerialFloors } from "./serial-floors.ts";
 
 export interface Bases {
-  /** Of the versions in the table. */
+  /** The bases of the versions in the table, by apex. */
   readonly served: ReadonlyMap<string, ZoneBasis>;
-  /** Of the version that waits for its publication. */
+  /** The basis of the version that waits for its publication. */
   waiting(apex: string): ZoneBasis | undefined;
-  /** The zones that have either. */
+  /** The zones that have a served or a waiting basis. */
   apexes(): string[];
-  /** Zones that are served from another file than their rows belong to. */
+  /**
+   * The zones that are served from another file than their rows belong to. The store still needs
+   * their rebase.
+   */
   readonly unsettled: ReadonlySet<string>;
-  /** Of the latest version of a zone, once an edit has needed them. */
+  /** The counts of child names in the latest version of a zone, once an edit has needed them. */
   readonly children: Map<string, Children>;
   readonly floors: SerialFloors;
-  /** A version with this basis is about to wait. Without one the zone has no rows. */
+  /**
+   * Records the basis of a version that is about to wait for publication. Undefined means that the
+   * zone has no rows.
+   */
   expect(apex: string, basis: ZoneBasis | undefined): void;
-  /** The version that waits gives way to the served one. Returns its basis. */
+  /**
+   * Forgets the basis of the waiting version, which is dropped in favour of the served one, and
+   * returns it.
+   */
   withdraw(apex: string): ZoneBasis | undefined;
-  /** The table has the zone with this basis. */
+  /** Records that the table has the zone with this basis. */
   serve(apex: string, basis: ZoneBasis): void;
-  /** The table has taken or dropped these zones. */
+  /** Called after a publication has added, replaced or removed these zones. */
   published(apexes: readonly string[]): void;
   onServed(listener: (apex: string) => void): void;
 }
@@ -35,10 +48,12 @@ export function createBases({ zones }: CoreView, stateFolder: string): Bases {
   const children = new Map<string, Children>();
   const floors = openSerialFloors(stateFolder);
   const listeners: ((apex: string) => void)[] = [];
+
   const forget = (apex: string): void => {
     if (served.size + waiting.size === 0) return;
     for (const list of [served, waiting, unsettled, children]) list.delete(apex);
   };
+
   const serve = (apex: string, basis: ZoneBasis): void => {
     served.set(apex, basis);
     waiting.delete(apex);
@@ -49,6 +64,7 @@ export function createBases({ zones }: CoreView, stateFolder: string): Bases {
     }
     for (const listener of listeners) listener(apex);
   };
+
   return {
     served,
     unsettled,
@@ -68,7 +84,9 @@ export function createBases({ zones }: CoreView, stateFolder: string): Bases {
       return basis;
     },
     published(apexes) {
-      for (const apex of apexes.filter((one) => waiting.has(one) || served.has(one))) {
+      for (const apex of apexes.filter(
+        (candidate) => waiting.has(candidate) || served.has(candidate),
+      )) {
         const [record, basis] = [zones.get(apex), waiting.get(apex)];
         if (record === undefined || !isPrimary(record.zone)) forget(apex);
         else if (basis !== undefined && record.waiting === null) serve(apex, basis);

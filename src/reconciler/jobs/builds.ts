@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The jobs that read the files of a zone: builds, edits by text, and checks of received texts. Builds are gathered
- * during a turn of the queue, and go to the compilers together. A good result becomes a draft, which signing.ts
- * signs if needed. The core gets every result as the event `zone-compiled`.
+ * The jobs that read the files of a zone: builds, edits from a changed text, and checks of texts
+ * received by transfer. Builds are gathered during a turn of the queue, and go to the compilers
+ * together. A good result becomes a draft, which signing.ts signs if needed. The core gets every
+ * result as the event `zone-compiled`.
  *
  * Invariants
  *   known-shards    A job leaves out the shards of the served version only if no other version waits. They are then
@@ -73,24 +74,27 @@ export interface Builds {
 }
 
 /** How long a first build may run before a change ends it. Milliseconds. */
-const PATIENCE_MS = 3000;
-/** Memory may have become free. Until then the budget refuses a repetition at once. Milliseconds. */
+const INTERRUPT_AFTER_MS = 3000;
+/**
+ * The wait before a build that lacked memory is tried again. Until then the budget refuses a
+ * repetition at once.
+ */
 export const MEMORY_RETRY_MS = 60_000;
 /** A zone whose settings change all the time must not hold back new steering for ever. */
 const SUPERSEDED_MAX = 3;
 
-export function createBuilds(s: RowParts, edits: Edits): Builds {
+export function createBuilds(parts: RowParts, edits: Edits): Builds {
   const checked = createCheckedZones();
   const gathered: Build[] = [];
   const findWantedZone = ({ apex }: Work): Wanted => {
-    const { zone } = s.core.zones.get(apex)!;
+    const { zone } = parts.core.zones.get(apex)!;
     const unsaved = isSecondary(zone) ? builds.unsaved.get(apex) : undefined;
     return unsaved === undefined ? zone : { ...zone, unsaved };
   };
-  const take = (work: Work, zone: Wanted, result: CompiledZone): void => {
+  const acceptResult = (work: Work, zone: Wanted, result: CompiledZone): void => {
     edits.keep(result, zone);
     const refusal = result.built && builds.admit(work.apex, result.built.policies);
-    takeResult(s, work, zone, result, refusal);
+    takeResult(parts, work, zone, result, refusal);
   };
 
   const builds: Builds = {
@@ -99,22 +103,24 @@ export function createBuilds(s: RowParts, edits: Edits): Builds {
     canEdit: (apex) => checked.has(apex) || edits.has(apex),
     edit(work) {
       const zone = findWantedZone(work);
-      const known = zone.unsaved ? null : checked.take(zone, () => sourceInForce(s, work.apex));
-      const result = known ?? edits.ofFiles(zone);
+      const checkedResult = zone.unsaved
+        ? null
+        : checked.take(zone, () => sourceInForce(parts, work.apex));
+      const result = checkedResult ?? edits.ofFiles(zone);
       work.isEditRefused = work.isOutdated = result === null;
-      if (result !== null) take(work, zone, result);
+      if (result !== null) acceptResult(work, zone, result);
     },
     build(work) {
-      if (!s.queue.begin(work, "build")) return false;
+      if (!parts.queue.begin(work, "build")) return false;
       work.isEditRefused = work.isOutdated = false;
       if (work.blocked !== null) work.blocked.retryAt = NEVER;
       const zone = findWantedZone(work);
       const done: Build["done"] = (result) => {
         work.restarts = result === null ? work.restarts + 1 : 0;
-        if (s.queue.end(work) && result !== null) take(work, zone, result);
+        if (parts.queue.end(work) && result !== null) acceptResult(work, zone, result);
       };
 
-      const result = compileWithoutJob(s, zone);
+      const result = compileWithoutJob(parts, zone);
       if (result === null) gathered.push({ zone, done });
       else done(result);
       return true;
@@ -122,10 +128,10 @@ export function createBuilds(s: RowParts, edits: Edits): Builds {
     check(work) {
       const zone = work.checks[0]!;
       work.checks = work.checks.slice(1);
-      s.queue.begin(work, "check");
-      const done: Build["done"] = (result, job = makeZoneJob(s, zone, null)) => {
+      parts.queue.begin(work, "check");
+      const done: Build["done"] = (result, job = makeZoneJob(parts, zone, null)) => {
         // A check is never interrupted.
-        if (s.queue.end(work)) checked.keep(job, result!);
+        if (parts.queue.end(work)) checked.keep(job, result!);
         zone.check!.done(result!);
       };
 
@@ -135,15 +141,16 @@ export function createBuilds(s: RowParts, edits: Edits): Builds {
     },
     flush(isUrgent, backlog) {
       if (gathered.length > 0)
-        s.compilers.build(gathered.splice(0), makeBuildOptions(s, isUrgent, backlog));
+        parts.compilers.build(gathered.splice(0), makeBuildOptions(parts, isUrgent, backlog));
     },
-    interrupt: ({ apex, restarts }) => s.compilers.interrupt(apex, PATIENCE_MS * 2 ** restarts),
+    interrupt: ({ apex, restarts }) =>
+      parts.compilers.interrupt(apex, INTERRUPT_AFTER_MS * 2 ** restarts),
     close: checked.close,
   };
   return builds;
 }
 
-/** Null unless it is a secondary without a file, or with a small one. */
+/** Shortcuts for a secondary whose file is missing or small. Returns null for any other zone. */
 function compileWithoutJob({ core, publisher }: RowParts, zone: Wanted): CompiledZone | null {
   const tableOctets = publisher.memory.shared.table.byteLength;
 
@@ -151,31 +158,34 @@ function compileWithoutJob({ core, publisher }: RowParts, zone: Wanted): Compile
   return (core.hasStarted ? compileReceived(zone, tableOctets) : null) ?? compileUnreceived(zone);
 }
 
-function makeBuildOptions(s: RowParts, isUrgent: boolean, backlog: number): BuildOptions {
-  const findUpdates = updatesFinder(s.stateFolder);
-  const { shared, control } = s.publisher.memory;
+function makeBuildOptions(parts: RowParts, isUrgent: boolean, backlog: number): BuildOptions {
+  const findUpdates = updatesFinder(parts.stateFolder);
+  const { shared, control } = parts.publisher.memory;
   return {
     isUrgent,
     backlog,
     // Before the first table this thread has nothing else to do, so it builds larger zones itself.
     ownSizeMax: currentRoot(control) === 0 ? HELPER_SIZE_MIN - 1 : QUICK_SIZE_MAX,
-    jobOf: (zone) => makeZoneJob(s, zone, findUpdates(zone)),
-    common: { ...commonStoreJob(s), tableOctets: shared.table.byteLength },
-    // A pack has no bounds. It leaves zones with includes to their own jobs.
+    jobOf: (zone) => makeZoneJob(parts, zone, findUpdates(zone)),
+    common: { ...commonStoreJob(parts), tableOctets: shared.table.byteLength },
+    // A pack does not check file bounds, and leaves zones with includes to their own jobs.
     isCommon: (zone) =>
-      hasCommonJob(s, zone) &&
+      hasCommonJob(parts, zone) &&
       !verifiesZonemd(zone) &&
       findUpdates(zone) === null &&
-      !isOutside(findBounds(s, zone), zone.file),
+      !isOutside(findBounds(parts, zone), zone.file),
   };
 }
 
-/** The server itself writes the files of all other zones, into its state folder. */
-function findBounds(s: RowParts, zone: Zone): FileBounds | undefined {
-  return hasOwnFile(zone) ? s.bounds?.() : undefined;
+/**
+ * Only zone files of the operator have bounds. The server itself writes all others, into its state
+ * folder.
+ */
+function findBounds(parts: RowParts, zone: Zone): FileBounds | undefined {
+  return hasOwnFile(zone) ? parts.bounds?.() : undefined;
 }
 
-function makeZoneJob(s: RowParts, zone: Wanted, updates: string | null): ZoneJob {
+function makeZoneJob(parts: RowParts, zone: Wanted, updates: string | null): ZoneJob {
   const { apex, file, steered, aliases, strict = false } = zone;
   const text = textOf(zone);
   return {
@@ -183,47 +193,56 @@ function makeZoneJob(s: RowParts, zone: Wanted, updates: string | null): ZoneJob
     file,
     steered,
     aliases,
-    bounds: findBounds(s, zone),
+    bounds: findBounds(parts, zone),
     isSecondary: !isPrimary(zone),
     strict,
     verifiesZonemd: verifiesZonemd(zone),
     updates,
-    ...storeJobOf(s, zone),
+    ...storeJobOf(parts, zone),
     ...(zone.isFromStore ? { isFromStore: true } : {}),
     ...(typeof text === "string" ? { text } : { octets: text }),
     received: zone.check?.value,
-    tableOctets: s.publisher.memory.shared.table.byteLength,
-    // known-shards
-    known: sourceInForce(s, apex)?.header.shardDigests ?? null,
+    tableOctets: parts.publisher.memory.shared.table.byteLength,
+    // The shards with these digests are left out of the result (known-shards).
+    known: sourceInForce(parts, apex)?.header.shardDigests ?? null,
   };
 }
 
-/** `refusal`: why the version must not be served although it has compiled. */
+/**
+ * Makes a good result a draft, and reports a bad one to the core. `refusal` is the reason why the
+ * version must not be served although it has compiled.
+ */
 function takeResult(
-  s: RowParts,
+  parts: RowParts,
   work: Work,
   zone: Wanted,
   result: CompiledZone,
   refusal: Fault | null,
 ): void {
   const { apex, built } = result;
-  work.blocked = built === null ? findBlockage(s, work, result) : null;
+  work.blocked = built === null ? findBlockage(parts, work, result) : null;
 
-  const deliver = (signed: ReadyZone | null, more: readonly Fault[]): void => {
-    const faults = noteResult(s, work, result, signed, more);
+  const deliver = (signed: ReadyZone | null, lateFaults: readonly Fault[]): void => {
+    const faults = noteResult(parts, work, result, signed, lateFaults);
 
     // The settings of the zone have changed during the job, so the core waits for the next result.
-    const wanted = work.isOutdated ? s.core.zones.get(apex)?.zone : undefined;
+    const wanted = work.isOutdated ? parts.core.zones.get(apex)?.zone : undefined;
     const isSuperseded = !!wanted && !isSameZone(wanted, zone) && work.superseded < SUPERSEDED_MAX;
     work.superseded = isSuperseded ? work.superseded + 1 : 0;
 
-    const found = { apex, built: signed, faults, isSuperseded, isAsSaved: isAsSaved(s, result) };
-    s.feed({ kind: "zone-compiled", now: s.now(), ...found });
+    const outcome = {
+      apex,
+      built: signed,
+      faults,
+      isSuperseded,
+      isAsSaved: isAsSaved(parts, result),
+    };
+    parts.feed({ kind: "zone-compiled", now: parts.now(), ...outcome });
   };
 
   if (built === null || refusal !== null)
     return void deliver(null, refusal === null ? [] : [refusal]);
-  if (isPrimary(zone)) reportEdit(s, result, built);
+  if (isPrimary(zone)) reportEdit(parts, result, built);
   putDraft(work, { built, deliver });
 }
 
@@ -239,12 +258,12 @@ function isAsSaved({ core, table }: RowParts, { apex, built }: CompiledZone): bo
 
 /** Passes the served and the new version of an edited file to the review, which warns of harmful changes. */
 function reportEdit(
-  s: RowParts,
+  parts: RowParts,
   { apex, files, faults: after }: CompiledZone,
   built: ReadyZone,
 ): void {
-  const readBefore = s.filesRead.zones.get(apex);
-  const record = s.core.zones.get(apex);
+  const readBefore = parts.filesRead.zones.get(apex);
+  const record = parts.core.zones.get(apex);
   if (record === undefined || (readBefore !== undefined && sameFiles(readBefore, files))) return;
 
   const isFirstBuild = readBefore === undefined;
@@ -254,10 +273,10 @@ function reportEdit(
     if (!record.inForce || record.zone.isFromStore || hasSameSerial) return;
   }
 
-  const served = s.table.zoneOf(apex);
+  const served = parts.table.zoneOf(apex);
   if (served === null || served.header.negativeSoa.length === 0) return;
   const faults = { before: isFirstBuild ? after : record.faults, after };
-  s.onEdited?.({ before: { ...served, header: sourceOf(served.header) }, built, faults });
+  parts.onEdited?.({ before: { ...served, header: sourceOf(served.header) }, built, faults });
 }
 
 /** For a failed build: its cause and the time of the retry. Null if only a change of the zone can help. */
@@ -273,45 +292,47 @@ function findBlockage({ now }: RowParts, { blocked }: Work, result: CompiledZone
 
   // The store may have come back during the job. Only zones that were already blocked are woken by that, so
   // a zone that is blocked for the first time tries again after a tick.
-  const again = blocked?.by === lack ? blocked.retryAt : now() + TICK_MS;
-  return { by: lack, retryAt: Math.min(again, retryAt) };
+  const nextAttemptAt = blocked?.by === lack ? blocked.retryAt : now() + TICK_MS;
+  return { by: lack, retryAt: Math.min(nextAttemptAt, retryAt) };
 }
 
 /**
  * Records the files, faults and basis of a result, and returns all its faults. `built` is its version after signing,
- * or null if it has failed. `more` has the faults that were found after the compilation.
+ * or null if it has failed. `lateFaults` are those that were found after the compilation.
  */
 function noteResult(
-  s: RowParts,
+  parts: RowParts,
   work: Work,
   result: CompiledZone,
   built: ReadyZone | null,
-  more: readonly Fault[],
+  lateFaults: readonly Fault[],
 ): readonly Fault[] {
-  const { core, log, bases } = s;
+  const { core, log, bases } = parts;
   const { apex, files, basis } = result;
-  s.last.compilations += 1;
+  parts.last.compilations += 1;
 
-  const readBefore = s.filesRead.zones.get(apex);
-  const before = readBefore && built ? versionBefore(s.publisher.image, core, apex) : null;
-  const faults = [...more, ...result.faults, ...serialFaults(before, readBefore, result)];
-  s.filesRead.zones.set(apex, files);
-  s.onFiles(files, readBefore ?? []);
+  const readBefore = parts.filesRead.zones.get(apex);
+  const before = readBefore && built ? versionBefore(parts.publisher.image, core, apex) : null;
+  const faults = [...lateFaults, ...result.faults, ...serialFaults(before, readBefore, result)];
+  parts.filesRead.zones.set(apex, files);
+  parts.onFiles(files, readBefore ?? []);
 
   if (faults.length > 0 && !isAwaited(core, { apex, faults }))
     logFaults(log, `zone ${apex}`, faults);
-  s.tracer?.()?.compiled(`zone ${apex}`, built === null ? (faults[0]?.detail ?? "refused") : "");
+  parts
+    .tracer?.()
+    ?.compiled(`zone ${apex}`, built === null ? (faults[0]?.detail ?? "refused") : "");
 
   // The same file may be compiled again before the store has followed it. Its overrides must not be reported twice.
   if (basis?.file !== bases.served.get(apex)?.file) {
     logOverridden(log, result);
-    if (built && result.overridden?.length) s.overridden.set(apex, result.overridden);
-    else s.overridden.delete(apex);
+    if (built && result.overridden?.length) parts.overridden.set(apex, result.overridden);
+    else parts.overridden.delete(apex);
   }
 
-  if (built === null) adoptSavedBasis(s, apex);
+  if (built === null) adoptSavedBasis(parts, apex);
   else bases.expect(apex, basis);
-  if (built && basis?.rebase && s.revision?.() === undefined) bases.floors.note(apex, basis);
+  if (built && basis?.rebase && parts.revision?.() === undefined) bases.floors.note(apex, basis);
 
   const hasFailed = built === null && work.blocked?.by !== "revision";
   if (work.rows !== null) work.rows.failure = hasFailed ? uncompiledText(faults) : null;

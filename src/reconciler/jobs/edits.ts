@@ -28,7 +28,7 @@ import { putDraft, type Work } from "./queue.ts";
 import { mayHaveRows, type RowParts, settledBasis, storeJobOf } from "./wanted-rows.ts";
 
 export interface Edits {
-  /** Takes each result of a zone, and keeps what later edits need. */
+  /** Must be called with each result of a zone. Keeps what later edits need. */
   keep(result: CompiledZone | ZoneResult, zone: Zone): void;
   has(apex: string): boolean;
   /** Drops what is kept of all other zones. */
@@ -41,15 +41,15 @@ export interface Edits {
   put(apex: string, built: BuiltZone): void;
 }
 
-export function createEdits(s: RowParts): Edits {
+export function createEdits(parts: RowParts): Edits {
   const sources = createSources();
   const steering = createSteeringEditor();
 
   return {
     keep(result, zone) {
-      const whole = "source" in result ? result : null;
-      sources.keep(zone.apex, whole?.source ?? null);
-      steering.keep(zone, whole);
+      const fullResult = "source" in result ? result : null;
+      sources.keep(zone.apex, fullResult?.source ?? null);
+      steering.keep(zone, fullResult);
     },
     has: (apex) => sources.has(apex) || steering.has(apex),
     retain(isWanted) {
@@ -58,7 +58,7 @@ export function createEdits(s: RowParts): Edits {
     },
     ofFiles(zone) {
       try {
-        return editByFiles(s, sources, steering, zone);
+        return editByFiles(parts, sources, steering, zone);
       } catch (error) {
         if (error instanceof Breach) throw error;
         // The cause may be a lack of memory. If it lasts, the build reports it.
@@ -68,58 +68,58 @@ export function createEdits(s: RowParts): Edits {
     },
     ofRows(work) {
       sources.keep(work.apex, null);
-      editByRows(s, work);
+      editByRows(parts, work);
     },
     put(apex, built) {
       sources.keep(apex, null);
-      s.queue.want([apex], (work) => putEdited(s, work, built, () => {}));
+      parts.queue.want([apex], (work) => putEdited(parts, work, built, () => {}));
     },
   };
 }
 
 function editByFiles(
-  s: RowParts,
+  parts: RowParts,
   sources: Sources,
   steering: SteeringEditor,
   zone: Wanted,
 ): ZoneResult | null {
   const { apex, file } = zone;
   const text = textOf(zone);
-  if (typeof text !== "string" || updatesFinder(s.stateFolder)(zone) !== null) return null;
+  if (typeof text !== "string" || updatesFinder(parts.stateFolder)(zone) !== null) return null;
 
-  // The digest covers the whole text.
+  // A ZONEMD covers the whole text, so only a full build can verify it.
   if (verifiesZonemd(zone)) return null;
 
-  const inForce = () => sourceInForce(s, apex);
-  // rows-need-the-file
-  if (mayHaveRows(s, zone)) return steering.edit(zone, inForce, settledBasis(s));
+  const inForce = () => sourceInForce(parts, apex);
+  // With rows, only changes of steered names can be applied as an edit (rows-need-the-file).
+  if (mayHaveRows(parts, zone)) return steering.edit(zone, inForce, settledBasis(parts));
 
   const files = [{ file, stamp: stampOf(text) }];
   const edit = sources.edit({ ...zone, text }, inForce);
   if (edit === null) return null;
   const result = { apex, ...edit, faults: [], files, recordCount: edit.source.recordCount };
-  if (storeJobOf(s, zone).updatable !== true) return result;
+  if (storeJobOf(parts, zone).updatable !== true) return result;
 
   const digest = digestOfFiles([sha256(edit.source.text.octets)]);
   const { serial } = edit.built;
   return { ...result, basis: { file: digest, version: 0, resets: 0, counter: null, serial } };
 }
 
-function editByRows(s: RowParts, work: Work): void {
+function editByRows(parts: RowParts, work: Work): void {
   const { apex } = work;
   const rows = work.rows!;
-  const basis = s.bases.served.get(apex)!;
-  const inForce = sourceInForce(s, apex);
-  const take = takeRowEdit.bind(null, s, work, rows.version);
-  if (inForce === null) return void take(null);
+  const basis = parts.bases.served.get(apex)!;
+  const inForce = sourceInForce(parts, apex);
+  const takeEdit = takeRowEdit.bind(null, parts, work, rows.version);
+  if (inForce === null) return void takeEdit(null);
 
   // The served version has these rows already.
   for (const [key, { version }] of rows.changed)
     if (version <= basis.version) rows.changed.delete(key);
 
-  const children = s.bases.children.get(apex) ?? { counts: null };
+  const children = parts.bases.children.get(apex) ?? { counts: null };
   // The edit changes these counts in place, so they would be wrong if its result is dropped.
-  s.bases.children.delete(apex);
+  parts.bases.children.delete(apex);
   const job = { inForce, basis, rows: rows.changed, children };
 
   // A quick edit is made in this thread. Undefined: it is too large for that. Null: it is refused.
@@ -129,30 +129,33 @@ function editByRows(s: RowParts, work: Work): void {
   } catch {
     // The build reports the damaged row.
   }
-  if (edit !== undefined) return void take(edit);
+  if (edit !== undefined) return void takeEdit(edit);
 
   rows.failure = null;
-  s.queue.begin(work, "edit-rows");
+  parts.queue.begin(work, "edit-rows");
   const copy = { ...job, rows: new Map(job.rows) };
-  void withHold(s, () => s.compilers.editRows(copy, work.isUrgent))
+  void withHold(parts, () => parts.compilers.editRows(copy, work.isUrgent))
     .catch(() => null)
-    .then((done) => {
-      if (!s.queue.end(work)) return;
+    .then((poolEdit) => {
+      if (!parts.queue.end(work)) return;
       // A build that was requested meanwhile reads all rows by itself.
-      if (work.rows === rows && !work.isOutdated) take(done);
+      if (work.rows === rows && !work.isOutdated) takeEdit(poolEdit);
     });
 }
 
-/** `attempted`: the version of the store that the edit was made for. `edit` is null if it was refused. */
-function takeRowEdit(s: RowParts, work: Work, attempted: number, edit: RowEdit | null): void {
+/**
+ * Turns the result of a row edit into a draft. `attempted` is the version of the store that the
+ * edit was made for. `edit` is null if it was refused.
+ */
+function takeRowEdit(parts: RowParts, work: Work, attempted: number, edit: RowEdit | null): void {
   const { apex } = work;
-  const { bases } = s;
+  const { bases } = parts;
 
   // An edit that brings no later version would be repeated for ever.
   work.isEditRefused = edit === null || edit.basis.version <= bases.served.get(apex)!.version;
   if (edit === null || work.isEditRefused) return;
 
-  const basis = { ...edit.basis, resets: s.store.head().resets };
+  const basis = { ...edit.basis, resets: parts.store.head().resets };
   const keepBasis = (record: typeof bases.serve): void => {
     record(apex, basis);
     bases.children.set(apex, edit.children);
@@ -161,28 +164,35 @@ function takeRowEdit(s: RowParts, work: Work, attempted: number, edit: RowEdit |
 
   // The rows change nothing in the table, so they are served already.
   if (edit.built === null) return void keepBasis(bases.serve);
-  putEdited(s, work, edit.built, (failure) => {
+  putEdited(parts, work, edit.built, (failure) => {
     if (failure === null) keepBasis(bases.expect);
     else if (work.rows !== null) Object.assign(work.rows, { attempted, failure });
   });
 
   // The change may have removed the record that made the file or a steered name fail.
-  if (s.core.zones.get(apex)?.faults.some(mayBeOfRows)) reloadZone(s, apex);
+  if (parts.core.zones.get(apex)?.faults.some(mayBeOfRows)) reloadZone(parts, apex);
 }
 
 function putEdited(
-  s: RowParts,
+  parts: RowParts,
   work: Work,
   edited: BuiltZone,
   onSigned: (failure: string | null) => void,
 ): void {
-  s.last.compilations += 1;
+  parts.last.compilations += 1;
   putDraft(work, {
     built: edited,
     deliver(built, faults) {
       const updated = built !== null;
       onSigned(updated ? null : uncompiledText(faults));
-      s.feed({ kind: "zone-compiled", now: s.now(), apex: work.apex, built, faults, updated });
+      parts.feed({
+        kind: "zone-compiled",
+        now: parts.now(),
+        apex: work.apex,
+        built,
+        faults,
+        updated,
+      });
     },
   });
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds zones of the saved table that need no compilation at a start, because their files have not
- * changed, nor their rows in the store (src/state/files/known-zones.ts).
+ * Lets a start skip the compilation of unchanged zones. Whenever the table is saved, this file
+ * records what each zone was compiled from (src/state/files/known-zones.ts). At the next start, a
+ * zone whose files, settings and rows in the store still match its record is served from the saved
+ * table.
  *
  * Large zone files are compiled anyway, because their text must be in memory for quick edits.
  */
@@ -42,15 +44,21 @@ import { takeTouched } from "../core/zone-table.ts";
 import type { Loop, UnchangedZone, UnchangedZones } from "./loop.ts";
 
 export interface KnownZones extends UnchangedZones {
-  /** Writes what the table was compiled from. To be called when it was saved; never rejects. */
+  /**
+   * Writes what the table was compiled from. Must be called after the table was saved. Never
+   * rejects.
+   */
   save(loop: Pick<Loop, "core" | "filesRead" | "last" | "rows">): Promise<void>;
 }
 
-/** After so many rows the file is written anew; with many zones, after half their number. */
+/**
+ * After this many appended rows the file is rewritten. With many zones, the limit is half their
+ * number.
+ */
 const APPENDED_MAX = 1000;
-/** The API needs this thread too. Milliseconds. */
+/** The search yields after this time, because the API needs this thread too. */
 const SLICE_MS = 50;
-/** To read so many names from the store takes some tens of milliseconds. */
+/** Reading this many names from the store takes some tens of milliseconds. */
 const MANY_STORED_NAMES = 5000;
 
 export function createKnownZones(
@@ -62,17 +70,19 @@ export function createKnownZones(
 ): KnownZones {
   let isTaken = false;
   let isSearching = false;
-  let savedWith = 0;
+  let savedAtPublication = 0;
   /** How many more rows may be appended to the file. */
-  let room = -1;
-  let program: string | null = null;
-  const programNow = (): string => (program ??= programOf(compilerEntry));
+  let appendableRows = -1;
+  let programId: string | null = null;
+  const getProgramId = (): string => (programId ??= identifyProgram(compilerEntry));
+
   return {
     take(zones, onKnown, onOthers) {
       const isFirst = !isTaken && image().zoneCount > 0 && isWorthwhile(zones, image());
       isTaken = true;
       if (!isFirst) return onOthers(zones);
-      const portions = readKnownZones(stateFolder, programNow());
+
+      const portions = readKnownZones(stateFolder, getProgramId());
       const search = {
         zones,
         found: new Uint32Array(zones.length),
@@ -81,47 +91,54 @@ export function createKnownZones(
         store,
         image,
       };
-      const step = (): void => {
+
+      const searchSlice = (): void => {
         const until = performance.now() + SLICE_MS;
         for (let rows = portions.next(); !rows.done; rows = portions.next()) {
           onKnown(findUnchanged(search, rows.value));
-          if (performance.now() > until) return void setImmediate(step);
+          if (performance.now() > until) return void setImmediate(searchSlice);
         }
         isSearching = false;
         onOthers(zones.filter((_, i) => search.found[i] === 0));
       };
+
       isSearching = true;
-      step();
+      searchSlice();
     },
     async save(loop) {
       const { core, last } = loop;
       // The file would lose the rows that are not read yet.
       if (isSearching) return;
-      if (last.publications === savedWith || !isWorthwhile(core.desired.zones, image())) return;
-      savedWith = last.publications;
-      const rows = (records: Iterable<ZoneRecord>) => rowsOf(records, loop, image, stateFolder);
-      room -= core.zones.touched.size;
-      const fresh = takeTouched(core.zones);
-      if (room >= 0 && (await appendKnownZones(stateFolder, [...rows(fresh)]))) return;
-      fresh.forEach(() => {});
+      if (last.publications === savedAtPublication || !isWorthwhile(core.desired.zones, image()))
+        return;
+
+      savedAtPublication = last.publications;
+      const rows = (records: Iterable<ZoneRecord>) =>
+        listKnownZoneRows(records, loop, image, stateFolder);
+      appendableRows -= core.zones.touched.size;
+      const touched = takeTouched(core.zones);
+      if (appendableRows >= 0 && (await appendKnownZones(stateFolder, [...rows(touched)]))) return;
+
+      // Draining the generator empties the list of touched zones.
+      touched.forEach(() => {});
       try {
-        await writeKnownZones(stateFolder, programNow(), rows(core.zones.values()));
-        room = Math.max(APPENDED_MAX, core.zones.size / 2);
+        await writeKnownZones(stateFolder, getProgramId(), rows(core.zones.values()));
+        appendableRows = Math.max(APPENDED_MAX, core.zones.size / 2);
       } catch (error) {
-        room = -1;
+        appendableRows = -1;
         log.warn({ reason: reasonOf(error) }, "the next start will compile all zones");
       }
     },
   };
 }
 
-/** The zones of a start, while the rows are compared with them. */
+/** The state of comparing the saved records with the zones of a start. */
 interface Search {
   /** Sorted by apex. */
   readonly zones: readonly Zone[];
-  /** By index of `zones`: its valid rows so far. */
+  /** By index of `zones`: the number of valid rows that were found for it so far. */
   readonly found: Uint32Array;
-  /** Most rows are in the order of the zones. */
+  /** The index to try first, since most rows are in the order of the zones. */
   next: number;
   readonly stateFolder: string;
   readonly store: StoreReader;
@@ -131,29 +148,35 @@ interface Search {
 function findUnchanged(search: Search, rows: readonly KnownZone[]): readonly UnchangedZone[] {
   const { zones, store, image } = search;
   const updatesOf = updatesFinder(search.stateFolder);
-  const candidateOf = (row: KnownZone, resets: number, head?: ZoneHead) => {
+
+  const matchRow = (row: KnownZone, resets: number, head?: ZoneHead) => {
     const at =
       zones[search.next]?.apex === row.apex ? search.next : placeOf(zones, row.apex, apexOf);
     const zone = zones[at];
     search.next = at + 1;
-    if (zone?.apex !== row.apex || row.digest !== digestOf(image(), zone.apex)) return [];
+    if (zone?.apex !== row.apex || row.digest !== readZoneDigest(image(), zone.apex)) return [];
+
     const basis = head && isPrimary(zone) ? storedBasis(head, resets) : undefined;
-    if (row.settings !== settingsOf(zone, basis, row) || updatesOf(zone) !== null) return [];
-    const files = row.files.map((one) => renamed(one, "", zone.file));
+    if (row.settings !== serializeSettings(zone, basis, row) || updatesOf(zone) !== null) return [];
+
+    const files = row.files.map((stamp) => replacePath(stamp, "", zone.file));
     return [{ at, zone, files, basis, owners: row.owners, faults: row.faults }];
   };
+
   try {
     const candidates = store.consistently(() => {
       const { version, resets } = store.head();
       const scopes = version === 0 ? [] : rows.map(({ apex }) => zoneScope(apex));
       const heads = readZoneHeads(store, scopes);
-      return rows.flatMap((row, i) => candidateOf(row, resets, heads[i]));
+      return rows.flatMap((row, i) => matchRow(row, resets, heads[i]));
     });
+
     const stamps = stampsOf(candidates.flatMap(({ files }) => files.map(({ file }) => file)));
-    let next = 0;
+    let stampIndex = 0;
     const unchanged = candidates.filter(
-      ({ files }) => files.filter(({ stamp }) => stamp !== stamps[next++]).length === 0,
+      ({ files }) => files.filter(({ stamp }) => stamp !== stamps[stampIndex++]).length === 0,
     );
+
     // A zone that was compiled twice from the same files has two rows.
     return unchanged.filter(({ at }) => search.found[at]!++ === 0);
   } catch {
@@ -162,7 +185,10 @@ function findUnchanged(search: Search, rows: readonly KnownZone[]): readonly Unc
   }
 }
 
-/** Otherwise the zones are compiled sooner than it is found out whether they need to be. */
+/**
+ * Whether there are many zones, or a large one in the store. Otherwise compiling is quicker than
+ * checking.
+ */
 function isWorthwhile(zones: SortedList<Zone>, image: TableImage): boolean {
   const isLarge = ({ apex, isFromStore }: Zone): boolean => {
     const entry = isFromStore ? findZone(image, nameFromText(apex)!) : null;
@@ -172,8 +198,11 @@ function isWorthwhile(zones: SortedList<Zone>, image: TableImage): boolean {
   return zones.length >= MANY_ZONES || [...zones].some(isLarge);
 }
 
-/** Of zones that are served as their files say; others may change while these are written. */
-function* rowsOf(
+/**
+ * Yields a row for each zone that is served in its latest version. Other zones may change while the
+ * rows are written.
+ */
+function* listKnownZoneRows(
   records: Iterable<ZoneRecord>,
   { filesRead, rows }: Pick<Loop, "filesRead" | "rows">,
   image: () => TableImage,
@@ -185,27 +214,33 @@ function* rowsOf(
     const { apex } = zone;
     const isServed = record.phase === "loaded" && record.inForce;
     if (!isServed || record.compiling || record.waiting !== null) continue;
+
     const files = filesRead.zones.get(apex) ?? [];
-    const digest = digestOf(image(), apex);
+    const digest = readZoneDigest(image(), apex);
     const basis = rows.served(apex) ?? undefined;
     if (digest === null || updatesOf(zone) !== null || basis?.rebase !== undefined) continue;
     if (!zone.isFromStore && !areSmall(files)) continue;
-    const own = files.map((one) => renamed(one, zone.file, ""));
-    const settings = settingsOf(zone, basis, { files, faults });
-    yield { apex, digest, settings, files: own, owners, faults };
+
+    const storedFiles = files.map((stamp) => replacePath(stamp, zone.file, ""));
+    const settings = serializeSettings(zone, basis, { files, faults });
+    yield { apex, digest, settings, files: storedFiles, owners, faults };
   }
 }
 
-const renamed = (one: FileStamp, from: string, file: string): FileStamp =>
-  one.file === from ? { file, stamp: one.stamp, endsLine: one.endsLine } : one;
+/** Replaces the path `from` in a stamp. The saved rows have "" for the zone's own file. */
+const replacePath = (stamp: FileStamp, from: string, file: string): FileStamp =>
+  stamp.file === from ? { file, stamp: stamp.stamp, endsLine: stamp.endsLine } : stamp;
 
 function areSmall(files: KnownZone["files"]): boolean {
   const size = files.reduce((sum, { stamp }) => sum + sizeOfStamp(stamp), 0);
   return files.length > 0 && size < SOURCE_SIZE_MIN;
 }
 
-/** A stamp identifies its file. The path matters only for included files, and for the places of warnings. */
-function settingsOf(
+/**
+ * Serializes all settings that affect the compiled zone. A stamp identifies its file, so the path
+ * matters only for included files, and for the places of warnings.
+ */
+function serializeSettings(
   { file, strict = false, steered, aliases, transfer }: Zone,
   basis: ZoneBasis | undefined,
   { files, faults }: Pick<KnownZone, "files" | "faults">,
@@ -217,27 +252,32 @@ function settingsOf(
   return `${steered.length === 0 ? "" : steeringKey(steered)}${regions}${strict ? " strict" : ""}${zonemd}${path}${rows}`;
 }
 
-/** Of a version that has all rows of the zone, and the file that they belong to. */
+/** The basis of a version that has all rows of the zone, and the file that they belong to. */
 function storedBasis({ file, serial, version }: ZoneHead, resets: number): ZoneBasis | undefined {
   if (file === null) return undefined;
   return { file: file.digest, version, resets, counter: serial, serial };
 }
 
-/** Null if the zone is not in the table. */
-function digestOf(image: TableImage, apex: string): number | null {
+/**
+ * Returns 53 bits of the digest of the zone's header in the table, or null if the table lacks the
+ * zone.
+ */
+function readZoneDigest(image: TableImage, apex: string): number | null {
   const name = nameFromText(apex);
   const zone = name === null ? 0 : headerOf(image, name);
   if (zone === 0) return null;
+
   const { u32 } = image.views;
   const word = (zone + SEGMENT_DIGEST) >> 2;
   return u32[word]! * 2 ** 21 + (u32[word + 1]! >>> 11);
 }
 
 /**
- * Says which program compiles. The names of compiled files that an entry imports have a hash of what is in
- * them; sources are told apart by their stamps.
+ * Returns a hash that identifies the version of the compiler. For a bundled program the entry file
+ * is enough, because the names of the files that it imports contain hashes of their contents. For
+ * sources, the stamps of all files are used.
  */
-function programOf(entry: URL): string {
+function identifyProgram(entry: URL): string {
   const file = fileURLToPath(entry);
   if (file.endsWith(".js")) return hash("sha256", readFileSync(file));
   const folder = join(dirname(dirname(file)), "src");

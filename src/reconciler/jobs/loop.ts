@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Passes events to the core, and carries out its effects in a running server.
+ * The event loop of the reconciler in a running server. It passes events to the core
+ * (src/reconciler/core/core.ts), and carries out the effects that come back: compiling, publishing
+ * and logging. It also connects the queue of zones with the jobs that build, edit and sign.
  *
  * Invariants
  *   one-by-one     Events are handled one after the other. An effect that takes time returns its result as an event.
@@ -69,18 +71,29 @@ export interface Loop extends Pick<LoopParts, "publisher" | "feed" | "filesRead"
   readonly received: ReceivedZones;
   /** The forced states that transfers follow. */
   followedStates(): readonly ForcedState[];
-  /** What is wrong with a text that is to become the file of a zone; no fault is an error if nothing. */
+  /**
+   * Checks a received text that is to become the file of a zone. The text is acceptable if none of
+   * the faults is an error.
+   */
   check(zone: Zone, text: ReceivedText, value?: ReceivedValue): Promise<readonly Fault[]>;
   readonly expectLarge: Compilers["expectLarge"];
-  /** Null if the zone is not in the table, or another version waits. */
+  /**
+   * The served zone. Null if it is not in the table, another version waits, or another server signs
+   * it.
+   */
   inForce(apex: string): ZoneInForce | null;
-  /** Has the zone in force replaced by an edit of it. */
+  /** Replaces the served zone with an edited version of it. */
   put(apex: string, built: BuiltZone): void;
-  /** The text of a secondary that could not be saved; null if its file is up to date. */
+  /**
+   * Sets the text of a secondary that could not be saved. Null means that its file is up to date.
+   */
   setUnsaved(apex: string, text: Uint8Array | null): void;
   readonly failover: Omit<Failover, "steer">;
   readonly serving: ServingView;
-  /** For one listener: a version with these policies waits, or the table has changed for the zone. */
+  /**
+   * Sets the one listener that is called when a version with these policies waits, or the zone has
+   * changed in the table. `admit` may refuse a version.
+   */
   watchZones(listener: Required<LoopState>["onZone"], admit: Builds["admit"]): void;
   /** Ends the compilers; results that are still on their way are dropped at once. */
   close(): Promise<void>;
@@ -93,8 +106,8 @@ export type UnchangedZone = Pick<KnownZone, "files" | "owners" | "faults"> & {
 
 export interface UnchangedZones {
   /**
-   * Splits off the zones that the saved table has unchanged. Only the first call finds any. If they are
-   * many, they come in later turns. `onOthers` is called once, at the end.
+   * Splits off the zones that are unchanged in the saved table. Only the first call finds any. If
+   * there are many, `onKnown` gets them over several turns. `onOthers` is called once, at the end.
    */
   take(
     zones: readonly Zone[],
@@ -108,12 +121,15 @@ export interface LoopOptions extends Surroundings {
   /** For a simulation that decides when jobs end. */
   readonly compilers?: Compilers;
   readonly store?: RowParts["store"];
-  /** Where things stand in the configuration in force; without it faults of steering have no place. */
+  /** Finds places in the configuration in force. Without it, faults of steering have no place. */
   readonly places?: () => PlaceOf;
   readonly transitions: TransitionRing;
-  /** What the first configuration need not compile; without it everything is compiled. */
+  /**
+   * Finds the zones of the first configuration that need no compiling. Without it, all are
+   * compiled.
+   */
   readonly known?: UnchangedZones;
-  /** Without it the server is in no cluster, and nobody listens to the prober or to its needs. */
+  /** Without it, the server is in no cluster, and the messages for the prober are dropped. */
   readonly health?: Pick<FailoverOptions, "node" | "post" | "onProbes">;
 }
 
@@ -132,45 +148,47 @@ interface LoopState extends RowParts, Pick<LoopOptions, "known" | "transitions">
 }
 
 export function createLoop(options: LoopOptions): Loop {
-  const s = createState(options);
-  const { core, queue, signing, received, builds, compilers } = s;
-  queue.use(createRunner(s));
+  const loop = createState(options);
+  const { core, queue, signing, received, builds, compilers } = loop;
+  queue.use(createRunner(loop));
+
   const checks = createCheckQueue((zones) => {
     const byApex = Map.groupBy(zones, apexOf);
     queue.want([...byApex.keys()], (work) => {
       work.checks = [...work.checks, ...byApex.get(work.apex)!];
     });
   }, compilers.isBusy);
+
   return {
     core,
     signing,
     received,
-    followedStates: () => findFollowedStates(s),
-    publisher: s.publisher,
-    filesRead: s.filesRead,
-    last: s.last,
-    overridden: s.overridden,
-    feed: s.feed,
-    failover: s.failover,
-    rows: createServedRows(s),
+    followedStates: () => findFollowedStates(loop),
+    publisher: loop.publisher,
+    filesRead: loop.filesRead,
+    last: loop.last,
+    overridden: loop.overridden,
+    feed: loop.feed,
+    failover: loop.failover,
+    rows: createServedRows(loop),
     serving: createServingView(core, {
       isRunning: queue.isWorking,
       awaitsKeys: (apex) => signing.keys.areAwaited(apex),
-      isReceived: (apex) => s.received.has(apex),
+      isReceived: (apex) => loop.received.has(apex),
     }),
     expectLarge: compilers.expectLarge,
     check: async (zone, text, value) => (await checks.add(zone, text, value)).faults,
     watchZones(onZone, admit) {
-      s.onZone = onZone;
+      loop.onZone = onZone;
       builds.admit = admit;
     },
-    inForce: (apex) => (received.has(apex) ? null : sourceInForce(s, apex)),
-    put: s.edits.put,
+    inForce: (apex) => (received.has(apex) ? null : sourceInForce(loop, apex)),
+    put: loop.edits.put,
     setUnsaved: (apex, text) =>
       void (text ? builds.unsaved.set(apex, text) : builds.unsaved.delete(apex)),
     close() {
-      for (const part of [s.failover, s.adviser, checks, builds]) part.close();
-      s.isClosed = true;
+      for (const part of [loop.failover, loop.adviser, checks, builds]) part.close();
+      loop.isClosed = true;
       queue.use(null);
       return compilers.close();
     },
@@ -195,7 +213,7 @@ function createState(options: LoopOptions): LoopState {
   const parts = {
     ...options,
     core,
-    feed: (event: ControlEvent): void => feed(s, event),
+    feed: (event: ControlEvent): void => feed(loop, event),
     queue: createQueue(),
     bases: createBases(core, options.stateFolder ?? ""),
     compilers: options.compilers ?? createCompilers(options.compilerEntry),
@@ -203,6 +221,7 @@ function createState(options: LoopOptions): LoopState {
     filesRead: { zones: createFilesRead(), maps: createFilesRead() },
     last: { publications: 0, placedOctets: 0, refused: 0, wordsWritten: 0, compilations: 0 },
   };
+
   const withRows = {
     ...parts,
     store,
@@ -210,8 +229,9 @@ function createState(options: LoopOptions): LoopState {
     questions: new Map(),
     overridden: new Map(),
   };
+
   const edits = createEdits(withRows);
-  const s: LoopState = {
+  const loop: LoopState = {
     ...withRows,
     edits,
     builds: createBuilds(withRows, edits),
@@ -222,44 +242,50 @@ function createState(options: LoopOptions): LoopState {
       core,
       writer: publisher,
       now,
-      onNotes: (notes) => notes.forEach((one) => void record(s, one)),
+      onNotes: (notes) => notes.forEach((note) => void recordTransitions(loop, note)),
       onWritten(words) {
-        s.last.wordsWritten += words;
-        // The saved plans are what a restart answers from until its own probes have spoken.
-        s.onTableChanged();
+        loop.last.wordsWritten += words;
+        // A restart answers from the saved plans until its own probes have results, so they must be
+        // saved.
+        loop.onTableChanged();
       },
     }),
     retriedMaps: new Set(),
     hasReadZones: false,
     isClosed: false,
   };
-  return s;
+  return loop;
 }
 
-/** Every version of a zone that this server makes begins here. */
-function createRunner(s: LoopState): Runner {
-  const { builds, edits, signing } = s;
+/**
+ * Creates the runner that carries out the next job of a zone. Every version of a zone that this
+ * server makes begins here.
+ */
+function createRunner(loop: LoopState): Runner {
+  const { builds, edits, signing } = loop;
   const facts: ZoneFacts = {
-    ...rowFacts(s),
-    now: s.now,
+    ...rowFacts(loop),
+    now: loop.now,
     orderOf: (zone) => signing.orderOf(zone),
-    zoneOf: s.table.zoneOf,
-    followedStates: () => findFollowedStates(s),
-    isReceived: s.received.has,
+    zoneOf: loop.table.zoneOf,
+    followedStates: () => findFollowedStates(loop),
+    isReceived: loop.received.has,
     canEditFiles: builds.canEdit,
   };
   let hasSeenRows = false;
+
   return {
     step(work) {
       hasSeenRows ||= work.rows !== null;
       const { kind, isCancelled } = work.running ?? {};
       if (kind === "build" && (work.isOutdated || isCancelled)) builds.interrupt(work);
       if (kind === "sign" && isCancelled) work.abort?.abort();
-      const job = nextJob(s.core, work, facts);
+
+      const job = nextJob(loop.core, work, facts);
       if (job === null) return false;
       switch (job.kind) {
         case "reload":
-          reloadZone(s, work.apex);
+          reloadZone(loop, work.apex);
           return false;
         case "build":
           return builds.build(work);
@@ -278,9 +304,11 @@ function createRunner(s: LoopState): Runner {
     },
     flush(isUrgent, backlog) {
       builds.flush(isUrgent, backlog);
-      answerQuestions(s);
-      // A report lists all zones that lag. If they are many, those of ticks and publications are enough.
-      if (hasSeenRows && (isUrgent || s.queue.works.size < REPORTED_ZONES_MAX)) s.store.report();
+      answerQuestions(loop);
+      // A report lists all zones that lag. If they are many, the reports at ticks and publications
+      // are enough.
+      if (hasSeenRows && (isUrgent || loop.queue.works.size < REPORTED_ZONES_MAX))
+        loop.store.report();
       hasSeenRows = false;
     },
   };
@@ -288,175 +316,208 @@ function createRunner(s: LoopState): Runner {
 
 const REPORTED_ZONES_MAX = 1000;
 
-function feed(s: LoopState, event: ControlEvent): void {
-  if (s.isClosed) return;
-  if ("built" in event && "apex" in event) s.onZone?.(event.apex, event.built?.policies ?? []);
-  if (event.kind === "configured") freeRemovedMaps(s.core, event.state);
-  for (const effect of step(s.core, event, s.failover.steer)) {
-    carryOut(s, effect);
+function feed(loop: LoopState, event: ControlEvent): void {
+  if (loop.isClosed) return;
+  if ("built" in event && "apex" in event) loop.onZone?.(event.apex, event.built?.policies ?? []);
+  if (event.kind === "configured") freeRemovedMaps(loop.core, event.state);
+
+  for (const effect of step(loop.core, event, loop.failover.steer)) {
+    carryOut(loop, effect);
     if (event.kind === "configured" && effect.kind === "compile-zones")
-      holdExpired(s, effect.zones);
+      expireOldCopies(loop, effect.zones);
   }
+
   if (event.kind === "configured") {
-    s.compilers.retainMaps(s.core.maps);
-    s.signing.configured();
+    loop.compilers.retainMaps(loop.core.maps);
+    loop.signing.configured();
   }
-  if (event.kind === "turn-ended" && !s.core.isPublishScheduled) s.queue.afterPublication();
-  if (event.kind !== "tick" && event.kind !== "publication-tick") return;
-  reclaimAll(s.publisher);
-  if (s.core.policies.size > 0 && lacksSpareRows(s.publisher)) renewPlanRows(s);
-  s.bases.floors.save();
-  retryEarly(s);
-  s.signing.tick();
-  s.queue.tick(s.now());
+  if (event.kind === "turn-ended" && !loop.core.isPublishScheduled) loop.queue.afterPublication();
+
+  if (event.kind === "tick" || event.kind === "publication-tick") runPeriodicWork(loop);
 }
 
-/** A save may hold the memory that this needs. Then the next tick tries again. */
-function renewPlanRows(s: LoopState): void {
-  const turned: NoteEffect[] = [];
-  const done = renewSharedRows(s.publisher, {
-    plans: plansOf(s.core),
-    fill: (layout) => turned.push(...s.failover.steer({ kind: "tick", now: s.now() }, layout)),
+function runPeriodicWork(loop: LoopState): void {
+  reclaimAll(loop.publisher);
+  if (loop.core.policies.size > 0 && lacksSpareRows(loop.publisher)) renewPlanRows(loop);
+  loop.bases.floors.save();
+  retryEarly(loop);
+  loop.signing.tick();
+  loop.queue.tick(loop.now());
+}
+
+/**
+ * Lays out the plan rows anew, because the spare ones have run out. A save may hold the memory that
+ * this needs, and then the next tick tries again.
+ */
+function renewPlanRows(loop: LoopState): void {
+  const noteEffects: NoteEffect[] = [];
+  const result = renewSharedRows(loop.publisher, {
+    plans: plansOf(loop.core),
+    fill: (layout) =>
+      noteEffects.push(...loop.failover.steer({ kind: "tick", now: loop.now() }, layout)),
   });
 
-  for (const notes of turned) record(s, notes);
-  if ("epoch" in done) s.onTableChanged();
-  else logFaults(s.log, "plan rows were not renewed", done);
+  for (const notes of noteEffects) recordTransitions(loop, notes);
+  if ("epoch" in result) loop.onTableChanged();
+  else logFaults(loop.log, "plan rows were not renewed", result);
 }
 
-/** Expired data on disk does not come back for the moment until the transfer thread reports it. */
-function holdExpired(s: LoopState, zones: readonly Zone[]): void {
+/**
+ * Marks a secondary as expired if its saved copy is. Otherwise that data would be served until the
+ * transfer thread reports the expiry.
+ */
+function expireOldCopies(loop: LoopState, zones: readonly Zone[]): void {
   for (const { apex, file } of zones.filter(isSecondary)) {
-    const kept = s.core.zones.get(apex)?.inForce === false ? peekSavedZone(file) : null;
-    if (kept === null || kept.expiresAt > Date.now()) continue;
-    feed(s, { kind: "zone-expired", now: s.now(), apex, expired: true });
+    const savedCopy = loop.core.zones.get(apex)?.inForce === false ? peekSavedZone(file) : null;
+    if (savedCopy === null || savedCopy.expiresAt > Date.now()) continue;
+    feed(loop, { kind: "zone-expired", now: loop.now(), apex, expired: true });
   }
 }
 
-function carryOut(s: LoopState, effect: ControlEffect): void {
-  const endTurn = (): void => feed(s, { kind: "turn-ended", now: s.now() });
+function carryOut(loop: LoopState, effect: ControlEffect): void {
+  const endTurn = (): void => feed(loop, { kind: "turn-ended", now: loop.now() });
   switch (effect.kind) {
     case "compile-zones":
-      readZones(s, effect.zones);
+      readZones(loop, effect.zones);
       break;
     case "compile-map":
-      void compileMap(s, { map: effect.map, pops: effect.pops, bounds: s.bounds?.() });
+      void compileMap(loop, { map: effect.map, pops: effect.pops, bounds: loop.bounds?.() });
       break;
     case "publish":
-      publishAndReport(s, effect);
+      publishAndReport(loop, effect);
       break;
     case "call-again":
-      // The end of the turn, and not a timer of zero: a single edit must not wait a millisecond.
+      // `setImmediate` is used instead of a zero timer, so that a single edit does not wait a
+      // millisecond.
       if (effect.afterMs > 0) setTimeout(endTurn, effect.afterMs);
       else setImmediate(endTurn);
       break;
     case "note":
-      record(s, effect);
+      recordTransitions(loop, effect);
       break;
   }
 }
 
-async function compileMap(s: LoopState, job: MapJob): Promise<void> {
-  s.tracer?.()?.compiling(`map ${job.map.id}`);
-  const isBare = s.core.maps.get(job.map.id)?.bare === true;
-  const result = await s.compilers.map(job);
-  if (result === null || s.isClosed) return;
+async function compileMap(loop: LoopState, job: MapJob): Promise<void> {
+  loop.tracer?.()?.compiling(`map ${job.map.id}`);
+  const isBare = loop.core.maps.get(job.map.id)?.bare === true;
+  const result = await loop.compilers.map(job);
+  if (result === null || loop.isClosed) return;
   const { id, built, regions, latencies, faults, files } = result;
-  s.last.compilations += 1;
+
+  loop.last.compilations += 1;
   // A map that is compiled without its unusable databases must still notice their repair.
   if (!isBare) {
-    const readBefore = s.filesRead.maps.get(id) ?? [];
-    s.filesRead.maps.set(id, files);
-    s.onFiles(files, readBefore);
+    const readBefore = loop.filesRead.maps.get(id) ?? [];
+    loop.filesRead.maps.set(id, files);
+    loop.onFiles(files, readBefore);
   }
-  logFaults(s.log, `map ${id}`, faults);
-  s.tracer?.()?.compiled(`map ${id}`, built === null ? (faults[0]?.detail ?? "refused") : "");
-  feed(s, { kind: "map-compiled", now: s.now(), id, built, regions, latencies, faults });
-  // The watcher does not report a file again that met, say, a lack of descriptors.
-  const isShort = faults.some(lacksMemory);
-  if (s.retriedMaps.has(id) || !(isShort || faults.some(({ detail }) => isTransient(detail))))
+
+  logFaults(loop.log, `map ${id}`, faults);
+  loop.tracer?.()?.compiled(`map ${id}`, built === null ? (faults[0]?.detail ?? "refused") : "");
+  feed(loop, { kind: "map-compiled", now: loop.now(), id, built, regions, latencies, faults });
+
+  // A passing failure, such as a lack of descriptors, needs a retry. The file does not change, so
+  // the watcher reports nothing.
+  const isShortOfMemory = faults.some(lacksMemory);
+  if (
+    loop.retriedMaps.has(id) ||
+    !(isShortOfMemory || faults.some(({ detail }) => isTransient(detail)))
+  )
     return;
-  s.retriedMaps.add(id);
-  await pause(isShort ? MEMORY_RETRY_MS : TRANSIENT_RETRY_MS, null, { ref: false });
-  s.retriedMaps.delete(id);
-  feed(s, { kind: "files-changed", now: s.now(), zones: [], maps: [id] });
+
+  loop.retriedMaps.add(id);
+  await pause(isShortOfMemory ? MEMORY_RETRY_MS : TRANSIENT_RETRY_MS, null, { ref: false });
+  loop.retriedMaps.delete(id);
+  feed(loop, { kind: "files-changed", now: loop.now(), zones: [], maps: [id] });
 }
 
-function publishAndReport(s: LoopState, effect: PublishEffect): void {
-  const { core } = s;
+function publishAndReport(loop: LoopState, effect: PublishEffect): void {
+  const { core } = loop;
   const { remove, hold, steering } = effect;
   const apexes = [...remove, ...(core.publishing?.put.map(({ zone }) => zone.apex) ?? [])];
-  if (remove.length > 0 || effect.keep !== null) forgetZones(s, remove);
-  s.bases.floors.save();
-  const turned: NoteEffect[] = [];
-  const work = () =>
-    publishTable(s, effect, (layout) => {
-      turned.push(...s.failover.steer({ kind: "commit", now: s.now() }, layout));
+  if (remove.length > 0 || effect.keep !== null) forgetZones(loop, remove);
+  loop.bases.floors.save();
+
+  const noteEffects: NoteEffect[] = [];
+  const publish = () =>
+    publishTable(loop, effect, (layout) => {
+      noteEffects.push(...loop.failover.steer({ kind: "commit", now: loop.now() }, layout));
     });
-  const report = s.tracer?.()?.publish(work, ({ faults }) => faults[0]?.detail ?? "") ?? work();
-  for (const notes of turned) record(s, notes);
-  feed(s, { kind: "publication-done", now: s.now(), ...report });
-  s.queue.wake(apexes);
+  const report =
+    loop.tracer?.()?.publish(publish, ({ faults }) => faults[0]?.detail ?? "") ?? publish();
+  for (const notes of noteEffects) recordTransitions(loop, notes);
+
+  feed(loop, { kind: "publication-done", now: loop.now(), ...report });
+  loop.queue.wake(apexes);
   if (report.faults.length > 0) return;
-  if (steering !== null && !report.unchanged) s.adviser.published(core);
+
+  if (steering !== null && !report.unchanged) loop.adviser.published(core);
   const changed = [...apexes, ...hold];
-  s.bases.published(changed);
-  for (const apex of changed) s.onZone?.(apex, []);
-  s.signing.published(steering === null ? apexes : [...apexes, ...core.signedVersions.keys()]);
+  loop.bases.published(changed);
+  for (const apex of changed) loop.onZone?.(apex, []);
+  loop.signing.published(steering === null ? apexes : [...apexes, ...core.signedVersions.keys()]);
 }
 
-function forgetZones(s: LoopState, removed: readonly string[]): void {
-  s.queue.cancel(removed);
-  s.received.forget(removed);
-  s.edits.retain((apex) => s.core.zones.get(apex)?.expired === false);
-  const unread = s.filesRead.zones.forget(removed);
-  if (unread.length > 0) s.onFiles([], unread);
+function forgetZones(loop: LoopState, removed: readonly string[]): void {
+  loop.queue.cancel(removed);
+  loop.received.forget(removed);
+  loop.edits.retain((apex) => loop.core.zones.get(apex)?.expired === false);
+  const unread = loop.filesRead.zones.forget(removed);
+  if (unread.length > 0) loop.onFiles([], unread);
 }
 
-/** Each zone comes from its signer, stays as the saved table has it, or goes into the queue. */
-function readZones(s: LoopState, wanted: readonly Zone[]): void {
-  awaitZones(s, wanted, !s.hasReadZones);
-  const zones = s.received.take(wanted, (zone) => s.signing.orderOf(zone).kind === "receive");
-  const isFirst = !s.hasReadZones;
-  s.hasReadZones = true;
-  if (!isFirst || s.known === undefined) return void outdate(s, zones);
+/**
+ * Routes each zone that is to be compiled: it is received from its signer, kept as the saved table
+ * has it, or queued.
+ */
+function readZones(loop: LoopState, wanted: readonly Zone[]): void {
+  awaitZones(loop, wanted, !loop.hasReadZones);
+  const zones = loop.received.take(wanted, (zone) => loop.signing.orderOf(zone).kind === "receive");
+
+  const isFirst = !loop.hasReadZones;
+  loop.hasReadZones = true;
+  if (!isFirst || loop.known === undefined) return void queueOutdatedZones(loop, zones);
+
   let count = 0;
-  // A change between the turns of the search has been passed on by itself.
+  // A zone that has changed between the turns of the search has been queued by that change.
   const isDue = ({ apex }: Zone): boolean =>
-    s.core.zones.compiling.has(apex) && !s.queue.isReplaced(apex) && !s.received.has(apex);
-  const onKnown = (found: readonly UnchangedZone[]): void => {
-    count += found.length;
-    takeKnown(
-      s,
-      found.filter(({ zone }) => isDue(zone)),
+    loop.core.zones.compiling.has(apex) && !loop.queue.isReplaced(apex) && !loop.received.has(apex);
+  const onKnown = (unchanged: readonly UnchangedZone[]): void => {
+    count += unchanged.length;
+    acceptUnchangedZones(
+      loop,
+      unchanged.filter(({ zone }) => isDue(zone)),
     );
   };
-  s.known.take(zones, onKnown, (others) => {
+
+  loop.known.take(zones, onKnown, (others) => {
     const text = "zone files are as they were when the saved table was built";
-    if (count > 0) s.log.info({ zones: count }, text);
-    outdate(s, others.filter(isDue));
+    if (count > 0) loop.log.info({ zones: count }, text);
+    queueOutdatedZones(loop, others.filter(isDue));
   });
 }
 
-function takeKnown(s: LoopState, known: readonly UnchangedZone[]): void {
-  if (known.length === 0 || s.isClosed) return;
+function acceptUnchangedZones(loop: LoopState, known: readonly UnchangedZone[]): void {
+  if (known.length === 0 || loop.isClosed) return;
   const zones = known.map(({ zone: { apex }, files, basis, owners, faults }) => {
-    if (basis !== undefined) s.bases.serve(apex, basis);
-    s.filesRead.zones.set(apex, files);
-    s.onFiles(files, []);
+    if (basis !== undefined) loop.bases.serve(apex, basis);
+    loop.filesRead.zones.set(apex, files);
+    loop.onFiles(files, []);
     return { apex, owners, faults };
   });
-  feed(s, { kind: "zones-known", now: s.now(), zones });
-  s.queue.wake(zones.map(({ apex }) => apex));
+
+  feed(loop, { kind: "zones-known", now: loop.now(), zones });
+  loop.queue.wake(zones.map(({ apex }) => apex));
 }
 
-function outdate(s: LoopState, zones: readonly Zone[]): void {
-  const tracer = s.tracer?.();
+function queueOutdatedZones(loop: LoopState, zones: readonly Zone[]): void {
+  const tracer = loop.tracer?.();
   if (tracer) for (const { apex } of zones) tracer.compiling(`zone ${apex}`);
-  s.queue.outdate(zones.map(apexOf));
+  loop.queue.outdate(zones.map(apexOf));
 }
 
-function record({ transitions, now }: LoopState, { notes, at }: NoteEffect): void {
+function recordTransitions({ transitions, now }: LoopState, { notes, at }: NoteEffect): void {
   const atMs = Date.now() - (at === undefined ? 0 : Math.round(now() - at));
   for (const { subject: about, name: subject, from, to, reason } of notes) {
     const kind = about === "configuration" || about === "table" ? "server" : about;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What all sources and jobs of the loop work with. */
+/**
+ * The shared context of the loop (loop.ts) and its jobs: the core, the queue, the publisher and
+ * callbacks to the thread. It also has three small helpers that all jobs use.
+ */
 
 import type { Fault } from "../../base/common/faults.ts";
 import { type Publisher, releaseHold, takeHold } from "../../runtime/dataplane/publisher.ts";
@@ -22,19 +25,22 @@ export interface Surroundings {
   readonly publisher: Publisher;
   readonly log: Log;
   readonly now: () => number;
-  /** Where the store and the journals of earlier versions are; without it there are none. */
+  /** The folder of the store and of the journals of earlier releases. Without it there are none. */
   readonly stateFolder?: string;
   /** In a cluster: the revision in force. */
   readonly revision?: () => number | undefined;
-  /** Which files that revision may read. */
+  /** The files that this revision may read. */
   readonly bounds?: () => FileBounds | undefined;
   /** Null if tracing is off. */
   readonly tracer?: () => Tracer | null;
-  /** Something of what a restart would serve is different. */
+  /** Called when the table or its plans have changed, so that they must be saved. */
   readonly onTableChanged: () => void;
-  /** A job has read these files; `before`: what the last job of the same zone or map has read. */
+  /**
+   * Called when a job has read these files. `before` are those that the last job of the same zone
+   * or map has read.
+   */
   readonly onFiles: (files: readonly FileStamp[], before: readonly FileStamp[]) => void;
-  /** The changed files of a zone that is served were compiled. */
+  /** Called when the changed files of a served zone were compiled. */
   readonly onEdited?: (zone: EditedZone) => void;
 }
 
@@ -57,12 +63,13 @@ export interface LoopParts extends Surroundings {
   readonly last: LastPublication;
 }
 
+/** Counters for the metrics and the status. */
 export interface LastPublication {
   publications: number;
   placedOctets: number;
   refused: number;
   wordsWritten: number;
-  /** Results of zones and maps, good or bad. */
+  /** The number of results for zones and maps, good or bad. */
   compilations: number;
 }
 
@@ -70,13 +77,19 @@ export function reloadZone({ feed, now }: LoopParts, apex: string): void {
   feed({ kind: "files-changed", now: now(), zones: [apex], maps: [] });
 }
 
-/** What a job may build upon: the served source, unless another version will replace it first. */
+/**
+ * The served, unsigned zone that a job may build upon. Null if another version will replace it
+ * first.
+ */
 export function sourceInForce(parts: LoopParts, apex: string): ZoneInForce | null {
   if (parts.queue.works.get(apex)?.draft) return null;
   return sourceInTable(parts.publisher.image, parts.core, apex);
 }
 
-/** For a job in the pool that reads the table: its memory is not reused meanwhile. */
+/**
+ * Runs a job in the pool that reads the table, and keeps the table's memory from being reused
+ * meanwhile.
+ */
 export function withHold<T>({ publisher }: LoopParts, job: () => Promise<T>): Promise<T> {
   const hold = takeHold(publisher);
   return job().finally(() => releaseHold(publisher, hold));

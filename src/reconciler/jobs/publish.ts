@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Puts what the core wants published into the table. */
+/**
+ * Carries out a `publish` effect of the core: puts its zones, maps and steering into the table,
+ * logs the result, and reports it to the core.
+ */
 
 import type { Fault } from "../../base/common/faults.ts";
 import { sha256 } from "../../base/system/digest.ts";
@@ -29,43 +32,56 @@ export type PublicationReport = Pick<PublicationDone, "faults" | "unchanged" | "
 
 /** `fill` writes the plans of new steering, before the new root is in force. */
 export function publishTable(
-  s: LoopParts,
+  parts: LoopParts,
   effect: PublishEffect,
   fill: (layout: PlanLayout) => void,
 ): PublicationReport {
-  const { publisher, log, onTableChanged } = s;
+  const { publisher, log, onTableChanged } = parts;
   const { steering, revision, put } = effect;
   const epochBefore = currentEpoch(publisher.memory.control);
-  const done = publishEffect(publisher, effect, { remove: zonesToRemove(s, effect), fill });
-  if (!("epoch" in done)) {
-    s.last.refused += 1;
+  const result = publishEffect(publisher, effect, {
+    remove: listZonesToRemove(parts, effect),
+    fill,
+  });
+  if (!("epoch" in result)) {
+    parts.last.refused += 1;
     const unfitMaps = listUnfitMaps(publisher.image, steering?.maps ?? []);
-    const faults = done.map((one) => withCause(one, s.core.publishing?.put ?? [], unfitMaps));
+    const faults = result.map((fault) =>
+      addShortageCause(fault, parts.core.publishing?.put ?? [], unfitMaps),
+    );
     logFaults(log, "publication refused", faults);
     return { faults, unfitMaps };
   }
+
   freeMaps(effect);
-  if (done.epoch === epochBefore) {
-    // Rows that were kept may have other plans.
+  if (result.epoch === epochBefore) {
+    // The table is the same, but its plan rows may have other plans.
     if (steering !== null) onTableChanged();
     return { faults: [], unchanged: true };
   }
-  const { epoch, placedOctets: octets } = done;
-  s.last.publications += 1;
-  s.last.placedOctets = octets;
-  const digest = digestText(done.digest);
+
+  const { epoch, placedOctets: octets } = result;
+  parts.last.publications += 1;
+  parts.last.placedOctets = octets;
+  const digest = digestText(result.digest);
   const { zoneCount: zones } = publisher.image;
   log.info({ epoch, revision, digest, zones, changed: put.length, octets }, "table published");
   onTableChanged();
   return { faults: [] };
 }
 
-/** A map has megabytes, and later publications find it in the table by its digest. */
+/**
+ * Frees the octets of published maps. A map takes megabytes, and later publications find it in the
+ * table by its digest.
+ */
 export function freeMaps({ steering }: PublishEffect): void {
   for (const { octets } of steering?.maps ?? []) freeBuffers(octets);
 }
 
-/** For maps that never reached the table. An idle thread collects no garbage, and the next map may need the memory. */
+/**
+ * Frees the octets of removed maps, which may never have reached the table. An idle thread collects
+ * no garbage, and the next map may need the memory.
+ */
 export function freeRemovedMaps({ maps }: CoreView, wanted: DesiredState): void {
   const ids = new Set(wanted.maps.map(({ id }) => id));
   for (const [id, { built }] of maps) {
@@ -73,8 +89,15 @@ export function freeRemovedMaps({ maps }: CoreView, wanted: DesiredState): void 
   }
 }
 
-/** The table only knows the last piece that it has found no room for. */
-function withCause(fault: Fault, put: readonly ZoneRecord[], [map]: readonly UnfitMap[]): Fault {
+/**
+ * Adds the likely cause to a TABLE_FULL fault. The table itself knows only the last piece that it
+ * found no room for.
+ */
+function addShortageCause(
+  fault: Fault,
+  put: readonly ZoneRecord[],
+  [map]: readonly UnfitMap[],
+): Fault {
   if (fault.key !== "TABLE_FULL") return fault;
   if (map !== undefined) return { ...fault, detail: `map ${map.id}: ${map.reason}` };
 
@@ -84,16 +107,17 @@ function withCause(fault: Fault, put: readonly ZoneRecord[], [map]: readonly Unf
   return { ...fault, detail: `${fault.detail}; the largest unpublished zone is ${zone}` };
 }
 
-/** Also for commands without a server. */
+/** Publishes the contents of an effect. Commands without a server use this too. */
 export function publishEffect(
   publisher: Publisher,
   effect: PublishEffect,
-  more: Pick<Parameters<typeof publish>[1], "remove" | "fill"> = {},
+  extras: Pick<Parameters<typeof publish>[1], "remove" | "fill"> = {},
 ): ReturnType<typeof publish> {
   const { steering, revision, put } = effect;
   const hold = effect.hold.flatMap((apex) => nameFromText(apex) ?? []);
-  const zones = { ...more, revision, put, hold, access: encodeAccessLists(effect.access) };
+  const zones = { ...extras, revision, put, hold, access: encodeAccessLists(effect.access) };
   if (steering === null) return publish(publisher, zones);
+
   const { state, maps, ...plans } = steering;
   const { value, faults } = buildSteering(state, maps, sha256, publisher.steering);
   if (value === null) return faults;
@@ -128,8 +152,8 @@ export function findOtherAccess(image: TableImage, state: DesiredState): string[
   });
 }
 
-/** Their apexes in wire form. */
-function zonesToRemove(
+/** The apexes of the zones to remove, in wire form. */
+function listZonesToRemove(
   { core, publisher: { image } }: LoopParts,
   { keep, remove }: PublishEffect,
 ): readonly Uint8Array[] {

@@ -39,16 +39,16 @@ export interface Work extends ZoneWork {
   isUrgent: boolean;
   /** Aborts the signing of a large zone in the pool. */
   abort?: AbortController | undefined;
-  /** Builds in a row that were ended for a later change. */
+  /** The number of builds in a row that were interrupted by a later change. */
   restarts: number;
-  /** Results in a row whose settings were outdated. */
+  /** The number of results in a row that were made with outdated settings. */
   superseded: number;
 }
 
 export interface ChangedRows extends WantedRows {
-  /** By key. Each is kept until a version with it is served. */
+  /** The changed rows by key. Each is kept until a version that includes it is served. */
   readonly changed: Map<string, Row>;
-  /** Why the last version with them could not be made. */
+  /** The reason why the last version with these rows could not be made. */
   failure: string | null;
 }
 
@@ -61,7 +61,10 @@ export interface Draft {
 export interface Runner {
   /** Runs or begins the next job. False if the zone has to wait. */
   step(work: Work): boolean;
-  /** Ends a group of steps. `backlog`: if they came from the backlog, its size. */
+  /**
+   * Ends a group of steps. `backlog` is the size of the backlog if they came from it, and otherwise
+   * 0.
+   */
   flush(isUrgent: boolean, backlog: number): void;
 }
 
@@ -71,7 +74,10 @@ export interface Queue {
   want(apexes: readonly string[], update: (work: Work) => void): void;
   /** The files or settings of these zones have changed. */
   outdate(apexes: readonly string[]): void;
-  /** Queues those of the zones that have work, because what it waits for may have happened. */
+  /**
+   * Queues those of the zones that have work, because the thing that they wait for may have
+   * happened.
+   */
   wake(apexes: readonly string[]): void;
   cancel(apexes: readonly string[]): void;
   /**
@@ -84,7 +90,7 @@ export interface Queue {
   /** Without an apex: for any zone. */
   isWorking(apex?: string): boolean;
   isReplaced(apex: string): boolean;
-  /** A publication that was scheduled is over, or has not taken place. */
+  /** Called when a scheduled publication is over, or has not taken place. */
   afterPublication(): void;
   tick(now: number): void;
   /** Sets the runner. Null stops the queue. */
@@ -103,7 +109,7 @@ const SIGNINGS_MAX = 4;
 /** After a change of at least so many zones, the garbage is collected and its memory is returned. */
 const COLLECT_ZONES_MIN = 10_000;
 
-/** Names in the order of their arrival, each once. */
+/** A first-in, first-out queue of apexes without duplicates. */
 class Lane extends Set<string> {
   /** Kept between calls, because a new iterator would walk over all deleted entries again. */
   #front: Iterator<string> | null = null;
@@ -136,7 +142,7 @@ interface State {
 }
 
 export function createQueue(): Queue {
-  const s: State = {
+  const state: State = {
     works: new Map(),
     urgent: new Lane(),
     ordinary: new Lane(),
@@ -149,49 +155,49 @@ export function createQueue(): Queue {
     isScheduled: false,
     hasGarbage: false,
   };
-  const { works } = s;
+  const { works } = state;
   const withWork = (apexes: Iterable<string>) => [...apexes].filter((apex) => works.has(apex));
 
   return {
     works,
-    want: (apexes, update) => want(s, apexes, update),
+    want: (apexes, update) => addWork(state, apexes, update),
     outdate(apexes) {
       const isMany = apexes.length >= BULK_ZONES_MIN;
-      if (isMany) for (const apex of apexes) if (!works.has(apex)) s.backlog.add(apex);
-      s.hasGarbage ||= apexes.length >= COLLECT_ZONES_MIN;
-      want(s, isMany ? withWork(apexes) : apexes, (work) => void (work.isOutdated = true));
+      if (isMany) for (const apex of apexes) if (!works.has(apex)) state.backlog.add(apex);
+      state.hasGarbage ||= apexes.length >= COLLECT_ZONES_MIN;
+      addWork(state, isMany ? withWork(apexes) : apexes, (work) => void (work.isOutdated = true));
     },
-    wake: (apexes) => want(s, withWork(apexes), () => {}),
+    wake: (apexes) => addWork(state, withWork(apexes), () => {}),
     cancel(apexes) {
-      for (const apex of apexes) s.backlog.delete(apex);
-      want(s, withWork(apexes), cancel);
+      for (const apex of apexes) state.backlog.delete(apex);
+      addWork(state, withWork(apexes), cancel);
     },
-    begin: (work, kind, isLarge = false) => begin(s, work, kind, isLarge),
+    begin: (work, kind, isLarge = false) => beginJob(state, work, kind, isLarge),
     end(work) {
       const { kind, isCancelled } = work.running!;
-      s.running[kind] -= 1;
+      state.running[kind] -= 1;
       work.running = null;
-      enqueue(s, work);
-      return !isCancelled && s.runner !== null;
+      enqueue(state, work);
+      return !isCancelled && state.runner !== null;
     },
     isWorking: (apex) =>
       apex === undefined
-        ? s.backlog.size > 0 || works.values().some(isWorking)
-        : s.backlog.has(apex) || isWorking(works.get(apex)),
-    isReplaced: (apex) => s.backlog.has(apex) || isReplaced(works.get(apex)),
+        ? state.backlog.size > 0 || works.values().some(isWorking)
+        : state.backlog.has(apex) || isWorking(works.get(apex)),
+    isReplaced: (apex) => state.backlog.has(apex) || isReplaced(works.get(apex)),
     afterPublication() {
-      if (s.deferred.size > 0)
-        want(s, withWork(s.deferred), (work) => void (work.needsReview = true));
-      s.deferred.clear();
+      if (state.deferred.size > 0)
+        addWork(state, withWork(state.deferred), (work) => void (work.needsReview = true));
+      state.deferred.clear();
     },
     tick(now) {
       for (const work of works.values()) {
         if (!isWorking(work)) work.isUrgent = false;
-        if (isDue(work, now)) enqueue(s, work);
+        if (isDue(work, now)) enqueue(state, work);
       }
-      schedule(s);
+      scheduleTurn(state);
     },
-    use: (runner) => void (s.runner = runner),
+    use: (runner) => void (state.runner = runner),
   };
 }
 
@@ -203,11 +209,11 @@ export function putDraft(work: Work, draft: Draft): void {
 }
 
 function getOrCreateWork({ works, backlog }: State, apex: string): Work {
-  const known = works.get(apex);
-  if (known !== undefined) {
+  const existing = works.get(apex);
+  if (existing !== undefined) {
     // Only outdated zones are in the backlog, and a lookup in a long backlog is slow.
-    if (known.isOutdated) backlog.delete(apex);
-    return known;
+    if (existing.isOutdated) backlog.delete(apex);
+    return existing;
   }
 
   const work: Work = {
@@ -230,102 +236,105 @@ function getOrCreateWork({ works, backlog }: State, apex: string): Work {
   return work;
 }
 
-function want(s: State, apexes: readonly string[], update: (work: Work) => void): void {
-  const isUrgent = apexes.length <= URGENT_ZONES_MAX && s.urgent.size < 2 * URGENT_ZONES_MAX;
+function addWork(state: State, apexes: readonly string[], update: (work: Work) => void): void {
+  const isUrgent = apexes.length <= URGENT_ZONES_MAX && state.urgent.size < 2 * URGENT_ZONES_MAX;
   for (const apex of apexes) {
-    const work = getOrCreateWork(s, apex);
+    const work = getOrCreateWork(state, apex);
     // Work that a zone's own step adds keeps the urgency of that step.
-    if (isUrgent && work !== s.current) work.isUrgent = true;
+    if (isUrgent && work !== state.current) work.isUrgent = true;
     update(work);
-    enqueue(s, work);
+    enqueue(state, work);
   }
-  schedule(s);
+  scheduleTurn(state);
 }
 
-function enqueue(s: State, { apex, isUrgent }: Work): void {
-  (isUrgent ? s.urgent : s.ordinary).add(apex);
-  schedule(s);
+function enqueue(state: State, { apex, isUrgent }: Work): void {
+  (isUrgent ? state.urgent : state.ordinary).add(apex);
+  scheduleTurn(state);
 }
 
-function schedule(s: State): void {
-  if (!s.isScheduled) queueMicrotask(() => runTurn(s));
-  s.isScheduled = true;
+function scheduleTurn(state: State): void {
+  if (!state.isScheduled) queueMicrotask(() => runTurn(state));
+  state.isScheduled = true;
 }
 
-function begin(s: State, work: Work, kind: Running["kind"], isLarge: boolean): boolean {
+function beginJob(state: State, work: Work, kind: Running["kind"], isLarge: boolean): boolean {
   // This limit is above what the backlog can reach, so other changes can overtake the backlog.
-  const isPoolFull = s.running.build >= BUILDS_MAX + 2 * PACK_ZONES_MAX;
+  const isPoolFull = state.running.build >= BUILDS_MAX + 2 * PACK_ZONES_MAX;
   if (kind === "build" && !work.isUrgent && isPoolFull) {
-    s.backlog.add(work.apex);
+    state.backlog.add(work.apex);
     return false;
   }
 
   const signingsMax = work.isUrgent && !isLarge ? 2 * SIGNINGS_MAX : SIGNINGS_MAX;
-  if (kind === "sign" && s.running.sign >= signingsMax) {
-    s.unsigned.add(work.apex);
+  if (kind === "sign" && state.running.sign >= signingsMax) {
+    state.unsigned.add(work.apex);
     return false;
   }
 
-  s.running[kind] += 1;
+  state.running[kind] += 1;
   work.running = { kind, isCancelled: false };
   return true;
 }
 
-const maySign = (s: State): boolean => s.unsigned.size > 0 && s.running.sign < SIGNINGS_MAX;
-const mayBuild = (s: State): boolean =>
-  s.backlog.size > 0 && s.running.build <= BUILDS_MAX && s.ordinary.size <= 2 * BUILDS_MAX;
+const maySign = (state: State): boolean =>
+  state.unsigned.size > 0 && state.running.sign < SIGNINGS_MAX;
+const mayBuild = (state: State): boolean =>
+  state.backlog.size > 0 &&
+  state.running.build <= BUILDS_MAX &&
+  state.ordinary.size <= 2 * BUILDS_MAX;
 
-function runTurn(s: State): void {
-  const { runner, urgent, ordinary, backlog, unsigned } = s;
+function runTurn(state: State): void {
+  const { runner, urgent, ordinary, backlog, unsigned } = state;
   if (runner === null) return;
 
   try {
-    drainLane(s, runner, urgent);
+    drainLane(state, runner, urgent);
     // The flush has built small zones at once, and their next step is urgent too.
-    if (urgent.size > 0) drainLane(s, runner, urgent);
-    if (maySign(s)) drainLane(s, runner, unsigned, () => maySign(s));
-    if (mayBuild(s)) drainLane(s, runner, backlog, (count) => count < PACK_ZONES_MAX);
-    if (ordinary.size > 0) drainLane(s, runner, ordinary);
+    if (urgent.size > 0) drainLane(state, runner, urgent);
+    if (maySign(state)) drainLane(state, runner, unsigned, () => maySign(state));
+    if (mayBuild(state)) drainLane(state, runner, backlog, (count) => count < PACK_ZONES_MAX);
+    if (ordinary.size > 0) drainLane(state, runner, ordinary);
   } finally {
-    s.isScheduled = urgent.size + ordinary.size > 0 || maySign(s) || mayBuild(s);
-    if (s.isScheduled) setImmediate(runTurn, s);
+    state.isScheduled = urgent.size + ordinary.size > 0 || maySign(state) || mayBuild(state);
+    if (state.isScheduled) setImmediate(runTurn, state);
   }
 
-  const isIdle = !s.isScheduled && s.running.build === 0;
-  if (s.hasGarbage && isIdle) {
-    s.hasGarbage = false;
+  const isIdle = !state.isScheduled && state.running.build === 0;
+  if (state.hasGarbage && isIdle) {
+    state.hasGarbage = false;
     collectWhenCalm(trimSoon);
   }
 }
 
 /** Advances the zones of a lane until it is empty, its time is over, or `mayGoOn` is false. */
 function drainLane(
-  s: State,
+  state: State,
   runner: Runner,
   lane: Lane,
   mayGoOn = (_count: number): boolean => true,
 ): void {
   const deadline = performance.now() + TURN_MS;
-  const backlogSize = lane === s.backlog ? lane.size : 0;
+  const backlogSize = lane === state.backlog ? lane.size : 0;
 
   for (let count = 0; lane.size > 0 && mayGoOn(count) && performance.now() < deadline; count += 1) {
     const apex = lane.shift();
     // A zone in another lane may have settled since it was queued.
-    if (lane !== s.backlog && !s.works.has(apex)) continue;
+    if (lane !== state.backlog && !state.works.has(apex)) continue;
 
-    const work = getOrCreateWork(s, apex);
-    if (lane === s.backlog) work.isOutdated = true;
-    advance(s, runner, work);
+    const work = getOrCreateWork(state, apex);
+    if (lane === state.backlog) work.isOutdated = true;
+    advance(state, runner, work);
   }
-  runner.flush(lane === s.urgent, backlogSize);
+  runner.flush(lane === state.urgent, backlogSize);
 }
 
 /** Runs steps of the zone until it has to wait, and forgets its work if none is left. */
-function advance(s: State, runner: Runner, work: Work): void {
-  s.current = work;
+function advance(state: State, runner: Runner, work: Work): void {
+  state.current = work;
   while (runner.step(work));
-  s.current = null;
+  state.current = null;
 
-  if (work.deferredTo === "publication") s.deferred.add(work.apex);
-  if (isSettled(work)) s.works.delete(work.apex);
+  if (work.deferredTo === "publication") state.deferred.add(work.apex);
+  if (isSettled(work)) state.works.delete(work.apex);
 }

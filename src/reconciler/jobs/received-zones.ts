@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The zones that other servers sign for this one. They are neither compiled nor edited here: a supplier
- * (src/cluster/signed) puts whole versions, with their sources, in the place of the results.
+ * Handles the zones that another server signs for this one. They are neither compiled nor edited
+ * here. Instead a supplier (src/cluster/signed) delivers whole signed versions, with their unsigned
+ * sources, and these take the place of the compilers' results.
  */
 import { type Fault, severityOf } from "../../base/common/faults.ts";
 import { sameValue } from "../../base/common/same-value.ts";
@@ -15,11 +16,17 @@ import { logFaults } from "./log-faults.ts";
 import type { LoopParts } from "./parts.ts";
 
 export interface Supplier {
-  /** With `isAwaited` the zone counts as being compiled until it is settled. */
+  /**
+   * Requests the zone from its signer. With `isAwaited`, it counts as being compiled until `settle`
+   * is called.
+   */
   want(apex: string, isAwaited: boolean): void;
   /** Why the rows of the zone up to this version are not served; null while they are only late. */
   lagOf(apex: string, version: number): Pick<Lag, "reason" | "isOfDisk"> | null;
-  /** Why no change of the zone can be prepared; "" if one can, null if that has to be waited for. */
+  /**
+   * The reason why no change of the zone can be prepared. "" if one can, and null if the caller
+   * must wait.
+   */
   obstacleOf(apex: string, hasBasis: boolean, isSameFile: () => boolean): string | null;
 }
 
@@ -28,30 +35,38 @@ export interface ReceivedZones extends Omit<Supplier, "want"> {
   use(open: () => Promise<Supplier>): void;
   has(apex: string): boolean;
   any(): boolean;
-  /** Some of them are served, or are zones of the files. The others have nothing to do with a revision. */
+  /**
+   * Whether any received zone is served, or is a zone of the files. The others do not affect a
+   * revision.
+   */
   concernsRevision(): boolean;
   /** A signed version is in force, or waits. */
   isSigned(apex: string): boolean;
   /** Its signer has no keys for it, and serves it unsigned. So does this server, until there are keys. */
   isUnsigned(apex: string): boolean;
   markUnsigned(apex: string): void;
-  /** For one listener. */
+  /** Sets the one listener for zones that are marked as unsigned. */
   onUnsigned(listener: (apexes: readonly string[]) => void): void;
-  /** `built` is null if the signer has no version. */
+  /** Takes a version from the signer. `built` is null if the signer has none. */
   put(apex: string, built: BuiltZone | null, of: Origin): void;
-  /** Ends its compilation with these findings. False if there is neither a signed version nor an error. */
+  /**
+   * Ends the compilation of the zone with these faults. Returns false if there is neither a signed
+   * version nor an error.
+   */
   settle(apex: string, faults: readonly Fault[]): boolean;
 }
 
-/** How the zone stands on its signer. */
+/** The state of the zone on its signer. */
 interface Origin {
   readonly basis?: ZoneBasis | undefined;
   readonly signingFault?: Fault | undefined;
 }
 
-/** What the loop calls. */
+/** The further methods that only the loop calls. */
 export interface ReceivedStage extends ReceivedZones {
-  /** Gives those that are to be compiled. */
+  /**
+   * Takes over the zones that are to be received, and returns the others, which are to be compiled.
+   */
   take(zones: readonly Zone[], isToReceive: (zone: Zone) => boolean): readonly Zone[];
   forget(apexes: readonly string[]): void;
 }
@@ -64,13 +79,18 @@ export function createReceivedZones(context: LoopParts): ReceivedStage {
   let open: (() => Promise<Supplier>) | null = null;
   let opened: Promise<Supplier> | null = null;
   let supplier: Supplier | null = null;
-  const want = async (taken: readonly string[], known: ReadonlyMap<string, unknown>) => {
+
+  const requestFromSupplier = async (
+    taken: readonly string[],
+    known: ReadonlyMap<string, unknown>,
+  ) => {
     supplier = await (opened ??= open!());
     for (const apex of taken) supplier.want(apex, !known.has(apex));
   };
+
   return {
-    use(given) {
-      open = given;
+    use(openSupplier) {
+      open = openSupplier;
     },
     has: (apex) => apexes.has(apex),
     any: () => apexes.size > 0,
@@ -79,7 +99,7 @@ export function createReceivedZones(context: LoopParts): ReceivedStage {
         const record = core.zones.get(apex);
         return record !== undefined && (record.inForce || !record.zone.isFromApi);
       }),
-    isSigned: (apex) => latestOf(context, apex) !== null,
+    isSigned: (apex) => findLatestSigned(context, apex) !== null,
     isUnsigned: (apex) => unsigned.has(apex),
     markUnsigned(apex) {
       if (unsigned.has(apex)) return;
@@ -93,28 +113,32 @@ export function createReceivedZones(context: LoopParts): ReceivedStage {
     obstacleOf: (...question) => supplier?.obstacleOf(...question) ?? null,
     put(apex, built, { basis, signingFault = null }) {
       feed({ kind: "zone-signed", now: now(), apex, built, fault: signingFault });
-      // A copy of the store does not change what a version of the cluster stands for.
+      // A received basis stays valid when this server's store is replaced by a copy, so it matches
+      // any number of resets.
       if (built) bases.expect(apex, basis && { ...basis, resets: Number.POSITIVE_INFINITY });
     },
-    settle: (apex, faults) => settle(context, apex, faults),
+    settle: (apex, faults) => settleCompilation(context, apex, faults),
     take(zones, isToReceive) {
       if (open === null) return zones;
       const taken = new Set(zones.filter(isToReceive).map(({ apex }) => apex));
       if (taken.size + apexes.size === 0) return zones;
-      const own = zones.filter(({ apex }) => !taken.has(apex));
-      for (const { apex } of own) if (apexes.delete(apex)) core.signingFaults.delete(apex);
+
+      const toCompile = zones.filter(({ apex }) => !taken.has(apex));
+      for (const { apex } of toCompile) if (apexes.delete(apex)) core.signingFaults.delete(apex);
       if (taken.size === 0) return zones;
-      const begun = [...taken].filter((apex) => !apexes.has(apex));
-      for (const apex of begun) {
+
+      const newlyReceived = [...taken].filter((apex) => !apexes.has(apex));
+      for (const apex of newlyReceived) {
         apexes.add(apex);
         unsigned.delete(apex);
       }
-      queue.cancel(begun);
-      onFiles([], filesRead.zones.forget(begun));
-      const known = savedAmong(context, begun);
-      void want([...taken], known);
-      if (known.size > 0) feed({ kind: "zones-known", now: now(), zones: [...known.values()] });
-      return own;
+      queue.cancel(newlyReceived);
+      onFiles([], filesRead.zones.forget(newlyReceived));
+
+      const saved = findSavedSigned(context, newlyReceived);
+      void requestFromSupplier([...taken], saved);
+      if (saved.size > 0) feed({ kind: "zones-known", now: now(), zones: [...saved.values()] });
+      return toCompile;
     },
     forget(removed) {
       for (const set of [apexes, unsigned])
@@ -123,19 +147,23 @@ export function createReceivedZones(context: LoopParts): ReceivedStage {
   };
 }
 
-/** A start does not wait for the cluster with the zones that the saved table has signed. */
-function savedAmong({ core, table }: LoopParts, apexes: readonly string[]) {
+/**
+ * Finds the zones that are already signed in the saved table. A start serves them without waiting
+ * for the cluster.
+ */
+function findSavedSigned({ core, table }: LoopParts, apexes: readonly string[]) {
   const saved = apexes.flatMap((apex) => {
     const header = core.zones.get(apex)?.loadedAt === null ? table.zoneOf(apex)?.header : undefined;
     return header?.signing ? [{ apex, owners: header.ownerCount, faults: [] }] : [];
   });
-  return new Map(saved.map((one) => [one.apex, one]));
+  return new Map(saved.map((zone) => [zone.apex, zone]));
 }
 
 /** The signed version that waits, else the one in force. */
-function latestOf({ core, table }: LoopParts, apex: string): BuiltZone | null {
+function findLatestSigned({ core, table }: LoopParts, apex: string): BuiltZone | null {
   const waiting = core.zones.get(apex)?.waiting ?? null;
   if (waiting !== null) return waiting.signing ? waiting : null;
+
   const zone = table.zoneOf(apex);
   const signing = zone?.header.signing;
   if (zone === null || signing === undefined) return null;
@@ -143,11 +171,12 @@ function latestOf({ core, table }: LoopParts, apex: string): BuiltZone | null {
   return { ...keptZone(zone), signing: { source, facts: signing.facts } };
 }
 
-function settle(context: LoopParts, apex: string, faults: readonly Fault[]): boolean {
+function settleCompilation(context: LoopParts, apex: string, faults: readonly Fault[]): boolean {
   const { core, last, log, feed, now } = context;
-  const hasFailed = faults.some((one) => severityOf(one) === "error");
-  const built = hasFailed ? null : latestOf(context, apex);
+  const hasFailed = faults.some((fault) => severityOf(fault) === "error");
+  const built = hasFailed ? null : findLatestSigned(context, apex);
   if (built === null && !hasFailed) return false;
+
   const isNew = !sameValue(faults, core.zones.get(apex)?.faults);
   if (isNew && !isFirstTransfer(core, { apex, faults })) logFaults(log, `zone ${apex}`, faults);
   last.compilations += 1;

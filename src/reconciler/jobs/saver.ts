@@ -2,10 +2,11 @@
 /**
  * Saves the table shortly after each change, and once more at the end.
  *
- * A save runs in parallel with the other work of the control thread (io/table-file.ts) and does not
- * affect the data plane. The pause between two saves grows with their duration, so a large table
- * that changes constantly is not saved constantly. That duration includes waits for a busy thread or
- * disk, so the size of a save limits the pause after it.
+ * A save runs in parallel with the other work of the control thread
+ * (src/runtime/dataplane/saved/table-file.ts) and does not affect the data plane. The pause between
+ * two saves grows with their duration, so a large table that changes constantly is not saved
+ * constantly. That duration includes waits for a busy thread or disk, so the size of a save limits
+ * the pause after it.
  *
  * Invariants
  *   S1  One save runs at a time. Changes during a save are saved by the next one.
@@ -24,23 +25,26 @@ import { SAVED_TABLE_NAME } from "../../runtime/dataplane/saved/saved-name.ts";
 import { createTableFile } from "../../runtime/dataplane/saved/table-file.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 
-/** From a change to its save, at least. Milliseconds. */
+/** The shortest time from a change to its save. */
 const PAUSE_MS = 500;
 /** Saving may take this part of the time at most. */
 const SHARE_MAX = 1 / 20;
 /** After a small save the pause is never longer, however long that took. Milliseconds. */
 const SMALL_PAUSE_MS_MAX = 3000;
-/** Octets in a millisecond, on a slow disk. A save that was slower has waited for something else. */
+/**
+ * The write rate of a slow disk, in octets per millisecond. A save that was slower has waited for
+ * something else.
+ */
 const RATE_MIN = 20_000;
 /** The plans of a failover are written within this time of its report. Milliseconds. */
 const HURRY_MS = 1000;
-/** From a save that failed to the next one. Milliseconds. */
+/** The time from a failed save to the next attempt. */
 const RETRY_MS = 10_000;
 
 export interface Saver {
-  /** The table changed. */
+  /** Schedules a save, because the table has changed. */
   soon(): void;
-  /** An endpoint has left the answers, or is about to. */
+  /** Shortens the pause, because an endpoint has left the answers or is about to (S4). */
   hurry(): void;
   /** Why the last save failed; null if it did not. */
   readonly problem: () => string | null;
@@ -53,7 +57,10 @@ export interface SaverOptions {
   readonly historyMiB?: number;
   /** Writes what belongs to a table that was saved. Never rejects. */
   readonly onSaved?: () => Promise<void>;
-  /** Called when the table is taken. Gives a function that writes what belongs to exactly that table. */
+  /**
+   * Called when a save begins. Returns a function that writes the data that belongs to exactly that
+   * table.
+   */
   readonly onSaving?: () => () => Promise<void>;
 }
 
@@ -70,7 +77,7 @@ export function createSaver(
   let timer: NodeJS.Timeout | null = null;
   let running: Promise<void> | null = null;
   let pauseMs = PAUSE_MS;
-  /** Only a large save delays the next one then. */
+  /** The pause after a failover. Only a large save makes it noticeable. */
   let hurriedPauseMs = 0;
   let hurriesUntil = 0;
   let dirty = false;
@@ -78,6 +85,7 @@ export function createSaver(
   let changedAtSecs = 0;
   let closed = false;
   let problem: string | null = null;
+
   const save = async (): Promise<void> => {
     dirty = false;
     const startedAt = performance.now();
@@ -86,10 +94,11 @@ export function createSaver(
       const appended = closed ? 0 : await table.append(changedAtSecs);
       const inForceSecs = changedAtSecs;
       const octets = appended || (await table.replace(nowSecs()));
-      if (octets > 0) keep(folder, inForceSecs, historyMiB, log);
+      if (octets > 0) addToHistory(folder, inForceSecs, historyMiB, log);
       await Promise.all([saveRules?.(), onSaved()]);
+
       const tookMs = performance.now() - startedAt;
-      pauseMs = pauseAfter(tookMs, octets);
+      pauseMs = computePause(tookMs, octets);
       hurriedPauseMs = Math.min(pauseMs, octets / RATE_MIN);
       if (problem !== null) log.info({ file }, "the table could be saved again");
       problem = null;
@@ -102,17 +111,17 @@ export function createSaver(
     }
   };
 
-  const wake = (): void => {
+  const scheduleSave = (): void => {
     if (closed || !dirty || timer !== null || running !== null) return;
     const waitMs = performance.now() < hurriesUntil ? hurriedPauseMs : pauseMs;
-    timer = setTimeout(begin, problem === null ? waitMs : retryMs);
+    timer = setTimeout(beginSave, problem === null ? waitMs : retryMs);
   };
 
-  const begin = (): void => {
+  const beginSave = (): void => {
     timer = null;
     running = save().finally(() => {
       running = null;
-      wake();
+      scheduleSave();
     });
   };
 
@@ -120,7 +129,7 @@ export function createSaver(
     soon() {
       changedAtSecs = nowSecs();
       dirty = true;
-      wake();
+      scheduleSave();
     },
     hurry() {
       const now = performance.now();
@@ -130,7 +139,7 @@ export function createSaver(
 
       clearTimeout(timer);
       timer = null;
-      wake();
+      scheduleSave();
     },
     problem: () => problem,
     async close() {
@@ -145,13 +154,16 @@ export function createSaver(
   };
 }
 
-function pauseAfter(tookMs: number, octets: number): number {
+function computePause(tookMs: number, octets: number): number {
   const longest = Math.max(SMALL_PAUSE_MS_MAX, octets / RATE_MIN / SHARE_MAX);
   return Math.max(PAUSE_MS, Math.min(tookMs / SHARE_MAX, longest));
 }
 
-/** That a past answer cannot be explained is no reason to save again. */
-function keep(folder: string, inForceSecs: number, historyMiB: number, log: Log): void {
+/**
+ * Adds the saved table to the history. A failure is only logged, since it is no reason to save
+ * again.
+ */
+function addToHistory(folder: string, inForceSecs: number, historyMiB: number, log: Log): void {
   try {
     const file = join(folder, SAVED_TABLE_NAME);
     // Otherwise the history has this file already, with all that was appended.

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The serials with which a single server serves edited zone files, until the store has them. They are on
- * disk before they are served, so no start uses one of them for another file.
+ * Records in `serials.json` the serials with which a server outside a cluster serves edited zone
+ * files, until the store has them. Each is a "floor" for the zone's next serial. It is on disk
+ * before it is served, so no later start uses the same serial for other records.
  */
 
 import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
@@ -20,32 +21,34 @@ const floorsFile = stateFile("serials.json", {
 
 export interface SerialFloors {
   get(apex: string): SerialFloor | undefined;
-  /** This version of the zone is about to be published. */
+  /** Records the serial of a version that is about to be published. */
   note(apex: string, basis: ZoneBasis): void;
-  /** The store has the serial that is served. */
+  /** Drops the floor, because the store has the served serial. */
   drop(apex: string): void;
-  /** Returns when they are on disk, or cannot be written. */
+  /** Writes the floors to disk synchronously, if they have changed. A failure is ignored. */
   save(): void;
 }
 
 export function openSerialFloors(stateFolder: string): SerialFloors {
   let floors: Map<string, SerialFloor> | undefined;
-  const all = () => (floors ??= new Map(floorsFile.read(stateFolder).value));
+  const loadFloors = () => (floors ??= new Map(floorsFile.read(stateFolder).value));
   let isChanged = false;
+
   return {
-    get: (apex) => all().get(apex),
+    get: (apex) => loadFloors().get(apex),
     note(apex, { file, counter, serial }) {
-      all().set(apex, { file, counter, serial });
+      loadFloors().set(apex, { file, counter, serial });
       isChanged = true;
     },
     drop(apex) {
-      // One that the store has reached does no harm, so the file is not written for each.
+      // A floor that the store has reached does no harm, so the file is rewritten only when none is
+      // left.
       if (floors?.delete(apex) && floors.size === 0) isChanged = true;
     },
     save() {
       if (!isChanged) return;
       try {
-        const zones = [...all()].map(([apex, floor]) => ({ apex, ...floor }));
+        const zones = [...loadFloors()].map(([apex, floor]) => ({ apex, ...floor }));
         if (zones.length === 0) floorsFile.remove(stateFolder);
         else floorsFile.write(stateFolder, { zones });
       } catch {

@@ -35,7 +35,7 @@ import {
 export interface ServedRows {
   /** The store has changed. */
   changed(changes: StoreChanges): void;
-  /** One for each zone with rows that are not served. */
+  /** One lag for each zone with rows that are not served. */
   lags(): readonly Lag[];
   /** Waits for the basis of the zone. A string is the reason why the zone cannot be changed now. */
   basisOf(apex: string): Promise<ZoneBasis | string>;
@@ -63,14 +63,14 @@ const AWAITED_MS_MAX = 3000;
 /** Up to this size, building a zone is quicker than waiting for the comparison with the saved table. */
 const QUICK_OWNERS_MAX = 5000;
 
-export function createServedRows(s: RowParts): ServedRows {
-  const listLagging = () => s.queue.works.values().filter(({ rows }) => rows !== null);
+export function createServedRows(parts: RowParts): ServedRows {
+  const listLagging = () => parts.queue.works.values().filter(({ rows }) => rows !== null);
   let staged: Pick<DesiredState, "zones"> | null = null;
   return {
-    changed: (changes) => takeChanges(s, changes),
-    lags: () => Array.from(listLagging(), (work) => describeLag(s, work)),
+    changed: (changes) => takeChanges(parts, changes),
+    lags: () => Array.from(listLagging(), (work) => describeLag(parts, work)),
     async basisOf(apex) {
-      const basis = await waitForBasis(s, apex);
+      const basis = await waitForBasis(parts, apex);
 
       const next = staged && zoneAt(staged, apex);
       if (typeof basis === "string" || !next || !hasOwnFile(next)) return basis;
@@ -78,74 +78,76 @@ export function createServedRows(s: RowParts): ServedRows {
       return digest === basis.file ? basis : { ...basis, staged: digest };
     },
     stage: (zones) => void (staged = zones),
-    served: (apex) => s.bases.served.get(apex) ?? null,
-    unsettled: s.bases.unsettled,
+    served: (apex) => parts.bases.served.get(apex) ?? null,
+    unsettled: parts.bases.unsettled,
     rebasing: new Set(),
-    early: () => Array.from(s.queue.works.values().filter(isEarly), ({ apex }) => apex),
-    onBasis: s.bases.onServed,
+    early: () =>
+      Array.from(parts.queue.works.values().filter(awaitsLaterRevision), ({ apex }) => apex),
+    onBasis: parts.bases.onServed,
   };
 }
 
 /** The digest is cached, because the files of a revision do not change. */
 export const digestOfStaged = remembered(({ file }: Zone) => digestOfZoneFile(file));
 
-const isEarly = (work: Work | undefined): boolean => work?.blocked?.by === "revision";
+const awaitsLaterRevision = (work: Work | undefined): boolean => work?.blocked?.by === "revision";
 
 /** Requests a new build of the zones whose revision has arrived. */
-export function retryEarly(s: RowParts): void {
-  for (const { apex, blocked } of s.queue.works.values().filter(isEarly))
-    if ((headOf(s, apex)?.file?.revision ?? 0) <= (s.revision?.() ?? 0)) blocked!.retryAt = 0;
+export function retryEarly(parts: RowParts): void {
+  for (const { apex, blocked } of parts.queue.works.values().filter(awaitsLaterRevision))
+    if ((headOf(parts, apex)?.file?.revision ?? 0) <= (parts.revision?.() ?? 0))
+      blocked!.retryAt = 0;
 }
 
-/** Lets each change that waits for a basis look again. */
+/** Repeats the check of every change that waits for a basis. */
 export function answerQuestions({ questions }: RowParts): void {
-  for (const ofZone of questions.values()) for (const answer of ofZone) answer();
+  for (const ofZone of questions.values()) for (const check of ofZone) check();
 }
 
-function describeLag(s: RowParts, work: Work): Lag {
+function describeLag(parts: RowParts, work: Work): Lag {
   const { apex, rows, blocked } = work;
-  const served = s.bases.served.get(apex);
-  const since = served !== undefined && isCurrent(s, served, 0) ? served.version + 1 : 1;
+  const served = parts.bases.served.get(apex);
+  const since = served !== undefined && isCurrent(parts, served, 0) ? served.version + 1 : 1;
   const lag = { scope: zoneScope(apex), since };
 
-  const refusal = refusalOf(s.core, apex)[0]?.detail ?? null;
-  if (refusal === null && s.received.has(apex))
-    return { ...lag, ...s.received.lagOf(apex, rows!.version) };
+  const refusal = refusalOf(parts.core, apex)[0]?.detail ?? null;
+  if (refusal === null && parts.received.has(apex))
+    return { ...lag, ...parts.received.lagOf(apex, rows!.version) };
 
   // While a job is left, a recorded failure belongs to an earlier change, and the reply to this one must wait.
-  if (!rows!.isExhausted || s.core.zones.compiling.has(apex)) return lag;
-  const reason = findFailure(s, work) ?? refusal;
+  if (!rows!.isExhausted || parts.core.zones.compiling.has(apex)) return lag;
+  const reason = findFailure(parts, work) ?? refusal;
   if (reason === null) return lag;
   return { ...lag, reason, ...(blocked?.by === "store" && { isOfDisk: true }) };
 }
 
-function findFailure(s: RowParts, { apex, rows }: Work): string | null {
+function findFailure(parts: RowParts, { apex, rows }: Work): string | null {
   const { failure, isExhausted } = rows!;
-  if (failure !== null || !isExhausted || s.core.zones.waiting.has(apex)) return failure;
+  if (failure !== null || !isExhausted || parts.core.zones.waiting.has(apex)) return failure;
 
-  const differs = fileOfRows(s, apex) === "other";
+  const differs = fileOfRows(parts, apex) === "other";
   return differs ? "its zone file differs from that of the other servers" : null;
 }
 
-function waitForBasis(s: RowParts, apex: string): Promise<ZoneBasis | string> {
-  const questions = s.questions.get(apex) ?? new Set();
-  s.questions.set(apex, questions);
-  if (s.core.zones.compiling.has(apex) && !s.received.has(apex)) expedite(s, apex);
+function waitForBasis(parts: RowParts, apex: string): Promise<ZoneBasis | string> {
+  const waiters = parts.questions.get(apex) ?? new Set();
+  parts.questions.set(apex, waiters);
+  if (parts.core.zones.compiling.has(apex) && !parts.received.has(apex)) expedite(parts, apex);
 
   return new Promise((resolve) => {
-    const since = s.now();
-    const answer = (): void => {
-      const waitedMs = s.now() - since;
+    const since = parts.now();
+    const check = (): void => {
+      const waitedMs = parts.now() - since;
       const isLate = waitedMs > BASIS_MS_MAX;
-      const found = isLate ? "the zone is still being compiled" : findBasis(s, apex, waitedMs);
-      if (found === null) return;
+      const basis = isLate ? "the zone is still being compiled" : findBasis(parts, apex, waitedMs);
+      if (basis === null) return;
 
-      questions.delete(answer);
-      if (questions.size === 0) s.questions.delete(apex);
-      resolve(found);
+      waiters.delete(check);
+      if (waiters.size === 0) parts.questions.delete(apex);
+      resolve(basis);
     };
-    questions.add(answer);
-    answer();
+    waiters.add(check);
+    check();
   });
 }
 
@@ -153,45 +155,50 @@ function waitForBasis(s: RowParts, apex: string): Promise<ZoneBasis | string> {
  * Moves the zone ahead. It may wait behind a million others, in the backlog or for the comparison with the
  * saved table.
  */
-function expedite(s: RowParts, apex: string): void {
-  if (s.queue.isReplaced(apex)) s.queue.want([apex], () => {});
-  else if ((s.table.zoneOf(apex)?.header.ownerCount ?? 0) < QUICK_OWNERS_MAX) reloadZone(s, apex);
+function expedite(parts: RowParts, apex: string): void {
+  if (parts.queue.isReplaced(apex)) parts.queue.want([apex], () => {});
+  else if ((parts.table.zoneOf(apex)?.header.ownerCount ?? 0) < QUICK_OWNERS_MAX)
+    reloadZone(parts, apex);
 }
 
-/** A string is the reason why there is no basis. Null: the caller must wait and ask again. */
-function findBasis(s: RowParts, apex: string, waitedMs: number): ZoneBasis | string | null {
-  const record = s.core.zones.get(apex);
+/**
+ * Returns the basis, or as a string the reason why there is none. Null means that the caller must
+ * wait and try again.
+ */
+function findBasis(parts: RowParts, apex: string, waitedMs: number): ZoneBasis | string | null {
+  const record = parts.core.zones.get(apex);
   if (record === undefined || !isPrimary(record.zone))
     return "this server is not a primary for the zone";
 
-  const work = s.queue.works.get(apex);
+  const work = parts.queue.works.get(apex);
   const isLate = waitedMs > AWAITED_MS_MAX;
-  const awaitsRevision = isEarly(work) && !isLate;
+  const awaitsRevision = awaitsLaterRevision(work) && !isLate;
   if (record.compiling || isReplaced(work) || awaitsRevision) return null;
 
-  const served = s.bases.served.get(apex);
-  const waiting = s.bases.waiting(apex);
+  const served = parts.bases.served.get(apex);
+  const waiting = parts.bases.waiting(apex);
   const isGood = record.phase === "loaded";
-  const isReceived = s.received.has(apex);
+  const isReceived = parts.received.has(apex);
   // Most files are read without a digest, so a good zone may have no basis yet. Reading a bad one again gives none.
   const hasBasis = !isGood || (served ?? waiting) !== undefined;
 
   const isSameFile = (): boolean =>
     record.owners < QUICK_OWNERS_MAX &&
     served?.file === (hasOwnFile(record.zone) ? digestOfZoneFile(record.zone.file) : NO_FILE);
-  const obstacle = isReceived ? s.received.obstacleOf(apex, hasBasis, isSameFile) : "";
+  const obstacle = isReceived ? parts.received.obstacleOf(apex, hasBasis, isSameFile) : "";
   if (obstacle !== "") return obstacle;
 
   // An edit of the file that the watcher has not reported yet is the earlier change, and must be read first.
-  if (!isAsRead(s, apex) || !hasBasis) {
-    reloadZone(s, apex);
+  if (!isAsRead(parts, apex) || !hasBasis) {
+    reloadZone(parts, apex);
     return null;
   }
   // A version from another file must be published first, unless the table refuses it.
-  if (waiting && waiting.file !== served?.file) return refusalOf(s.core, apex)[0]?.detail ?? null;
+  if (waiting && waiting.file !== served?.file)
+    return refusalOf(parts.core, apex)[0]?.detail ?? null;
 
   // In a cluster the other servers may have loaded the file that fails here.
-  const revision = s.revision?.();
+  const revision = parts.revision?.();
   if (served && !isGood && revision !== undefined)
     return `${uncompiledText(record.faults)}; apply corrected files, or roll back`;
   if (!served) return uncompiledText(record.faults);
@@ -200,8 +207,9 @@ function findBasis(s: RowParts, apex: string, waitedMs: number): ZoneBasis | str
       ? "the zone's journal from an earlier Azimuth release is still being imported: try again later"
       : null;
 
-  const trouble = work?.rows && (isReceived ? describeLag(s, work).reason : findFailure(s, work));
-  const { resets } = Number.isFinite(served.resets) ? served : s.store.head();
-  const room = measureRoom(s.publisher.image);
+  const trouble =
+    work?.rows && (isReceived ? describeLag(parts, work).reason : findFailure(parts, work));
+  const { resets } = Number.isFinite(served.resets) ? served : parts.store.head();
+  const room = measureRoom(parts.publisher.image);
   return { ...served, resets, revision, isStale: !isGood, trouble: trouble ?? undefined, room };
 }

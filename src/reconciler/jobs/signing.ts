@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Signs zones. It asks the queue for a review of a zone's signatures when keys, policies or the time have changed.
- * src/reconciler/core/next-signing.ts decides what the review leads to, and this file carries that out.
+ * Runs the signing jobs of zones. When keys, policies or the time have changed, it queues a
+ * "review" of a zone's signatures. src/reconciler/core/next-signing.ts decides what the review
+ * leads to, and this file carries that out. A draft is a new version of a zone that has not been
+ * signed yet.
  *
  * Example: an edit gives a draft, and the review returns `sign`. The result goes to the core. The next review
  * finds nothing left to sign, and sets the alarm for the renewal.
@@ -52,7 +54,10 @@ export interface Signing {
   changed(apexes: Iterable<string>): void;
   /** How the served version is signed; null if it is not. */
   factsOf(apex: string): SignedFacts | null;
-  /** The serial in force without the offset of signing, from which changes count. Null for no zone. */
+  /**
+   * The served serial without the offset that signing adds. Changes count from this one. Null if
+   * there is no such zone.
+   */
   sourceSerial(apex: string): number | null;
   /** Why the zone is not signed as it is wanted. */
   faultOf(apex: string): Fault | null;
@@ -74,14 +79,14 @@ export interface SigningStage extends Signing {
   run(work: Work, job: SigningJob): boolean;
   /** Policies may have changed. */
   configured(): void;
-  /** These zones have come or gone, or are served with other steering. */
+  /** Called when these zones were added, replaced or removed, or are served with other steering. */
   published(apexes: readonly string[]): void;
   tick(): void;
 }
 
 interface State extends LoopParts {
   readonly alarms: Alarms;
-  /** By apex, of the zones that have any. */
+  /** The warnings of the last signing, for the zones that have any. */
   readonly warnings: Map<string, readonly Fault[]>;
   readonly faultListeners: ((apex: string) => void)[];
   signaturesMade: number;
@@ -94,7 +99,7 @@ const STUCK_MS = 1000;
 
 export function createSigning(parts: LoopParts, isReceived: (apex: string) => boolean) {
   const { core, table, queue } = parts;
-  const s: State = {
+  const state: State = {
     ...parts,
     alarms: createAlarms(),
     warnings: new Map(),
@@ -115,9 +120,9 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
     orderOf: () => ({ kind: "plain" }),
     keys: { areAwaited: () => false, whyUnsaved: () => null, missed: () => [], forgetMissed() {} },
     use: (orderOf, keys = stage.keys) => void Object.assign(stage, { orderOf, keys }),
-    signaturesMade: () => s.signaturesMade,
-    listWarnings: (apex) => s.warnings.get(apex) ?? [],
-    onFault: (listener) => void s.faultListeners.push(listener),
+    signaturesMade: () => state.signaturesMade,
+    listWarnings: (apex) => state.warnings.get(apex) ?? [],
+    onFault: (listener) => void state.faultListeners.push(listener),
     onServed: (listener) => void servedListeners.push(listener),
     changed: (apexes) => queue.want([...apexes], retrySigning),
     factsOf: table.factsOf,
@@ -128,58 +133,58 @@ export function createSigning(parts: LoopParts, isReceived: (apex: string) => bo
     },
     faultOf: (apex) =>
       queue.works.get(apex)?.signing?.fault ?? core.signingFaults.get(apex) ?? null,
-    run: (work, job) => runJob(s, work, job),
+    run: (work, job) => runJob(state, work, job),
     configured() {
       // Other policies may end the fault of a steered zone.
       const mayRecover = ({ apex, signing }: Work) =>
         signing?.fault && core.zones.get(apex)?.zone.steered.length !== 0;
       stage.changed(Array.from(queue.works.values().filter(mayRecover), ({ apex }) => apex));
 
-      const waiting = s.alarms.among(core.zones.waiting.keys());
+      const waiting = state.alarms.among(core.zones.waiting.keys());
       queue.want([...core.signedVersions.keys(), ...waiting, ...unreviewed.splice(0)], wantReview);
     },
     published(apexes) {
-      const signed = s.alarms.among(apexes);
+      const signed = state.alarms.among(apexes);
       const concernsDnssec = (apex: string): boolean =>
         !isDigestOnly(table.zoneOf(apex)?.header.signing?.facts ?? null);
       for (const apex of [...signed.filter(concernsDnssec), ...apexes.filter(isReceived)])
         for (const listener of servedListeners) listener(apex);
       queue.want(signed, wantReview);
     },
-    tick: () => queue.want(s.alarms.ringing(), wantReview),
+    tick: () => queue.want(state.alarms.ringing(), wantReview),
   };
   return stage;
 }
 
-function runJob(s: State, work: Work, job: SigningJob): boolean {
+function runJob(state: State, work: Work, job: SigningJob): boolean {
   const { apex } = work;
-  if (job.renewAfterSecs !== undefined) s.alarms.set(apex, job.renewAfterSecs);
-  if (job.kind === "sign") return sign(s, work, job);
+  if (job.renewAfterSecs !== undefined) state.alarms.set(apex, job.renewAfterSecs);
+  if (job.kind === "sign") return startSigning(state, work, job);
 
   work.needsReview = false;
   work.deferredTo = job.kind === "defer" ? job.to : null;
   switch (job.kind) {
     case "pass":
     case "receive":
-      s.alarms.clear(apex);
+      state.alarms.clear(apex);
       // The faults of a received zone are those of its signer.
-      if (job.kind === "pass" && work.signing !== null) setFault(s, work, null);
+      if (job.kind === "pass" && work.signing !== null) setFault(state, work, null);
       work.signing = null;
-      deliver(work, work.draft?.built ?? null, []);
+      finishDraft(work, work.draft?.built ?? null, []);
       break;
     case "blocked":
-      restateFault(s, work, job.fault);
-      setFault(s, work, job.fault);
+      restateFault(state, work, job.fault);
+      setFault(state, work, job.fault);
       if (work.blocked?.by === "signing") work.blocked.retryAt = NEVER;
-      deliver(work, null, [job.fault]);
+      finishDraft(work, null, [job.fault]);
       break;
     case "confirm":
-      if (clearFault(s, work)) work.signing = null;
+      if (clearFault(state, work)) work.signing = null;
       break;
     case "offer":
       work.deferredTo = "tick";
-      getOrCreateTrouble(work).notBefore = s.now() + STUCK_MS;
-      reportSigned(s, work, null);
+      getOrCreateTrouble(work).notBefore = state.now() + STUCK_MS;
+      reportSigned(state, work, null);
   }
   return true;
 }
@@ -196,7 +201,7 @@ function getOrCreateTrouble(work: Work): SigningTrouble {
 }
 
 /** Ends the draft, if there is one. `built` is null if it cannot be signed (unsigned-is-dropped). */
-function deliver(work: Work, built: ReadyZone | null, faults: readonly Fault[]): void {
+function finishDraft(work: Work, built: ReadyZone | null, faults: readonly Fault[]): void {
   const { draft } = work;
   if (draft === null) return;
 
@@ -209,16 +214,21 @@ function deliver(work: Work, built: ReadyZone | null, faults: readonly Fault[]):
  * Replaces the signing fault that a zone shows. Its draft was dropped for an earlier reason and is not built again,
  * so the status would otherwise keep that reason.
  */
-function restateFault(s: State, { apex, draft, blocked, signing }: Work, found: Fault): void {
-  const record = s.core.zones.get(apex);
+function restateFault(
+  state: State,
+  { apex, draft, blocked, signing }: Work,
+  newFault: Fault,
+): void {
+  const record = state.core.zones.get(apex);
   if (draft !== null || blocked?.by !== "signing" || record?.compiling !== false) return;
 
   const earlier = signing?.fault?.detail;
-  if (earlier === found.detail || !record.faults.some(({ detail }) => detail === earlier)) return;
+  if (earlier === newFault.detail || !record.faults.some(({ detail }) => detail === earlier))
+    return;
 
-  const faults = record.faults.map((shown) => (shown.detail === earlier ? found : shown));
-  s.last.compilations += 1;
-  s.feed({ kind: "zone-compiled", now: s.now(), apex, built: null, faults });
+  const faults = record.faults.map((shown) => (shown.detail === earlier ? newFault : shown));
+  state.last.compilations += 1;
+  state.feed({ kind: "zone-compiled", now: state.now(), apex, built: null, faults });
 }
 
 function reportSigned(
@@ -230,59 +240,65 @@ function reportSigned(
 }
 
 /** Records why the zone is not signed as wanted; null clears that. `steeringFault` also refuses new steering. */
-function setFault(s: State, work: Work, found: Fault | null, steeringFault = found): void {
+function setFault(
+  state: State,
+  work: Work,
+  newFault: Fault | null,
+  steeringFault = newFault,
+): void {
   const trouble = getOrCreateTrouble(work);
-  if (found?.key === "DNSSEC_FAILED") trouble.retryAt = s.now() + RETRY_MS;
+  if (newFault?.key === "DNSSEC_FAILED") trouble.retryAt = state.now() + RETRY_MS;
 
-  const isNew = trouble.fault?.detail !== found?.detail;
+  const isNew = trouble.fault?.detail !== newFault?.detail;
   if (!isNew && trouble.steeringFault?.detail === steeringFault?.detail) return;
 
-  Object.assign(trouble, { fault: found, steeringFault });
-  if (isNew && found !== null) logFaults(s.log, `zone ${work.apex}`, [found]);
-  reportSigned(s, work, null);
-  if (isNew) for (const listener of s.faultListeners) listener(work.apex);
+  Object.assign(trouble, { fault: newFault, steeringFault });
+  if (isNew && newFault !== null) logFaults(state.log, `zone ${work.apex}`, [newFault]);
+  reportSigned(state, work, null);
+  if (isNew) for (const listener of state.faultListeners) listener(work.apex);
 }
 
 /** False if the fault stays, because a later version or later steering is still not signed. */
-function clearFault(s: State, work: Work): boolean {
+function clearFault(state: State, work: Work): boolean {
   if (work.signing?.refused || work.blocked?.by === "signing") return false;
-  if (work.signing !== null) setFault(s, work, null);
+  if (work.signing !== null) setFault(state, work, null);
   return true;
 }
 
 /** Loaded with the first job, since most servers sign nothing. */
 let signer: typeof import("../compile/sign-job.ts") | null = null;
 
-function sign(s: State, work: Work, wanted: Sign): boolean {
+function startSigning(state: State, work: Work, wanted: Sign): boolean {
   const { apex } = work;
   const job: SignJob = { ...wanted, states: listSteerings(wanted) };
   if (signer?.isQuickSign(job)) {
-    takeResult(s, work, wanted, signHere(apex, job));
+    takeResult(state, work, wanted, signInThisThread(apex, job));
     return true;
   }
 
   const isLarge = isLargeSigning(job);
-  if (!s.queue.begin(work, "sign", isLarge)) return false;
+  if (!state.queue.begin(work, "sign", isLarge)) return false;
   work.abort = isLarge ? new AbortController() : undefined;
-  const mark = s.table.markOf(apex);
-  const onProgress = (percent: number) => s.log.info({ zone: apex, percent }, "signing a zone");
+  const fingerprint = state.table.markOf(apex);
+  const onProgress = (percent: number) => state.log.info({ zone: apex, percent }, "signing a zone");
 
   // The first job only loads the signer. It has no result, so the next review requests it again.
   const signed =
     signer === null
       ? import("../compile/sign-job.ts").then((loaded) => void (signer = loaded))
-      : withHold(s, () => s.compilers.sign(job, work.isUrgent, onProgress, work.abort));
+      : withHold(state, () => state.compilers.sign(job, work.isUrgent, onProgress, work.abort));
   void signed
     .catch((error) => describeFailure(apex, error))
     .then((result) => {
-      // same-table. The review is still wanted, so a dropped result is made again.
-      if (!s.queue.end(work) || !result) return;
-      if (s.table.markOf(apex) === mark) takeResult(s, work, wanted, result);
+      // A result for another version of the table is dropped (same-table). The review is still
+      // wanted, so it is made again.
+      if (!state.queue.end(work) || !result) return;
+      if (state.table.markOf(apex) === fingerprint) takeResult(state, work, wanted, result);
     });
   return true;
 }
 
-function signHere(apex: string, job: SignJob): Result<BuiltZone> {
+function signInThisThread(apex: string, job: SignJob): Result<BuiltZone> {
   try {
     return signer!.runSignJob(job);
   } catch (error) {
@@ -296,61 +312,71 @@ function describeFailure(apex: string, error: unknown): Result<BuiltZone> {
   return { value: null, faults: [fault("DNSSEC_FAILED", place, detail)] };
 }
 
-function takeResult(s: State, work: Work, job: Sign, { value, faults }: Result<BuiltZone>): void {
+function takeResult(
+  state: State,
+  work: Work,
+  job: Sign,
+  { value, faults }: Result<BuiltZone>,
+): void {
   const { apex } = work;
   wantReview(work);
-  if (value === null) return void takeFailure(s, work, job, faults);
+  if (value === null) return void takeFailure(state, work, job, faults);
 
-  clearFault(s, work);
-  if (faults.length > 0) s.warnings.set(apex, faults);
-  else s.warnings.delete(apex);
-  s.signaturesMade += value.signing?.made ?? 0;
+  clearFault(state, work);
+  if (faults.length > 0) state.warnings.set(apex, faults);
+  else state.warnings.delete(apex);
+  state.signaturesMade += value.signing?.made ?? 0;
   // `published` recognises signed zones by their alarms.
-  if (s.alarms.among([apex]).length === 0) s.alarms.set(apex, 0);
+  if (state.alarms.among([apex]).length === 0) state.alarms.set(apex, 0);
 
-  if (job.of === "draft") return void deliver(work, value, faults);
+  if (job.of === "draft") return void finishDraft(work, value, faults);
   // Only the first signing is logged, since renewals would repeat the warnings.
-  if (s.table.factsOf(apex) === null) logFaults(s.log, `zone ${apex}`, faults);
-  if (job.of === "served") withdrawWaiting(s, work);
-  reportSigned(s, work, value);
+  if (state.table.factsOf(apex) === null) logFaults(state.log, `zone ${apex}`, faults);
+  if (job.of === "served") withdrawWaiting(state, work);
+  reportSigned(state, work, value);
 }
 
 /**
  * A renewal of the served version replaces the waiting version, which becomes a draft again unless a later one
  * exists.
  */
-function withdrawWaiting(s: State, work: Work): void {
-  const basis = s.bases.withdraw(work.apex);
-  const waiting = s.core.zones.get(work.apex)?.waiting;
+function withdrawWaiting(state: State, work: Work): void {
+  const basis = state.bases.withdraw(work.apex);
+  const waiting = state.core.zones.get(work.apex)?.waiting;
   if (!waiting) return;
 
-  getOrCreateTrouble(work).notBefore = s.now() + STUCK_MS;
+  getOrCreateTrouble(work).notBefore = state.now() + STUCK_MS;
   work.draft ??= {
     built: waiting.signing?.source ?? waiting,
     deliver(built, faults) {
       const { apex } = work;
       if (built === null)
-        return s.feed({ kind: "zone-compiled", now: s.now(), apex, built, faults });
-      s.bases.expect(apex, basis);
-      reportSigned(s, work, built);
+        return state.feed({ kind: "zone-compiled", now: state.now(), apex, built, faults });
+      state.bases.expect(apex, basis);
+      reportSigned(state, work, built);
     },
   };
 }
 
-function takeFailure(s: State, work: Work, { of, states }: Sign, faults: readonly Fault[]): void {
+function takeFailure(
+  state: State,
+  work: Work,
+  { of, states }: Sign,
+  faults: readonly Fault[],
+): void {
   const trouble = getOrCreateTrouble(work);
-  const found = mainFault(faults) ?? null;
+  const cause = mainFault(faults) ?? null;
   const isOfDraft = of === "draft" && states.length < 2;
-  setFault(s, work, found, isOfDraft ? null : found);
+  setFault(state, work, cause, isOfDraft ? null : cause);
 
   if (states.length > 1) {
     // The next attempt leaves the wanted steering out.
     trouble.refused = states.at(-1)!;
   } else if (!isOfDraft) {
-    trouble.notBefore = s.now() + RETRY_MS;
+    trouble.notBefore = state.now() + RETRY_MS;
   } else {
     // The wanted steering was not the cause, so the served version may be signed for it.
     trouble.refused = null;
-    deliver(work, null, faults);
+    finishDraft(work, null, faults);
   }
 }

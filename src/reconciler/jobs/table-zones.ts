@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the loop reads of the zones in the table: for compilers their sources, and for the signing stage
- * the zones as they are served.
+ * Reads zones from the table for the jobs: the unsigned source for the compilers, and the zone as
+ * it is served for signing.
  */
 
 import { hash } from "node:crypto";
@@ -25,22 +25,23 @@ import type { ZoneInForce } from "../compile/zone-source.ts";
 import type { ControlCore } from "../core/state.ts";
 
 export interface SignedTable {
-  /** Also a placeholder. */
+  /** The zone as it is served. It may be a placeholder. */
   zoneOf(apex: string): ZoneInForce | null;
   /** Null for a zone that was never signed, even if it has got a ZONEMD. */
   factsOf(apex: string): SignedFacts | null;
-  /** Differs when the zone has other segments. */
+  /** A fingerprint that changes when the zone has other segments. */
   markOf(apex: string): string;
   /** The zones that Azimuth has signed, by apex. */
   allSigned(): Map<string, SignedFacts>;
 }
 
-export function signedTable(imageNow: () => TableImage): SignedTable {
-  const read = <T>(apex: string, from: (image: TableImage, zone: number) => T): T | null => {
-    const [image, name] = [imageNow(), nameFromText(apex)];
+export function signedTable(getImage: () => TableImage): SignedTable {
+  const read = <T>(apex: string, extract: (image: TableImage, zone: number) => T): T | null => {
+    const [image, name] = [getImage(), nameFromText(apex)];
     const zone = name === null ? 0 : headerOf(image, name);
-    return zone === 0 ? null : from(image, zone);
+    return zone === 0 ? null : extract(image, zone);
   };
+
   return {
     zoneOf: (apex) =>
       read(apex, (image, zone) => ({
@@ -49,7 +50,8 @@ export function signedTable(imageNow: () => TableImage): SignedTable {
         policies: policiesAt(image, zone),
       })),
     factsOf: (apex) => read(apex, ({ views }, zone) => readSignedFacts(views, zone)),
-    // Nothing is built upon a placeholder. Other numbers of policies change the header alone.
+    // A placeholder has no fingerprint, since no job builds upon it. Policy numbers are ignored, as
+    // they change only the header.
     markOf: (apex) =>
       read(apex, ({ views }, zone) => {
         const { negativeSoa, shardDigests, denialDigests, signing } = readZoneHeader(views, zone);
@@ -57,14 +59,14 @@ export function signedTable(imageNow: () => TableImage): SignedTable {
         return negativeSoa.length === 0 ? "" : hash("sha256", Buffer.concat(parts));
       }) ?? "",
     allSigned() {
-      const { views, index } = imageNow();
-      const found = new Map<string, SignedFacts>();
+      const { views, index } = getImage();
+      const signed = new Map<string, SignedFacts>();
       const visit = (zone: number): void => {
         const facts = readSignedFacts(views, zone);
-        if (facts !== null) found.set(nameToText(apexAt(views, zone)), facts);
+        if (facts !== null) signed.set(nameToText(apexAt(views, zone)), facts);
       };
       for (const { ref } of index) forEachSlot(views, ref, visit);
-      return found;
+      return signed;
     },
   };
 }
@@ -76,23 +78,25 @@ function readSignedFacts(views: TableImage["views"], zone: number): SignedFacts 
 
 const NO_OCTETS = new Uint8Array(0);
 
-/** Null if it is not there, or another version waits. */
+/** The unsigned form of the served zone. Null if the table lacks it, or another version waits. */
 export function sourceInTable(
   image: TableImage,
   core: ControlCore,
   apex: string,
 ): ZoneInForce | null {
-  // Asked twice for each zone of a start.
+  // The cheap tests come first, because a start calls this twice for each zone.
   if (image.zoneCount === 0 || core.zones.get(apex)?.waiting !== null) return null;
+
   const name = nameFromText(apex);
   const entry = name === null ? null : findZone(image, name);
   if (entry === null) return null;
+
   const { views } = image;
   const header = sourceOf(readZoneHeader(views, entry.header.ref));
   return { views, header, policies: entry.policies };
 }
 
-/** What a new version of a zone is compared with: the one that waits, else the one in force. */
+/** The version that a new one is compared with: the waiting one, or else the one in force. */
 export function versionBefore(
   image: TableImage,
   core: ControlCore,
@@ -101,6 +105,7 @@ export function versionBefore(
   const latest = core.zones.get(apex)?.waiting ?? null;
   const waiting = latest?.signing?.source ?? latest;
   if (waiting !== null) return { serial: waiting.serial, digests: shardDigestsOf(waiting) };
+
   const zone = sourceInTable(image, core, apex);
   // A zone without data has no serial.
   if (zone === null || zone.header.negativeSoa.length === 0) return null;

@@ -7,11 +7,11 @@ export function listUnraisedSerials({
   signing,
 }: Pick<Loop, "core" | "signing">): { readonly apex: string; readonly detail: string }[] {
   return [...core.zones.faulty.values()].flatMap(({ zone, faults }) => {
-    const found = faults.find(({ key }) => key === "ZONE_SERIAL");
-    if (found === undefined || zone.transfer.allowTransfer.length === 0) return [];
+    const serialFault = faults.find(({ key }) => key === "ZONE_SERIAL");
+    if (serialFault === undefined || zone.transfer.allowTransfer.length === 0) return [];
 
     // A signer raises the serial by itself.
     if (signing.factsOf(zone.apex)?.windows.length) return [];
-    return { apex: zone.apex, detail: found.detail };
+    return { apex: zone.apex, detail: serialFault.detail };
   });
 }

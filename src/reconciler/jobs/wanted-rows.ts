@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tells the queue which rows of zones have changed, and tells jobs what they need to know of the store. */
+/**
+ * Connects the jobs with the rows of the store, which are the record changes made by API or UPDATE.
+ * It queues work for each zone whose rows have changed, and gives jobs the facts about the store
+ * that they need. The "basis" of a zone is the file and the version of the store that it was made
+ * from (bases.ts).
+ */
 
 import { serialNewer } from "../../dns/zone/serial.ts";
 import type { ZoneBasis } from "../../runtime/dataplane/transfer-link.ts";
@@ -28,91 +33,113 @@ import type { ReceivedZones } from "./received-zones.ts";
 export interface RowParts extends LoopParts {
   readonly store: Pick<ControlStore, "reader" | "head" | "report">;
   readonly received: Pick<ReceivedZones, "has" | "lagOf" | "obstacleOf">;
-  /** By apex: the changes that wait for the basis of their zone. Each tries to find it. */
+  /**
+   * By apex: a callback for each change that waits for the basis of its zone. It tries again to
+   * find that basis.
+   */
   readonly questions: Map<string, Set<() => void>>;
-  /** By apex: the changes that its last file has overridden, until a reload reports them. */
+  /** By apex: the changes that the zone's last file has overridden, until a reload reports them. */
   readonly overridden: Map<string, readonly string[]>;
 }
 
 /** At a start, so many of the latest rows may belong to requests that still wait. */
 const LATEST_ROWS = 1000;
 
-export function takeChanges(s: RowParts, changes: StoreChanges): void {
-  if (changes === null) compareAll(s);
-  else takeRows(s, changes);
+export function takeChanges(parts: RowParts, changes: StoreChanges): void {
+  if (changes === null) queueOutdatedZones(parts);
+  else queueChangedRows(parts, changes);
 }
 
-/** These zones are about to be read. Without `isFirst`, a request may wait for a new one. */
-export function awaitZones(s: RowParts, zones: readonly Zone[], isFirst: boolean): void {
+/**
+ * Called before these zones are built, so that requests for them wait until they are served. At a
+ * start (`isFirst`), the latest rows count as not served. Later, each new zone of the store does.
+ */
+export function awaitZones(parts: RowParts, zones: readonly Zone[], isFirst: boolean): void {
   if (!isFirst) {
-    const added = zones.filter(({ apex, isFromStore }) => isFromStore && !isTracked(s, apex));
+    const added = zones.filter(({ apex, isFromStore }) => isFromStore && !isTracked(parts, apex));
     const apexes = added.map(({ apex }) => apex);
-    return void s.queue.want(apexes, (work) => want(work, 1, 1));
+    return void parts.queue.want(apexes, (work) => markRowsWanted(work, 1, 1));
   }
+
   try {
-    if (!isEmpty(s)) takeRows(s, s.store.reader.latest(LATEST_ROWS));
+    if (!isStoreEmpty(parts)) queueChangedRows(parts, parts.store.reader.latest(LATEST_ROWS));
   } catch {
-    // The builds report it.
+    // The builds report that the store cannot be read.
   }
 }
 
-function want(work: Work, version: number, missed: number): ChangedRows {
-  const none = { version, missed, attempted: -1, isExhausted: false, failure: null };
-  const rows = (work.rows ??= { ...none, changed: new Map() });
+/**
+ * Records that the zone must be served with the rows up to `version`. Those up to `missed` are not
+ * held in memory.
+ */
+function markRowsWanted(work: Work, version: number, missed: number): ChangedRows {
+  const initial = { version, missed, attempted: -1, isExhausted: false, failure: null };
+  const rows = (work.rows ??= { ...initial, changed: new Map() });
   rows.version = Math.max(rows.version, version);
   rows.missed = Math.max(rows.missed, missed);
   rows.isExhausted = false;
   return rows;
 }
 
-function takeRows(s: RowParts, rows: readonly (Row | Omit<Row, "value">)[]): void {
+function queueChangedRows(parts: RowParts, rows: readonly (Row | Omit<Row, "value">)[]): void {
   const byZone = Map.groupBy(rows, apexOfRow);
   const apexes = [...byZone.keys()].filter((apex) => apex !== null);
-  s.queue.want(apexes, (work) => {
+  parts.queue.want(apexes, (work) => {
     for (const row of byZone.get(work.apex)!) {
-      // A zone that another server signs gets its rows there.
-      const isKept = "value" in row && !s.received.has(work.apex);
-      const { changed } = want(work, row.version, isKept ? 0 : row.version);
+      // The rows of a zone that another server signs are applied on that server, so they are not
+      // kept here.
+      const isKept = "value" in row && !parts.received.has(work.apex);
+      const { changed } = markRowsWanted(work, row.version, isKept ? 0 : row.version);
       if (isKept) changed.set(row.key, row);
     }
   });
 }
 
-/** Any row may have changed. */
-function compareAll(s: RowParts): void {
-  s.queue.want([...s.queue.works.keys()], (work) => {
+/**
+ * Compares all zones with the store, because any row may have changed, and queues those that are
+ * behind.
+ */
+function queueOutdatedZones(parts: RowParts): void {
+  parts.queue.want([...parts.queue.works.keys()], (work) => {
     work.rows = null;
     if (work.blocked?.by === "store") work.blocked.retryAt = 0;
   });
-  const versions = versionsOf(s);
+
+  const versions = readZoneVersions(parts);
   const behind = [...versions.keys()].filter(
-    (apex) => s.bases.waiting(apex) || !isCurrent(s, s.bases.served.get(apex), versions.get(apex)!),
+    (apex) =>
+      parts.bases.waiting(apex) ||
+      !isCurrent(parts, parts.bases.served.get(apex), versions.get(apex)!),
   );
-  s.queue.want(behind, (work) => {
+
+  parts.queue.want(behind, (work) => {
     const version = versions.get(work.apex)!;
-    want(work, version, Math.max(1, version));
+    markRowsWanted(work, version, Math.max(1, version));
   });
 }
 
 /** By apex: the version that has last changed each zone that has rows, or has had some. */
-function versionsOf({ store, bases, core }: RowParts): Map<string, number> {
-  const found = new Map(bases.apexes().map((apex) => [apex, 0]));
+function readZoneVersions({ store, bases, core }: RowParts): Map<string, number> {
+  const versions = new Map(bases.apexes().map((apex) => [apex, 0]));
   try {
     for (const [scope, version] of store.reader.versions(ZONE_SCOPES, [FILE_KEY, SERIAL_KEY])) {
       const apex = apexOfScope(scope);
-      if (apex !== null) found.set(apex, version);
+      if (apex !== null) versions.set(apex, version);
     }
   } catch {
-    // Their builds report it.
-    for (const apex of core.zones.keys()) found.set(apex, store.head().version);
+    // All zones count as changed, and their builds report that the store cannot be read.
+    for (const apex of core.zones.keys()) versions.set(apex, store.head().version);
   }
-  return found;
+  return versions;
 }
 
-/** Versions of the store count anew after a reset. */
-export function isCurrent(s: RowParts, basis: ZoneBasis | undefined, wanted: number): boolean {
+/**
+ * Whether the basis includes the rows up to version `wanted`. Versions count anew after a reset of
+ * the store, so a basis from before that does not.
+ */
+export function isCurrent(parts: RowParts, basis: ZoneBasis | undefined, wanted: number): boolean {
   if (basis === undefined || basis.version === 0) return wanted === 0;
-  return basis.resets >= s.store.head().resets && basis.version >= wanted;
+  return basis.resets >= parts.store.head().resets && basis.version >= wanted;
 }
 
 const isTracked = ({ bases, queue, questions }: RowParts, apex: string): boolean =>
@@ -120,8 +147,8 @@ const isTracked = ({ bases, queue, questions }: RowParts, apex: string): boolean
   questions.has(apex) ||
   Boolean(queue.works.get(apex)?.rows ?? bases.waiting(apex));
 
-/** A store that cannot be read has -1 resets. */
-function isEmpty({ store }: RowParts): boolean {
+/** A store that cannot be read has -1 resets, and so does not count as empty. */
+function isStoreEmpty({ store }: RowParts): boolean {
   const { version, resets } = store.head();
   return version === 0 && resets === 0;
 }
@@ -140,103 +167,139 @@ export function isAsRead({ filesRead }: LoopParts, apex: string): boolean {
   return (filesRead.zones.get(apex) ?? []).every(({ file, stamp }) => stampOf(file) === stamp);
 }
 
-export function rowFacts(s: RowParts): RowFacts {
-  const { bases, core } = s;
+export function rowFacts(parts: RowParts): RowFacts {
+  const { bases, core } = parts;
   return {
     hasRows(apex, which, version) {
-      if (which === "waiting") return isCurrent(s, bases.waiting(apex), version);
+      if (which === "waiting") return isCurrent(parts, bases.waiting(apex), version);
       // A basis is forgotten as soon as a version without rows waits.
       const served = bases.served.get(apex);
       return (
-        isCurrent(s, served, version) && (served !== undefined || !core.zones.waiting.has(apex))
+        isCurrent(parts, served, version) && (served !== undefined || !core.zones.waiting.has(apex))
       );
     },
     canEditRows: (apex) => typeof bases.served.get(apex)?.file === "string",
-    awaitsFile: (apex) => fileOfRows(s, apex) !== "own",
+    awaitsFile: (apex) => fileOfRows(parts, apex) !== "own",
   };
 }
 
-/** `other`: of the same revision. Servers whose files differ so would replace each other's rows for ever. */
-export function fileOfRows(s: RowParts, apex: string): "own" | "later" | "other" {
-  const [revision, served] = [s.revision?.(), s.bases.served.get(apex)];
+/**
+ * In a cluster, compares the file that the zone's rows belong to with the served one. `own`:
+ * nothing prevents building. `later`: the rows belong to a later revision. `other`: they belong to
+ * another file of the same revision. Servers whose files differ in that way would replace each
+ * other's rows for ever.
+ */
+export function fileOfRows(parts: RowParts, apex: string): "own" | "later" | "other" {
+  const [revision, served] = [parts.revision?.(), parts.bases.served.get(apex)];
   if (revision === undefined || served === undefined || served.file === null) return "own";
-  const file = headOf(s, apex)?.file;
-  if (file?.revision === undefined || file.digest === served.file || !isAsRead(s, apex))
+
+  const file = headOf(parts, apex)?.file;
+  if (file?.revision === undefined || file.digest === served.file || !isAsRead(parts, apex))
     return "own";
   if (file.revision === revision && served.rebase === undefined) return "other";
   return file.revision > revision ? "later" : "own";
 }
 
-/** What a build of the zone needs for its rows. */
-export function storeJobOf(s: RowParts, zone: Zone): Pick<ZoneJob, "store" | "updatable"> {
+/** The fields that the job of a zone needs to find its rows. */
+export function storeJobOf(parts: RowParts, zone: Zone): Pick<ZoneJob, "store" | "updatable"> {
   if (!isPrimary(zone)) return {};
-  const updatable = zone.transfer.allowUpdate.length > 0 || isTracked(s, zone.apex);
-  if (isEmpty(s) && zone.isFromStore !== true) return { updatable };
-  const revision = s.revision?.();
+  const updatable = zone.transfer.allowUpdate.length > 0 || isTracked(parts, zone.apex);
+  if (isStoreEmpty(parts) && zone.isFromStore !== true) return { updatable };
+
+  const revision = parts.revision?.();
   // In a cluster the serial must not depend on what one server has seen.
-  const floor = revision === undefined ? s.bases.floors.get(zone.apex) : undefined;
-  return { updatable, store: { stateFolder: s.stateFolder ?? "", floor, revision } };
+  const floor = revision === undefined ? parts.bases.floors.get(zone.apex) : undefined;
+  return { updatable, store: { stateFolder: parts.stateFolder ?? "", floor, revision } };
 }
 
-/** The same for all zones that `hasCommonJob`. They get a basis only if they have rows. */
-export function commonStoreJob(s: RowParts): Pick<ZoneJob, "store"> {
-  return isEmpty(s)
+/**
+ * The same fields for all zones for which `hasCommonJob` is true. Such a zone gets a basis only if
+ * it has rows.
+ */
+export function commonStoreJob(parts: RowParts): Pick<ZoneJob, "store"> {
+  return isStoreEmpty(parts)
     ? {}
-    : { store: { stateFolder: s.stateFolder ?? "", revision: s.revision?.() } };
+    : { store: { stateFolder: parts.stateFolder ?? "", revision: parts.revision?.() } };
 }
 
-export function hasCommonJob(s: RowParts, { apex, isFromStore }: Zone): boolean {
-  const getsBasis = isFromStore === true && !isEmpty(s);
-  return (getsBasis || !isTracked(s, apex)) && s.bases.floors.get(apex) === undefined;
+/** Whether the zone can be built in a pack, with the fields of `commonStoreJob`. */
+export function hasCommonJob(parts: RowParts, { apex, isFromStore }: Zone): boolean {
+  const getsBasis = isFromStore === true && !isStoreEmpty(parts);
+  return (getsBasis || !isTracked(parts, apex)) && parts.bases.floors.get(apex) === undefined;
 }
 
 /** False only if the zone is certain to have no rows, and no deleted ones. */
-export function mayHaveRows(s: RowParts, zone: Zone): boolean {
-  return isPrimary(zone) && !isEmpty(s) && headOf(s, zone.apex)?.version !== 0;
+export function mayHaveRows(parts: RowParts, zone: Zone): boolean {
+  return isPrimary(zone) && !isStoreEmpty(parts) && headOf(parts, zone.apex)?.version !== 0;
 }
 
+/**
+ * Creates the `SettledBasis` lookup for edits of steered names
+ * (src/reconciler/compile/steering-edit.ts).
+ */
 export const settledBasis =
-  (s: RowParts): SettledBasis =>
+  (parts: RowParts): SettledBasis =>
   (apex, owners) => {
-    const [served, work] = [s.bases.served.get(apex), s.queue.works.get(apex)];
+    const [served, work] = [parts.bases.served.get(apex), parts.queue.works.get(apex)];
     if (work?.rows || work?.blocked || !served || served.file === null || served.rebase)
       return null;
-    const head = headOf(s, apex);
-    if (head === null || !isCurrent(s, served, head.version)) return null;
+
+    const head = headOf(parts, apex);
+    if (head === null || !isCurrent(parts, served, head.version)) return null;
     try {
-      // Rows that rest beside a steered name are not in the table.
+      // Rows that a steered name hides are not in the table, so the store must be checked.
       const hasRows = (owner: Uint8Array): boolean =>
-        s.store.reader.list(zoneScope(apex), ownerKeys(owner)).length > 0;
+        parts.store.reader.list(zoneScope(apex), ownerKeys(owner)).length > 0;
       return owners.some(hasRows) ? null : served;
     } catch {
-      // The build reports it.
+      // The build reports that the store cannot be read.
       return null;
     }
   };
 
 /**
- * For a start beside a file with errors. One serial stands for one content, so the saved table may do. After a
- * crash it lacks the latest rows. Each row is a whole RRset, so all of them are put into it again.
+ * Finds a basis for a zone that is served from the saved table, because its file has errors at the
+ * start. A serial identifies one content, so with the store's serial the saved zone is up to date.
+ * After a crash it may lack the latest rows. Each row is a whole RRset, so all of them are then
+ * applied to it again.
  */
-export function adoptSavedBasis(s: RowParts, apex: string): void {
-  const record = s.core.zones.get(apex);
-  if (s.bases.served.has(apex) || !record?.inForce || !isPrimary(record.zone) || isEmpty(s)) return;
-  const [head, serial] = [headOf(s, apex), sourceInForce(s, apex)?.header.serial];
+export function adoptSavedBasis(parts: RowParts, apex: string): void {
+  const record = parts.core.zones.get(apex);
+  if (
+    parts.bases.served.has(apex) ||
+    !record?.inForce ||
+    !isPrimary(record.zone) ||
+    isStoreEmpty(parts)
+  )
+    return;
+
+  const [head, serial] = [headOf(parts, apex), sourceInForce(parts, apex)?.header.serial];
   if (!head?.file || serial === undefined) return;
-  const basis = { file: head.file.digest, resets: s.store.head().resets, counter: serial, serial };
-  if (serial === head.serial) return void s.bases.serve(apex, { ...basis, version: head.version });
+  const basis = {
+    file: head.file.digest,
+    resets: parts.store.head().resets,
+    counter: serial,
+    serial,
+  };
+  if (serial === head.serial)
+    return void parts.bases.serve(apex, { ...basis, version: head.version });
+
   // A server of a cluster may have missed whole files.
-  const isOfFile = s.revision?.() === undefined && !serialNewer(head.file.serial, serial);
+  const isOfFile = parts.revision?.() === undefined && !serialNewer(head.file.serial, serial);
   if (!isOfFile || !serialNewer(head.serial, serial)) return;
-  const rows = rowsOnFile(s, apex, head);
+
+  const rows = readRowsOnFile(parts, apex, head);
   if (rows.length === 0) return;
-  s.bases.serve(apex, { ...basis, version: 0 });
-  s.queue.want([apex], (work) => void (work.rows = null));
-  takeRows(s, rows);
+  parts.bases.serve(apex, { ...basis, version: 0 });
+  parts.queue.want([apex], (work) => void (work.rows = null));
+  queueChangedRows(parts, rows);
 }
 
-/** Without those that have given way to the file. None if the store cannot be read. */
-function rowsOnFile({ store }: RowParts, apex: string, { fileVersion }: ZoneHead): Row[] {
+/**
+ * Reads the zone's rows, except those that were deleted in favour of the file. Returns none if the
+ * store cannot be read.
+ */
+function readRowsOnFile({ store }: RowParts, apex: string, { fileVersion }: ZoneHead): Row[] {
   try {
     const rows = store.reader.range(zoneScope(apex), "");
     return rows.filter(({ value, version }) => value !== null || version > fileVersion);
