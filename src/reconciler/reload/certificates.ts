@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks whether the files named in the configuration are usable, for `check` and at each reload.
+ * Checks whether the certificates, CA files, secrets and probe commands that the configuration
+ * names are usable on this machine. It runs for `azimuth check` and at each reload.
  */
 
 import { X509Certificate } from "node:crypto";
@@ -25,7 +26,7 @@ import type { KeyUsers } from "../../steering/resource/key-uses.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { secretFaults, sharedSecretFaults } from "./keyring.ts";
 
-/** What is wrong with certificates and secrets. */
+/** Lists all faults of the certificates, secrets and commands that the configuration names. */
 export function fileFaults(
   loaded: {
     readonly node: Pick<
@@ -49,10 +50,10 @@ export function fileFaults(
   return [
     ...certificateFaults(node),
     ...(node.tls.files?.clientCa === undefined ? findUnmetRules(state) : []),
-    ...unusable("API_CLIENT_CA", new Set([clientCa])),
-    ...unusable("API_PROVIDER_CA", new Set([node.apiAccess?.oidc?.ca ?? ""])),
-    ...unusable("WEBHOOK_CA", new Set(node.webhooks?.map(({ ca }) => ca))),
-    ...unusable("DATABASE_CA", new Set(node.databases?.map(({ ca }) => ca))),
+    ...checkCaFiles("API_CLIENT_CA", new Set([clientCa])),
+    ...checkCaFiles("API_PROVIDER_CA", new Set([node.apiAccess?.oidc?.ca ?? ""])),
+    ...checkCaFiles("WEBHOOK_CA", new Set(node.webhooks?.map(({ ca }) => ca))),
+    ...checkCaFiles("DATABASE_CA", new Set(node.databases?.map(({ ca }) => ca))),
     ...authorityFaults(state),
     ...probeFaults(state),
     ...commandFaults(state, node.commandsFolder),
@@ -63,10 +64,13 @@ export function fileFaults(
 
 const needsCertificate = ({ transfer }: Pick<Zone, "transfer">): boolean =>
   transfer.allowTransfer.some((rule) => rule.certificate !== undefined);
-/** Costs what differs from the list that it was given last. */
+/** This filter is incremental: it examines only the zones that differ from its last list. */
 const selectCertified = createFilter<Zone>(apexOf, needsCertificate);
 
-/** Without `node.tls.clientCa` no client is asked for a certificate. */
+/**
+ * Reports a transfer rule that requires a client certificate. Without `node.tls.clientCa`, no
+ * client is asked for one.
+ */
 function findUnmetRules({ zones, catalogs = [] }: KeyUsers): Fault[] {
   const [zone = catalogs.find(needsCertificate)] = selectCertified(zones).values();
   if (zone === undefined) return [];
@@ -75,14 +79,17 @@ function findUnmetRules({ zones, catalogs = [] }: KeyUsers): Fault[] {
   return [fault("TLS_CLIENT_CA_MISSING", { file: "node.tls", line: 0, column: 0 }, detail)];
 }
 
-/** The same for the sections that the servers of a cluster share. */
+/** Like `fileFaults`, but only for the sections that the servers of a cluster share. */
 export function sharedFileFaults(
   state: Pick<DesiredState, "probes" | "loads" | "keys" | "remotes">,
 ): readonly Fault[] {
   return [...authorityFaults(state), ...probeFaults(state), ...sharedSecretFaults(state)];
 }
 
-/** Those that cannot be used, of DNS and of the API. The listeners read the files again. */
+/**
+ * Checks the server certificates for DNS and for the API. The listeners read the files again by
+ * themselves.
+ */
 export function certificateFaults({
   tls,
   apiAccess = NO_ACCESS,
@@ -94,7 +101,10 @@ export function certificateFaults({
   });
 }
 
-/** Files `ca`, and certificates for clients, that cannot be used. The prober and the transfer thread read them for themselves. */
+/**
+ * Checks the `ca` files and client certificates of probes, loads and remotes. The prober and the
+ * transfer thread read them again by themselves.
+ */
 export function authorityFaults({
   probes,
   loads = [],
@@ -102,8 +112,8 @@ export function authorityFaults({
 }: Pick<DesiredState, "probes" | "loads" | "remotes">): readonly Fault[] {
   const ofRemotes = remotes.map(({ tls }) => tls?.ca ?? "");
   return [
-    ...unusable("PROBE_CA", new Set([...probes, ...loads].map(({ ca }) => ca))),
-    ...unusable("REMOTE_CA", new Set(ofRemotes)),
+    ...checkCaFiles("PROBE_CA", new Set([...probes, ...loads].map(({ ca }) => ca))),
+    ...checkCaFiles("REMOTE_CA", new Set(ofRemotes)),
     ...remotes.flatMap(({ id, tls }) => {
       const loaded = tls?.own && loadTls(tls.own);
       if (typeof loaded !== "string") return [];
@@ -119,16 +129,19 @@ export function authorityFaults({
   ];
 }
 
-/** What keeps probes from being sent on this machine. */
+/**
+ * Finds the reasons why probes cannot be sent from this machine: no ICMP, or an unreadable secret.
+ */
 function probeFaults({ probes }: Pick<DesiredState, "probes">): readonly Fault[] {
   return probes.flatMap(({ id, kind, secrets = [] }) => {
-    const at = (file: string) => ({ file, line: 0, column: 0 });
+    const placeOfFile = (file: string) => ({ file, line: 0, column: 0 });
     const obstacle = kind === "icmp" ? icmpObstacle() : null;
-    if (obstacle !== null) return [fault("PROBE_ICMP", at(`probes.${id}`), obstacle)];
+    if (obstacle !== null) return [fault("PROBE_ICMP", placeOfFile(`probes.${id}`), obstacle)];
+
     return secrets.flatMap((secret) => {
       const value = readSecret(secret);
       if (typeof value === "string") return [];
-      return [fault("PROBE_SECRET", at(secret.file), `probe ${id}: ${value.message}`)];
+      return [fault("PROBE_SECRET", placeOfFile(secret.file), `probe ${id}: ${value.message}`)];
     });
   });
 }
@@ -154,7 +167,10 @@ function commandObstacle(folder: string | undefined, program: string): string | 
   }
 }
 
-/** Files by which servers of a cluster, those that follow one, and an etcd know this server. */
+/**
+ * Checks the files with which this server identifies itself to its cluster, to followers, and to
+ * etcd.
+ */
 function clusterFaults({ name, cluster }: Pick<NodeConfig, "name" | "cluster">): Fault[] {
   if (!cluster) return [];
   const files = "etcd" in cluster ? cluster.publish?.files : cluster.files;
@@ -166,31 +182,37 @@ function clusterFaults({ name, cluster }: Pick<NodeConfig, "name" | "cluster">):
 
 function identityFaults(name: string, { certificate, key, ca }: RaftCluster["files"]): Fault[] {
   const loaded = loadTls({ certificate, key });
-  const detail = typeof loaded === "string" ? loaded : refusalOf(name, certificate, loaded);
-  const own = detail === null ? [] : [clusterFault(certificate, detail)];
-  return [...own, ...unusable("CLUSTER_CERTIFICATE", new Set([ca]))];
+  const detail =
+    typeof loaded === "string" ? loaded : explainCertificateRefusal(name, certificate, loaded);
+  const certificateProblems = detail === null ? [] : [clusterFault(certificate, detail)];
+  return [...certificateProblems, ...checkCaFiles("CLUSTER_CERTIFICATE", new Set([ca]))];
 }
 
 /** Why other servers refuse a certificate that can be read; null if they accept it. */
-function refusalOf(name: string, file: string, { options }: LoadedTls): string | null {
-  const own = new X509Certificate(options.cert as Buffer);
-  if (!isCertificateFor(own, name)) return `the certificate ${file} is not for ${name} (node.name)`;
-  return isValidNow(own)
+function explainCertificateRefusal(
+  name: string,
+  file: string,
+  { options }: LoadedTls,
+): string | null {
+  const certificate = new X509Certificate(options.cert as Buffer);
+  if (!isCertificateFor(certificate, name))
+    return `the certificate ${file} is not for ${name} (node.name)`;
+  return isValidNow(certificate)
     ? null
-    : `the certificate ${file} is only valid from ${own.validFrom} to ${own.validTo}`;
+    : `the certificate ${file} is only valid from ${certificate.validFrom} to ${certificate.validTo}`;
 }
 
 function etcdFaults({ ca, certificate, key }: EtcdConfig): Fault[] {
   const loaded = certificate === "" ? null : loadTls({ certificate, key });
-  const own = typeof loaded === "string" ? [clusterFault(certificate, loaded)] : [];
-  return [...own, ...unusable("CLUSTER_CERTIFICATE", new Set([ca]))];
+  const certificateProblems = typeof loaded === "string" ? [clusterFault(certificate, loaded)] : [];
+  return [...certificateProblems, ...checkCaFiles("CLUSTER_CERTIFICATE", new Set([ca]))];
 }
 
 function clusterFault(file: string, detail: string): Fault {
   return fault("CLUSTER_CERTIFICATE", { file, line: 0, column: 0 }, detail);
 }
 
-function unusable(
+function checkCaFiles(
   key:
     | "API_CLIENT_CA"
     | "API_PROVIDER_CA"

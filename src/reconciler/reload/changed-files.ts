@@ -32,7 +32,10 @@ import { AWAITED, createWatcher, type Watcher } from "./watch.ts";
 
 /** Jobs report what they have read one by one; the watcher gets it in batches. Milliseconds. */
 const GROUP_MS = 100;
-/** Finding unused files takes a pass over all zones, so it waits until this many per zone may be unused. */
+/**
+ * Finding unused files takes a pass over all zones, so it waits until this many files per zone may
+ * be unused.
+ */
 const GONE_SHARE_MAX = 1 / 20;
 
 export interface ChangedFiles {
@@ -60,15 +63,15 @@ export interface ChangedFilesOptions {
 export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
   const reloadListed = createListedReload(options);
   /** revision-is-whole: changed files that wait for the next `check`. */
-  const early = new Set<string>();
-  let isAsked = false;
+  const postponed = new Set<string>();
+  let isInCheck = false;
   const watcher: Watcher = createWatcher(
     (files, members) => {
-      const isOfCheck = isAsked || watcher.isChecking();
+      const isOfCheck = isInCheck || watcher.isChecking();
       const waiting = isOfCheck ? [] : listFilesOfNextRevision(options, files);
-      for (const file of waiting) early.add(file);
-      const due = waiting.length === 0 ? files : files.filter((file) => !early.has(file));
-      if (due.length > 0) onChange(options, reloadListed, due, members);
+      for (const file of waiting) postponed.add(file);
+      const due = waiting.length === 0 ? files : files.filter((file) => !postponed.has(file));
+      if (due.length > 0) handleChangedFiles(options, reloadListed, due, members);
     },
     options.active,
     (path) => isReceived(options, path),
@@ -76,16 +79,16 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
 
   let timer: NodeJS.Timeout | null = null;
   /** Files that jobs have read, and that the watcher has not got yet. */
-  let fresh: FileStamp[] = [];
+  let unwatchedFiles: FileStamp[] = [];
   /** How many watched files may be unused by now. */
-  let gone = 0;
+  let maybeUnusedCount = 0;
   let watched: LastGood | null = null;
 
   const watchAll = (): void => {
     const { loaded, readAt } = options.configuration().state;
     const before = new Set(watched?.files);
     watched = loaded;
-    gone = 0;
+    maybeUnusedCount = 0;
 
     const { zones, maps } = options.loop().filesRead;
     const others = loaded.files.map((file) => ({ file, stamp: "" }));
@@ -101,11 +104,11 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
     watcher.recheck(added, readAt);
   };
 
-  const watchFresh = (): void => {
+  const watchNewFiles = (): void => {
     timer = null;
-    if (gone > GONE_SHARE_MAX * options.loop().core.zones.size) watchAll();
-    else watcher.addFiles(fresh);
-    fresh = [];
+    if (maybeUnusedCount > GONE_SHARE_MAX * options.loop().core.zones.size) watchAll();
+    else watcher.addFiles(unwatchedFiles);
+    unwatchedFiles = [];
   };
 
   const retry = setInterval(
@@ -117,17 +120,17 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
     check() {
       if (timer !== null) {
         clearTimeout(timer);
-        watchFresh();
+        watchNewFiles();
       }
 
       const { folders } = options.configuration().state.loaded;
-      for (const folder of folders) early.delete(folder);
-      if (early.size > 0) onChange(options, reloadListed, [...early], null);
-      early.clear();
+      for (const folder of folders) postponed.delete(folder);
+      if (postponed.size > 0) handleChangedFiles(options, reloadListed, [...postponed], null);
+      postponed.clear();
 
-      isAsked = true;
+      isInCheck = true;
       watcher.check();
-      isAsked = false;
+      isInCheck = false;
     },
     isChecking: watcher.isChecking,
     configured() {
@@ -149,10 +152,10 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
       watched = loaded;
     },
     read(files, before) {
-      fresh.push(...files);
+      unwatchedFiles.push(...files);
       // The files are only counted here, because another zone may still read them.
-      gone += before.length === 0 ? 0 : countGone(before, files);
-      timer ??= setTimeout(watchFresh, GROUP_MS);
+      maybeUnusedCount += before.length === 0 ? 0 : countGone(before, files);
+      timer ??= setTimeout(watchNewFiles, GROUP_MS);
     },
     close() {
       if (timer !== null) clearTimeout(timer);
@@ -179,11 +182,11 @@ function listFilesOfNextRevision(
   if (existsSync(join(stateFolder, SHARED_INCOMPLETE))) return shared;
 
   const list = readRegular(join(stateFolder, SHARED_LOADED));
-  const written =
+  const writtenRevision =
     typeof list === "string"
       ? 0
       : Number.parseInt(String.fromCharCode(...list.subarray(0, 12)), 10);
-  return written > loaded.revision && !isRefused ? shared : [];
+  return writtenRevision > loaded.revision && !isRefused ? shared : [];
 }
 
 /**
@@ -236,7 +239,7 @@ function retryTransient({ state, reload, refresh }: Configuration): void {
   else if (hasTransient(state.credentialFaults)) refresh();
 }
 
-function onChange(
+function handleChangedFiles(
   options: ChangedFilesOptions,
   listed: ReturnType<typeof createListedReload>,
   files: readonly string[],
@@ -259,23 +262,26 @@ function onChange(
   if (!isReloaded && credentialFiles(state.loaded).some(hasChanged)) refresh();
 
   // `filesRead` lacks the files of a first compilation that still runs, and this change may be their repair.
-  const ownZones = loop.core.zones.compiling
+  const compilingZones = loop.core.zones.compiling
     .values()
     .filter(({ zone }) => changed.has(zone.file))
     .map(({ zone }) => zone.apex);
-  const ownMaps = loop.core.desired.maps
+  const namingMaps = loop.core.desired.maps
     .filter((map) => mapFiles(map).some(hasChanged))
     .map(({ id }) => id);
 
-  const readers = new Set([...ownZones, ...loop.filesRead.zones.readersOf(changed)]);
+  const readers = new Set([...compilingZones, ...loop.filesRead.zones.readersOf(changed)]);
   const zones = [...readers].filter((apex) => !isAnnounced(loop, apex));
-  const maps = [...new Set([...ownMaps, ...loop.filesRead.maps.readersOf(changed)])];
+  const maps = [...new Set([...namingMaps, ...loop.filesRead.maps.readersOf(changed)])];
   if (zones.length + maps.length > 0) {
     loop.feed({ kind: "files-changed", now: options.now(), zones, maps });
   }
 }
 
-/** The transfer thread has announced this file of a secondary, or announces what it appends to it. */
+/**
+ * Whether the zone is a secondary whose file is unchanged or has only grown. The transfer thread
+ * announces such changes itself.
+ */
 function isAnnounced({ core, filesRead }: Loop, apex: string): boolean {
   const zone = core.zones.get(apex)?.zone;
   const [read] = filesRead.zones.get(apex) ?? [];
@@ -284,7 +290,10 @@ function isAnnounced({ core, filesRead }: Loop, apex: string): boolean {
   return stamp === read.stamp || hasGrown(read.stamp, stamp);
 }
 
-/** Files that jobs will read. The transfer thread announces the files that it writes. */
+/**
+ * Lists the zone files that jobs will read. Those of secondaries are left out, since the transfer
+ * thread announces them.
+ */
 function listAwaitedFiles(zones: readonly Zone[]): readonly FileStamp[] {
   return zones.filter(hasOwnFile).map(({ file }) => ({ file, stamp: AWAITED }));
 }

@@ -10,8 +10,8 @@
  *   C1  The content of zone folders belongs to the configuration. They are listed, unless the caller
  *       knows which of their members may have changed.
  *   C2  Lines and columns of errors are looked up only when they are needed.
- *   C3  The file is read into two buffers in turns. New ones for each edit would soon make the engine
- *       collect the whole heap.
+ *   C3  The file is read into two buffers in turn. A new one for each edit would soon make the
+ *       engine collect the whole heap.
  */
 
 import { statSync } from "node:fs";
@@ -33,10 +33,16 @@ import { parseConfig } from "../../state/config/steer-cut.ts";
 import { type PlaceOf, placeNowhere, placesWhenAsked } from "../../steering/resource/place.ts";
 import { joinMembers, type Members } from "./folder-events.ts";
 
-/** Reads the file; the same value as before if its text is the same. */
+/**
+ * Reads the file, and returns the same value as before if its text is the same. `members` are the
+ * files of zone folders that may have changed, or null if any may have.
+ */
 export type ConfigReader = (members?: Members) => Result<Loaded>;
 
-/** As a server reads it. To find the database takes longer than to read a file that does not need it. */
+/**
+ * The options with which a server loads its configuration. The database is found lazily, because
+ * that takes longer than reading a file that does not need it.
+ */
 export const AS_SERVED: LoadOptions = {
   get defaultCountryFile() {
     return defaultCountryFile();
@@ -44,7 +50,10 @@ export const AS_SERVED: LoadOptions = {
   served: true,
 };
 
-/** What the file says at the start, for this thread and for the main one; null with an error. */
+/**
+ * Reads the configuration at the start. `known` is for this thread, and is null after an error.
+ * `answer` is for the main thread.
+ */
 export function readFirst(configFile: string): {
   readonly known: LastGood | null;
   readonly answer: ConfigurationRead;
@@ -57,15 +66,18 @@ export function readFirst(configFile: string): {
   };
 }
 
-/** `known`: what was read before. It has its places only if it comes from `readFirst` in this thread. */
+/**
+ * `known` is the configuration that was read before. It has line numbers only if it comes from
+ * `readFirst` in this thread.
+ */
 export function createConfigReader(
   file: string,
   options: LoadOptions,
   known: (LastGood & Partial<Pick<Loaded, "placeOf">>) | null,
 ): ConfigReader {
-  /** Without octets until its text was seen here. */
+  /** The last good result. It has no `octets` until this reader has seen its text. */
   let last: (Omit<LoadedText, "octets"> & Partial<LoadedText>) | null = null;
-  /** What may have changed in the zone folders since `last`. */
+  /** The members of zone folders that may have changed since `last`. */
   let unread: Members = null;
   if (known !== null) {
     const { faults = [], readAt = 0, ...rest } = known;
@@ -73,26 +85,33 @@ export function createConfigReader(
     const placeOf = known.placeOf ?? placesWhenAsked(() => placesOfKnown(file, known));
     last = { value: { ...rest, placeOf }, faults };
   }
-  /** C3. */
+
+  /** The buffer to read into next (C3). */
   let spare: Uint8Array | undefined;
+
   return (members = null) => {
     unread = joinMembers(unread, members);
-    const { value: read, faults: unreadable } = readConfigFile(file, spare);
-    if (read === null) return bad(unreadable);
-    const held = last?.octets;
-    const isSame = last !== null && isTextOf(read, last.value, held);
-    const octets = (isSame && held) || read;
+    const { value: readOctets, faults: unreadable } = readConfigFile(file, spare);
+    if (readOctets === null) return bad(unreadable);
+
+    const lastOctets = last?.octets;
+    const isSame = last !== null && isTextOf(readOctets, last.value, lastOctets);
+    const octets = (isSame && lastOctets) || readOctets;
     if (last !== null && isSame) last = { ...last, octets };
+
+    // With zone folders, even the same text may give other zones (C1).
     const next = last && isSame && last.value.folders.length === 0 ? last : load(octets);
     const { value, faults } = next;
     if (value !== null) [last, unread] = [{ ...next, value, octets }, new Set()];
-    spare = last?.octets === read ? held : read;
+
+    // The buffer that `last` does not keep is free for the next read (C3).
+    spare = last?.octets === readOctets ? lastOctets : readOctets;
     return { value, faults };
   };
 
   function load(octets: Uint8Array): Result<Loaded> {
     const edited = last?.octets && loadEdit(file, { ...last, octets: last.octets }, octets, unread);
-    // What a whole load gives may keep its octets.
+    // The octets are copied, because the result of a full load may keep them.
     return edited ?? loadConfigText(file, octets.slice(), options);
   }
 }
@@ -108,13 +127,19 @@ function isUnchangedSince(folder: string, unixMs: number): boolean {
   }
 }
 
-/** To compare with `seen` is quicker than a digest, but in a cluster that also covers what is shared. */
+/**
+ * Whether `octets` are the text of that configuration. Comparing with `seen` is quicker, but in a
+ * cluster only the digest also covers the shared part.
+ */
 function isTextOf(octets: Uint8Array, { digest, node }: LastGood, seen?: Uint8Array): boolean {
   if (seen !== undefined && !node.cluster) return Buffer.compare(octets, seen) === 0;
   return textDigest(octets, node) === digest;
 }
 
-/** C2. A text that has changed meanwhile has no places any more but itself. */
+/**
+ * Parses the file again to find lines and columns (C2). If it has changed meanwhile, places name
+ * only the file.
+ */
 function placesOfKnown(file: string, known: LastGood): PlaceOf {
   const { value: octets } = readConfigFile(file);
   const isKnown = octets !== null && isTextOf(octets, known);

@@ -57,14 +57,20 @@ export interface ConfigurationState {
 
 export interface Configuration {
   readonly state: ConfigurationState;
-  /** What the operator wants, and what the catalogs among it list. */
+  /**
+   * The configuration with all that the API, catalogs and lookups add, and with the active periods
+   * applied.
+   */
   desired(): DesiredState;
   readonly placeOf: PlaceOf;
   /** Reads the file, unless that was done when it was opened. */
   readFirst(): void;
   /** Applies what was read first, if that was good. */
   begin(): void;
-  /** Reads the file and applies it; false if it was refused. `asked`: by a person. */
+  /**
+   * Reads the file and applies it. Returns false if it was refused. `asked` is true if an operator
+   * has requested the reload.
+   */
   reload(asked: boolean, members?: Members): boolean;
   /** Reads certificates and secrets of the configuration in force again, and not its file. */
   refresh(): void;
@@ -103,26 +109,26 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
   const before = unpackLastGood(data);
   const read = createConfigReader(data.configFile, AS_SERVED, before);
   const state = createUnreadState(data);
-  let keep = createKeeper(options, null);
+  let saveLastGood = createLastGoodSaver(options, null);
   /** Why the first reading was refused although it has no error: it removes most zones, or is too large. */
-  let unasked: Fault | null = null;
+  let startRefusal: Fault | null = null;
 
   const readFirst = (): void => {
     if (state.readAt > 0) return;
     const readAt = Date.now();
     const chosen = chooseFirst(options, before, read());
     Object.assign(state, createFirstState(options, chosen, readAt));
-    unasked = chosen.unasked;
-    if (state.isRefused) keep = createKeeper(options, chosen.good);
+    startRefusal = chosen.unasked;
+    if (state.isRefused) saveLastGood = createLastGoodSaver(options, chosen.good);
   };
   // Large folders take seconds to read, and the saved table is to follow health meanwhile.
   if (before !== null || !options.servesSaved) readFirst();
 
-  const notes = createNotes(options);
+  const notes = createTransitionRecorder(options);
   const wanted = (): DesiredState => composer.extend(state.loaded.state);
   const { desired, check } = createPeriods(wanted, () => apply());
   const apply = (): void => {
-    if (state.isConfigured) options.onApply(state.loaded, keep.bind(null, state.loaded));
+    if (state.isConfigured) options.onApply(state.loaded, saveLastGood.bind(null, state.loaded));
   };
 
   return {
@@ -145,7 +151,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       // With large folders no other thread has read all of it, and printed its warnings.
       const isUnreported = state.isRefused || before === null;
       if (isUnreported) for (const fault of state.faults) log.warn(faultLine(fault));
-      if (state.isRefused) notes.refused(state, unasked);
+      if (state.isRefused) notes.refused(state, startRefusal);
       apply();
     },
     reload(asked, members) {
@@ -179,7 +185,10 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
   };
 }
 
-/** Why good files are refused together with what catalogs and the API add to them; null if they are not. */
+/**
+ * Returns the fault for which valid files are refused, together with what catalogs and the API add
+ * to them, or null.
+ */
 function refuseExtended(
   { composer, data }: ConfigurationOptions,
   desired: () => DesiredState,
@@ -213,21 +222,27 @@ export async function reloadAfterShortage(
   return reload(asked);
 }
 
-/** Null if the memory of the server has room for the plans of `after`. */
+/** Returns a fault if the server lacks the memory for the plans of `after`. */
 function refuseGrowth(before: DesiredState, after: DesiredState, file: string): Fault | null {
   const shortage = explainSteeringShortage(before, after);
   if (shortage === null) return null;
   return fault("MEMORY_SHORT", { file, line: 0, column: 0 }, `to plan its policies, ${shortage}`);
 }
 
-/** The same for the number of its zones. Each zone's records are estimated when it is built. */
+/**
+ * Returns a fault if the server lacks the memory for the number of new zones. Each zone's records
+ * are estimated when it is built.
+ */
 function refuseZones(before: DesiredState, after: DesiredState, file: string): Fault | null {
   const shortage = explainShortage(estimateZones(after.zones.length - before.zones.length));
   if (shortage === null) return null;
   return fault("MEMORY_SHORT", { file, line: 0, column: 0 }, `to serve its new zones, ${shortage}`);
 }
 
-/** At a start: the refusal of steering that does not fit, if the last good configuration has less. */
+/**
+ * At a start, refuses steering that does not fit into memory, if the last good configuration needs
+ * less. Returns the fault and that configuration.
+ */
 function refuseAtStart(options: ConfigurationOptions, { state }: LastGood) {
   const { data, servesSaved } = options;
   const refusal = servesSaved ? refuseGrowth(NOTHING_DESIRED, state, data.configFile) : null;
@@ -330,7 +345,7 @@ function findPlaces(loaded: LastGood & Partial<Pick<Loaded, "placeOf">>, file: s
  * Returns a function that saves each configuration once, for a start while the file has errors. That function returns
  * the packed form for a restart of this thread, or null if it has done so before. `onDisk` is saved already.
  */
-function createKeeper(
+function createLastGoodSaver(
   { data, log }: ConfigurationOptions,
   onDisk: LastGood | null,
 ): (loaded: LastGood) => Packed | null {
@@ -360,8 +375,8 @@ function createKeeper(
 }
 
 /** Records the transitions of the configuration: a change, a refusal, and the end of a refusal. */
-function createNotes({ log, transitions }: ConfigurationOptions) {
-  /** The reason of the refusal that lasts. */
+function createTransitionRecorder({ log, transitions }: ConfigurationOptions) {
+  /** The reason of the current refusal, if any. */
   let refusal: string | null = null;
   const record = (from: string, to: string, reason: string): void => {
     const about = { kind: "server", subject: "configuration" } as const;
@@ -370,15 +385,15 @@ function createNotes({ log, transitions }: ConfigurationOptions) {
   return {
     loaded({ isConfigured, loaded: before }: ConfigurationState, next: LastGood): void {
       const isChanged = next.digest !== before.digest;
-      const what =
+      const cause =
         next.revision === undefined ? "its files have changed" : `revision ${next.revision}`;
       if (refusal !== null)
         record(
           "refused",
           "loaded",
-          isChanged ? what : "the refused edit was taken back, so the files are those in force",
+          isChanged ? cause : "the refused edit was taken back, so the files are those in force",
         );
-      else if (isConfigured && isChanged) record("changed", "loaded", what);
+      else if (isConfigured && isChanged) record("changed", "loaded", cause);
       refusal = null;
     },
     /** `removal`: why a configuration without an error was refused. */
@@ -391,7 +406,10 @@ function createNotes({ log, transitions }: ConfigurationOptions) {
   };
 }
 
-/** Without the detail, which may quote the file: transitions are saved and exported. */
+/**
+ * Names the first error without its detail, which may quote the file. Transitions are saved and
+ * exported.
+ */
 function summariseErrors(faults: readonly Fault[]): string {
   const [first, ...more] = errorsOf(faults);
   if (first === undefined) return "";
@@ -440,10 +458,10 @@ function createPeriods(wanted: () => DesiredState, onChange: () => void) {
   let endsAt = Number.POSITIVE_INFINITY;
   return {
     desired(): DesiredState {
-      const now = applyPeriods(wanted(), Date.now());
+      const applied = applyPeriods(wanted(), Date.now());
       // The earlier time stays, or a call just after the end of a period would make `check` miss that end.
-      endsAt = Math.min(endsAt, now.nextAt);
-      return now.state;
+      endsAt = Math.min(endsAt, applied.nextAt);
+      return applied.state;
     },
     check(): void {
       if (Date.now() < endsAt) return;

@@ -20,7 +20,10 @@ const HOUR_MS = 3_600_000;
 const WARN_SHARE = 1 / 4;
 const WARN_MS = { min: HOUR_MS, max: 30 * 24 * HOUR_MS } as const;
 
-/** All three are UNIX time in milliseconds. */
+/**
+ * The time at which to start warning of a certificate that is valid from `fromMs` to `toMs`. All
+ * three are UNIX time in milliseconds.
+ */
 export function warnAtMs(fromMs: number, toMs: number): number {
   return toMs - Math.min(WARN_MS.max, Math.max(WARN_MS.min, (toMs - fromMs) * WARN_SHARE));
 }
@@ -40,7 +43,7 @@ interface CertificateFiles {
 
 type CertificateConfig = Pick<NodeConfig, "tls" | "apiAccess" | "cluster">;
 
-/** What certificates are for. */
+/** One purpose for which the server has certificates. */
 interface Use {
   readonly name: string;
   /** What happens after the expiry. */
@@ -84,7 +87,10 @@ export interface CertificateWatch {
   families(): readonly Family[];
 }
 
-/** `state.credentialFaults` is another list whenever certificates were read again. */
+/**
+ * Tracks the expiry of the certificates for one purpose. It reads them again whenever
+ * `state.credentialFaults` is a new list, which happens when the server has reread them.
+ */
 export function watchCertificates(
   purpose: keyof typeof USES,
   nodeInForce: () => CertificateConfig,
@@ -93,38 +99,43 @@ export function watchCertificates(
   unixNow: () => number = Date.now,
 ): CertificateWatch {
   const use: Use = USES[purpose];
-  let readWith: readonly Fault[] | null = null;
+  let faultsAtLastRead: readonly Fault[] | null = null;
   let expiries: readonly Expiry[] = [];
   let warnings: readonly string[] = [];
+
   // After a failed renewal the previous certificate stays in use, so its expiry still counts.
   const isKept = ({ key, place }: Fault): boolean =>
     key === "TLS_CERTIFICATE" && expiries.some(({ file }) => file === place.file);
-  const read = (): readonly Expiry[] => {
-    if (readWith === state.credentialFaults) return expiries;
-    readWith = state.credentialFaults;
-    if (!readWith.some(isKept)) expiries = use.filesOf(nodeInForce()).flatMap(expiriesOf);
+  const getExpiries = (): readonly Expiry[] => {
+    if (faultsAtLastRead === state.credentialFaults) return expiries;
+    faultsAtLastRead = state.credentialFaults;
+    if (!faultsAtLastRead.some(isKept)) expiries = use.filesOf(nodeInForce()).flatMap(expiriesOf);
     return expiries;
   };
+
   return {
     warnings() {
       const now = unixNow();
-      const next = read()
+      const next = getExpiries()
         .filter(({ warnAtMs }) => warnAtMs <= now)
-        .map((one) => textOf(one, use, now));
+        .map((expiry) => describeExpiry(expiry, use, now));
       for (const text of next) if (!warnings.includes(text)) log.warn(text);
       if (next.join() !== warnings.join()) warnings = next;
       return warnings;
     },
-    symptoms: () => expirySymptoms(read(), use.name, unixNow()),
+    symptoms: () => expirySymptoms(getExpiries(), use.name, unixNow()),
     families() {
-      const byFile = new Map(read().map(({ file, atMs }) => [file, atMs / 1000]));
+      const byFile = new Map(getExpiries().map(({ file, atMs }) => [file, atMs / 1000]));
       const samples = [...byFile].map(([file, value]) => ({ labels: { file }, value }));
       return samples.length === 0 ? [] : [family(use.metric, samples)];
     },
   };
 }
 
-/** The same warnings as findings of `check`. A file that has one of `others` needs no second finding. */
+/**
+ * The same warnings as faults, for `azimuth check`. A file that already has a fault in `others`
+ * gets no second one.
+ */
 export function expiryFaults(node: CertificateConfig, others: readonly Fault[]): readonly Fault[] {
   const now = Date.now();
   return Object.values(USES).flatMap((use: Use) =>
@@ -132,15 +143,20 @@ export function expiryFaults(node: CertificateConfig, others: readonly Fault[]):
       .filesOf(node)
       .flatMap(expiriesOf)
       .filter(
-        ({ file, warnAtMs }) => warnAtMs <= now && !others.some((one) => one.place.file === file),
+        ({ file, warnAtMs }) =>
+          warnAtMs <= now && !others.some((other) => other.place.file === file),
       )
-      .map((one) =>
-        fault("CERTIFICATE_EXPIRY", { file: one.file, line: 0, column: 0 }, textOf(one, use, now)),
+      .map((expiry) =>
+        fault(
+          "CERTIFICATE_EXPIRY",
+          { file: expiry.file, line: 0, column: 0 },
+          describeExpiry(expiry, use, now),
+        ),
       ),
   );
 }
 
-function textOf({ file, atMs }: Expiry, { harm }: Use, now: number): string {
+function describeExpiry({ file, atMs }: Expiry, { harm }: Use, now: number): string {
   const when = `${atMs < now ? "has expired" : "expires"} at ${new Date(atMs).toISOString()}`;
   // systemd copies credentials only when it starts the service.
   const restart = file.startsWith("/run/credentials/") ? " and restart the service" : "";
@@ -154,7 +170,7 @@ function expirySymptoms(
   nowMs: number,
 ): readonly Symptom[] {
   return expiries
-    .filter((one) => one.warnAtMs <= nowMs)
+    .filter((expiry) => expiry.warnAtMs <= nowMs)
     .map(({ file: subject, atMs, warnAtMs: sinceMs }) => {
       const details = [
         `the certificate is used for ${use}, and is valid until ${new Date(atMs).toISOString()}`,
@@ -164,20 +180,25 @@ function expirySymptoms(
     });
 }
 
-/** Of `ca` only the issuer counts: other servers warn of their own, and replaced ones may stay in it. */
+/**
+ * Returns the earliest expiry in the certificate's chain, and that of its issuer in `ca`. The other
+ * certificates in `ca` are ignored: other servers warn of their own, and replaced ones may stay in
+ * the file.
+ */
 export function expiriesOf({ certificate, ca }: CertificateFiles): readonly Expiry[] {
-  const chain = certificatesIn(certificate).map((one) => ({
-    one,
-    expiry: expiryOf(certificate, one),
+  const chain = readCertificates(certificate).map((x509) => ({
+    x509,
+    expiry: expiryOf(certificate, x509),
   }));
-  const last = chain.at(-1)?.one;
-  const issuers = certificatesIn(ca)
-    .filter((one) => last?.checkIssued(one) && one.fingerprint256 !== last.fingerprint256)
-    .map((one) => expiryOf(ca, one));
+  const last = chain.at(-1)?.x509;
+  const issuers = readCertificates(ca)
+    .filter((issuer) => last?.checkIssued(issuer) && issuer.fingerprint256 !== last.fingerprint256)
+    .map((issuer) => expiryOf(ca, issuer));
+
   const byTime = (a: Expiry, b: Expiry): number => a.atMs - b.atMs;
-  const own = chain.map(({ expiry }) => expiry).sort(byTime);
-  // A renewed authority may stand beside the old one.
-  return [...own.slice(0, 1), ...issuers.sort(byTime).slice(-1)];
+  const chainExpiries = chain.map(({ expiry }) => expiry).sort(byTime);
+  // The file may have a renewed authority beside the old one, so the latest issuer counts.
+  return [...chainExpiries.slice(0, 1), ...issuers.sort(byTime).slice(-1)];
 }
 
 function expiryOf(file: string, { validFromDate, validToDate }: X509Certificate): Expiry {
@@ -185,10 +206,11 @@ function expiryOf(file: string, { validFromDate, validToDate }: X509Certificate)
   return { file, atMs, warnAtMs: warnAtMs(validFromDate.getTime(), atMs) };
 }
 
-/** None of a file that cannot be used: that is a fault of its own. */
-function certificatesIn(file: string): readonly X509Certificate[] {
-  const read = file === "" ? "" : readRegular(file, PEM_SIZE_MAX);
-  const pems = typeof read === "string" ? [] : (new TextDecoder().decode(read).match(PEM) ?? []);
+/** Returns none for a file that cannot be used, which is reported as a fault elsewhere. */
+function readCertificates(file: string): readonly X509Certificate[] {
+  const octets = file === "" ? "" : readRegular(file, PEM_SIZE_MAX);
+  const pems =
+    typeof octets === "string" ? [] : (new TextDecoder().decode(octets).match(PEM) ?? []);
   try {
     return pems.map((pem) => new X509Certificate(pem));
   } catch {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Apart from last-good.ts, which a start imports before the parser. */
+/**
+ * Finds the saved last good configuration that belongs to a configuration file. This needs the
+ * parser, so it is kept out of last-good.ts, which a start imports before the parser.
+ */
 import { resolve } from "node:path";
 import { writeStderr } from "../../runtime/telemetry/stderr.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
@@ -7,8 +10,9 @@ import { stateFolderOf } from "../../state/config/node/written.ts";
 import { readLastGood } from "./last-good.ts";
 
 /**
- * What was last in force of a configuration file, whatever errors the file has now, and whichever
- * version kept it. Null if there is none, or it cannot be read, which is reported.
+ * Returns the configuration that was last in force for this file, whatever errors the file has now
+ * and whichever release saved it. Null if there is none, or if it cannot be read, which is reported
+ * on stderr.
  */
 export function findLastGood(configFile: string): LastGood | null {
   const folder = stateFolderOf(configFile);

@@ -1,37 +1,48 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Collects the names that events give for the members of watched folders. So one new zone file does not
- * make the server list ten thousand others.
+ * Collects from file system events which files ("members") were added to or removed from the
+ * watched zone folders. So one new zone file does not make the server list ten thousand others.
+ * watch.ts passes these names on when it reports a folder as changed.
  *
- * Events can be missing: the queue of the kernel has a limit, and other machines may write to a network
- * file system. So names count only under these rules.
+ * Events can be missing: the queue of the kernel has a limit, and other machines may write to a
+ * network file system. So the names are trusted only under these rules.
  *
  * Invariants
  *   M1  After a flood of events, one without a name, or a gap in the watch, any member may have changed.
- *   M2  So it is if a folder has changed without an event, or is another folder now.
- *   M3  A folder that was reported with names is reported once more after RECHECK_MS, without.
+ *   M2  The same holds if a folder has changed without an event, or was replaced by another folder.
+ *   M3  A folder that was reported with names is reported once more after RECHECK_MS without names,
+ *       which has it listed in full.
  */
 import { dirname } from "node:path";
 
-/** The only paths in folders that may have come or gone; null if any may have. */
+/** The only paths in folders that may have been added or removed. Null if any may have. */
 export type Members = ReadonlySet<string> | null;
 
 export interface FolderEvents {
-  /** Any event. `member`: what has come or gone in a watched folder; null if that is not known. */
+  /**
+   * Must be called for every event. `member` is the path that was added to or removed from a
+   * watched folder, or null if that is unknown.
+   */
   note(member?: string | null): void;
-  /** Events have named members since its last report; a quick change may leave its stamp the same. */
+  /**
+   * Whether events have named members since the folder's last report. A quick change may leave its
+   * stamp the same.
+   */
   isNamed(folder: string): boolean;
-  /** M3. */
+  /** Whether the folder is due for its second report, without names (M3). */
   isRecheck(folder: string, now: number): boolean;
-  /** The folder is about to be reported. `isSame`: it has the same inode. */
+  /** Called just before the folder is reported. `isSame` is true if it has the same inode. */
   changed(folder: string, isSame: boolean, now: number): void;
-  /** What goes with a report. `keeps`: a folder is held back, and will need it again. */
+  /**
+   * Returns the members for a report, and starts anew. With `keeps` they stay, because a folder is
+   * held back and will need them.
+   */
   take(keeps: boolean): Members;
 }
 
 /** Linux drops events when 16,384 wait. With far fewer, a listing is already the quicker way. */
 const EVENTS_MAX = 1000;
-/** M3. Milliseconds. */
+/** The time until a folder is listed in full (M3). */
 export const RECHECK_MS = 60_000;
 
 export function createFolderEvents(): FolderEvents {
@@ -41,6 +52,7 @@ export function createFolderEvents(): FolderEvents {
   const recheckAt = new Map<string, number>();
   const isRecheck = (folder: string, now: number): boolean =>
     now >= (recheckAt.get(folder) ?? Number.POSITIVE_INFINITY);
+
   return {
     note(member) {
       events += 1;

@@ -27,16 +27,18 @@ export interface NodeGuess {
  * file cannot be read.
  */
 export function guessNode(args: readonly string[]): NodeGuess | null {
-  const named = args.find((arg, i) => !arg.startsWith("-") || args[i - 1] === "--config");
+  const fileArgument = args.find((arg, i) => !arg.startsWith("-") || args[i - 1] === "--config");
   try {
-    const file = named === undefined ? firstPlace() : resolve(named);
+    const file = fileArgument === undefined ? findDefaultConfig() : resolve(fileArgument);
     const text = nodeSection(textOf(readConfig(file))).replace(/(^|\s)#.*/g, "$1");
-    const folder = resolve(dirname(file), valueIn(text, "state") ?? STATE_DEFAULT);
-    const written = Number(valueIn(text, "tableMiB"));
+    const folder = resolve(dirname(file), findYamlValue(text, "state") ?? STATE_DEFAULT);
+
+    const written = Number(findYamlValue(text, "tableMiB"));
     const isPossible =
       Number.isInteger(written) && written >= TABLE_MIB.min && written <= TABLE_MIB.max;
     const tableMiB = isPossible ? written : TABLE_MIB.default;
-    const hasXdp = valueIn(text, "xdp") !== null;
+
+    const hasXdp = findYamlValue(text, "xdp") !== null;
     return { file, folder, tableMiB, hasTable: hasSavedTable(folder), hasXdp };
   } catch {
     // The full loader reports the error.
@@ -44,17 +46,20 @@ export function guessNode(args: readonly string[]): NodeGuess | null {
   }
 }
 
-/** Null if the key is not there; "" if there is nothing on its line. */
-function valueIn(text: string, key: string): string | null {
+/**
+ * Finds the value of a key without a parser. Null if the key is missing, and "" if nothing follows
+ * it on its line.
+ */
+function findYamlValue(text: string, key: string): string | null {
   const value = `[ \\t]*(?:"([^"\\n]*)"|'([^'\\n]*)'|([^\\s,}#'"]*))`;
-  const found = new RegExp(`(?:^|[\\s{,])["']?${key}["']?:${value}`).exec(text);
-  return found?.slice(1).find((one) => one !== undefined) ?? null;
+  const match = new RegExp(`(?:^|[\\s{,])["']?${key}["']?:${value}`).exec(text);
+  return match?.slice(1).find((group) => group !== undefined) ?? null;
 }
 
-function firstPlace(): string {
-  const found = CONFIG_PLACES.map((place) => resolve(place)).find((place) => {
+function findDefaultConfig(): string {
+  const path = CONFIG_PLACES.map((place) => resolve(place)).find((place) => {
     return statSync(place, { throwIfNoEntry: false }) !== undefined;
   });
-  if (found === undefined) throw new Error("no configuration was found");
-  return found;
+  if (path === undefined) throw new Error("no configuration was found");
+  return path;
 }

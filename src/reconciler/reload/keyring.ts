@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads secrets from separate files: those of TSIG keys, of cookies and of load requests. It does
- * so whenever a configuration comes into force.
+ * Reads and checks the secrets that the configuration keeps in separate files: those of TSIG keys,
+ * cookies, tokens and webhooks. The keyring holds the TSIG secrets, and reads them whenever a
+ * configuration comes into force.
  *
  * Invariants
  *   K1  A file that cannot be read, or has no secret, changes nothing: the key in force stays, with
  *       its new rights. If there is none, the key is left out, and whatever requires it is refused.
  *   K2  No error and no warning contains a secret.
- *   K3  A follower may lack the file of a key that it does not use itself, so that a thief finds none.
+ *   K3  A follower may lack the file of a key that it does not use itself, so that the secret
+ *       cannot be stolen there.
  */
 import { hash } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -31,7 +33,7 @@ import {
 import { findFollowerKeys, type KeyUsers } from "../../steering/resource/key-uses.ts";
 import type { DesiredState, TsigKey } from "../../steering/resource/types.ts";
 
-/** Beyond it a file is none of secrets. Octets. */
+/** A larger file is not accepted as a secret. Octets. */
 const FILE_SIZE_MAX = 4096;
 
 export interface Keyring {
@@ -46,7 +48,7 @@ export function createKeyring(warn: (text: string) => void): Keyring {
   return {
     read(keys) {
       const warnings = new Set<string>();
-      const read = keys.flatMap((key) => {
+      const usableKeys = keys.flatMap((key) => {
         // Anybody could sign with an empty secret, and a deleted key must not stay in force.
         if (key.isFromApi && key.secret === "") {
           warnings.add(
@@ -54,39 +56,44 @@ export function createKeyring(warn: (text: string) => void): Keyring {
           );
           return [];
         }
-        const secret = secretOf(key);
+
+        const secret = readTsigSecret(key);
         const rights = key.rights === undefined ? {} : { rights: key.rights };
         if (typeof secret === "string") {
           const { id, name, algorithm } = key;
           const octets = new Uint8Array(Buffer.from(secret, "base64"));
           return [{ id, name, algorithm, secret: octets, ...rights }];
         }
-        const known = inForce.get(key.id);
-        const result = known === undefined ? "is not used" : "keeps its previous secret";
+
+        const previous = inForce.get(key.id);
+        const result = previous === undefined ? "is not used" : "keeps its previous secret";
         warnings.add(`key ${key.id} ${result}: ${placeText(key.secretFile, secret)}`);
-        if (known === undefined) return [];
-        const { rights: _, ...kept } = known;
+        if (previous === undefined) return [];
+        const { rights: _, ...kept } = previous;
         return [{ ...kept, ...rights }];
       });
 
       // The keys are read with each change of a zone, and a follower may lack one for good.
       for (const text of warnings) if (!warned.has(text)) warn(text);
       warned = warnings;
-      inForce = new Map(read.map((key) => [key.id, key]));
-      return read;
+      inForce = new Map(usableKeys.map((key) => [key.id, key]));
+      return usableKeys;
     },
   };
 }
 
-/** For the comparison among servers; "" without a secret. It is too short to confirm a guess. */
+/**
+ * A fingerprint of the secret, by which servers compare their keys. It is "" without a secret, and
+ * too short to confirm a guess.
+ */
 export function fingerprintOf(key: TsigKey): string {
-  const secret = secretOf(key);
+  const secret = readTsigSecret(key);
   return typeof secret === "string"
     ? hash("sha256", Buffer.from(secret, "base64")).slice(0, 3)
     : "";
 }
 
-/** K3. Ids of the keys that this server lacks and can do without. */
+/** The ids of the keys whose files this follower lacks and does not need (K3). */
 export function findSparedKeys(
   { cluster }: Pick<NodeConfig, "cluster">,
   keys: readonly TsigKey[],
@@ -101,7 +108,10 @@ export function findSparedKeys(
   return new Set(absent.map(({ id }) => id).filter((id) => !needed.has(id)));
 }
 
-/** Files of secrets that give none: for `check`, and at each reload. `readUsers` may add the zones of the API. */
+/**
+ * Lists the secret files that have no usable secret, for `check` and at each reload. `readUsers`
+ * may add the zones of the API.
+ */
 export function secretFaults(
   {
     node,
@@ -131,7 +141,7 @@ export function secretFaults(
   return "error" in secrets ? [...faults, secretFault(secretFile, "cookies", secrets)] : faults;
 }
 
-/** The same for the sections that the servers of a cluster share. */
+/** Like `secretFaults`, but only for the sections that the servers of a cluster share. */
 export function sharedSecretFaults(
   state: Pick<DesiredState, "keys" | "loads">,
   spared?: ReadonlySet<string>,
@@ -146,7 +156,10 @@ export function sharedSecretFaults(
   return [...ofKeys, ...tokens.flatMap(tokenFaults)];
 }
 
-/** A file of a token that has none; "" for no file. Prober and API read them for themselves. */
+/**
+ * Checks a token file. `file` is "" if there is none. The prober and the API read these files again
+ * by themselves.
+ */
 function tokenFaults({ what, file }: { readonly what: string; readonly file: string }): Fault[] {
   const token = file === "" ? "" : readToken(file);
   if (typeof token === "string") return [];
@@ -182,19 +195,26 @@ export function readWebhookSecret(file: string): Uint8Array | SecretError {
   return typeof text === "string" ? webhookSecretOf(text) : text;
 }
 
-/** Of one key. Both sides sign with its name, so a secret under another name verifies nothing. */
+/**
+ * Checks the file of one key. Both sides sign with the key's name, so a secret under another name
+ * verifies nothing.
+ */
 function keyFaults({ id, name, algorithm, secretFile }: TsigKey): Fault[] {
   if (secretFile === "") return [];
   const text = readText(secretFile);
   if (typeof text !== "string") return [secretFault(secretFile, `key ${id}`, text)];
+
   const secret = tsigSecretOf(text, algorithm);
   if (typeof secret !== "string") {
-    const found = secretFault(secretFile, `key ${id}`, secret);
-    return [bareSecretOf(text) === null ? found : { ...found, key: "SECRET_FILE_INCOMPLETE" }];
+    const unusable = secretFault(secretFile, `key ${id}`, secret);
+    return [
+      bareSecretOf(text) === null ? unusable : { ...unusable, key: "SECRET_FILE_INCOMPLETE" },
+    ];
   }
-  const found = tsigNameOf(text);
-  if (found === null || found === name) return [];
-  const detail = `key ${id}: the file names the key ${found}, but the configuration has ${name}`;
+
+  const nameInFile = tsigNameOf(text);
+  if (nameInFile === null || nameInFile === name) return [];
+  const detail = `key ${id}: the file names the key ${nameInFile}, but the configuration has ${name}`;
   return [fault("SECRET_FILE_NAME", { file: secretFile, line: 0, column: 0 }, detail)];
 }
 
@@ -203,11 +223,11 @@ function reportSpared({ id, secretFile: file }: TsigKey): Fault {
   return fault("SECRET_FILE_ABSENT", { file, line: 0, column: 0 }, detail);
 }
 
-function secretFault(file: string, what: string, { line, error }: SecretError): Fault {
-  return fault("SECRET_FILE", { file, line, column: Math.min(line, 1) }, `${what}: ${error}`);
+function secretFault(file: string, subject: string, { line, error }: SecretError): Fault {
+  return fault("SECRET_FILE", { file, line, column: Math.min(line, 1) }, `${subject}: ${error}`);
 }
 
-/** Hexadecimal secrets for cookies. Throws with the place and without a secret. */
+/** Reads the hexadecimal secrets for cookies. An error names the place, and never a secret. */
 export function cookieSecrets({ secretFile }: EdnsConfig["cookies"]): readonly string[] {
   const secrets = readCookieSecrets(secretFile);
   if ("error" in secrets) throw new Error(placeText(secretFile, secrets));
@@ -221,13 +241,16 @@ function readCookieSecrets(file: string): readonly string[] | SecretError {
   return { line: 0, error: `the file has more than ${COOKIE_SECRETS_MAX} secrets` };
 }
 
-/** In base64. What stands in the configuration itself has been checked there. */
-function secretOf({ secret, secretFile, algorithm }: TsigKey): string | SecretError {
+/**
+ * Returns the secret in base64. A secret that is written in the configuration itself was checked
+ * there.
+ */
+function readTsigSecret({ secret, secretFile, algorithm }: TsigKey): string | SecretError {
   if (secretFile === "") return secret;
   const text = readText(secretFile);
   if (typeof text !== "string") return text;
-  const found = tsigSecretOf(text, algorithm);
-  return typeof found === "string" ? found : (bareSecretOf(text) ?? found);
+  const parsed = tsigSecretOf(text, algorithm);
+  return typeof parsed === "string" ? parsed : (bareSecretOf(text) ?? parsed);
 }
 
 function readText(file: string): string | SecretError {

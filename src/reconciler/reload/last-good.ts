@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The last configuration that was in force, kept in the state folder beside the saved table: if
- * azimuth.yaml has an error at a start, this configuration is used, as after a failed reload.
+ * Saves and reads the last good configuration: the one that was last in force, kept in the state
+ * folder beside the saved table. If azimuth.yaml has an error at a start, this configuration is
+ * used, as after a failed reload. After a small change, only an "edit" is written: the changed
+ * rows, which refer to a base file with the others.
  *
  * It contains cookie secrets, so only the user of the server may read it. It is ignored if it comes
  * from another configuration file.
@@ -41,25 +43,37 @@ import { withAllNames, withEqualParts, withoutEqualNames } from "./saved-names.t
 import { fromRuns, toRuns } from "./zone-runs.ts";
 
 export const LAST_GOOD_NAME = "configuration.last";
-/** The other rows, while that file has only edited ones. */
+/** The file of the base configuration, while LAST_GOOD_NAME holds only an edit of it. */
 export const LAST_BASE_NAME = "configuration.last-base";
 
 /** Names the format of the file. Release 0.2.0 reads it only with this value. */
 const FORMAT = "0.1.0";
 
-/** Of a file with packed steered names (src/steering/resource/steered-names.ts), which release 0.2.0 must ignore. */
+/**
+ * The format of a file with packed steered names (src/steering/resource/steered-names.ts), which
+ * release 0.2.0 must ignore.
+ */
 const PACKED_FORMAT = "0.3.0";
 
-/** The same with the zones of large folders in `runs`. Release 0.2.0 ignores such a file. */
+/**
+ * The format of a file that has the zones of large folders in `runs` (zone-runs.ts). Release 0.2.0
+ * ignores it too.
+ */
 const FORMAT_WITH_RUNS = "runs";
-/** The format is the first field of the file. Octets. */
+/** The format is the first field, and ends within this many octets. */
 const FORMAT_END_MAX = 32;
 
-/** Stands within the first WRITER_END_MAX octets of the file, so that a start finds it without decoding the rest. */
+/**
+ * A mark within the first WRITER_END_MAX octets of the file, so that a start finds the release
+ * without decoding the rest.
+ */
 const WRITER = `<azimuth ${version}>`;
 const WRITER_END_MAX = 128;
 
-/** What holds only for the program that read the text: another one may judge it differently. */
+/**
+ * The result of checking the text. It is valid only for the program that read the text, since
+ * another may judge differently.
+ */
 interface Verdict {
   readonly digest: string;
   readonly faults: readonly Fault[];
@@ -69,7 +83,7 @@ interface Verdict {
 const NO_VERDICT: Verdict = { digest: "", faults: [] };
 
 interface Saved {
-  /** FORMAT. */
+  /** The format: FORMAT, PACKED_FORMAT or FORMAT_WITH_RUNS. */
   readonly version: string;
   /** WRITER; missing before release 0.5.0. */
   readonly writer?: string;
@@ -80,9 +94,9 @@ interface Saved {
   readonly runs?: ReturnType<typeof toRuns>;
   /** Missing in files of release 0.2.0. */
   readonly verdict?: Verdict | undefined;
-  /** The program that read it, and where; missing in older files. */
+  /** Identifies the program and the machine that read the text. Missing in older files. */
   readonly reader?: string;
-  /** Its edit has the same. */
+  /** A random id, which an edit of this configuration has as its `baseId`. */
   readonly id?: string;
 }
 
@@ -100,13 +114,16 @@ interface SavedEdit extends Verdict {
 /** With more changed rows, the whole configuration is packed again. */
 const CHANGES_MAX = 256;
 
-let reader: string | undefined;
+let readerId: string | undefined;
 
-/** Two that are equal read the same in one text: the program, and what defaults come from. */
-function thisReader(): string {
+/**
+ * Identifies the program, and the facts of the machine that defaults come from. Readers with equal
+ * ids get the same configuration from the same text.
+ */
+function getReaderId(): string {
   try {
-    reader ??= digestOfReader();
-    return reader;
+    readerId ??= digestOfReader();
+    return readerId;
   } catch {
     // The program was removed, or no descriptor is free. This value equals no other.
     return randomUUID();
@@ -116,7 +133,7 @@ function thisReader(): string {
 function digestOfReader(): string {
   const program = import.meta.url.endsWith(".ts")
     ? ["state/config", "steering/resource", "steering/geo"].flatMap((folder) =>
-        stampsIn(`../../${folder}/`),
+        listSourceStamps(`../../${folder}/`),
       )
     : readdirSync(new URL("../../src/shared/", import.meta.url)).sort(); // Each name has a digest.
   return octetsDigest(
@@ -126,7 +143,7 @@ function digestOfReader(): string {
   );
 }
 
-function stampsIn(path: string): readonly string[] {
+function listSourceStamps(path: string): readonly string[] {
   const folder = new URL(path, import.meta.url);
   return readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => {
     const { size, mtimeMs } = statSync(new URL(name, folder));
@@ -134,7 +151,10 @@ function stampsIn(path: string): readonly string[] {
   });
 }
 
-/** As octets, for the file and for the main thread, which stores them unread. */
+/**
+ * Serializes a configuration, for the file and for the main thread, which keeps the octets without
+ * reading them.
+ */
 export function packLastGood(
   configFile: string,
   lastGood: LastGood,
@@ -152,7 +172,7 @@ export function packLastGood(
     awaitsRevision,
   } = lastGood;
   const zones = unpackedZones(state.zones);
-  const own = {
+  const essentials = {
     node,
     state: zones === null ? state : { ...state, zones },
     files,
@@ -160,48 +180,58 @@ export function packLastGood(
     ...NO_VERDICT,
     ...(nodes && { nodes }),
   };
+
   const saved: Saved = {
     version: zones === null ? PACKED_FORMAT : FORMAT,
     writer: WRITER,
     configFile,
-    lastGood: { ...own, ...(revision && { revision }), ...(awaitsRevision && { awaitsRevision }) },
+    lastGood: {
+      ...essentials,
+      ...(revision && { revision }),
+      ...(awaitsRevision && { awaitsRevision }),
+    },
     verdict: { digest, faults },
-    reader: thisReader(),
+    reader: getReaderId(),
     id,
   };
+
   if (!hasLargeFolders(lastGood)) return serialize(saved);
-  const bare = { ...saved.lastGood, state: { ...state, zones: [] } };
+  const withoutZones = { ...saved.lastGood, state: { ...state, zones: [] } };
   return serialize({
     ...saved,
     version: FORMAT_WITH_RUNS,
-    lastGood: bare,
+    lastGood: withoutZones,
     runs: toRuns(state.zones),
   });
 }
 
 /**
- * The same for one configuration after the other: of one with a few other rows only these are packed.
- * The others stay in shared memory, because copies of megabytes would cause a collection of garbage.
+ * Returns a function that serializes one configuration after another. If only a few rows have
+ * changed, it serializes just these as an edit. The base stays in shared memory, because copies of
+ * megabytes would cause a garbage collection.
  */
 export function createPacker(configFile: string): (lastGood: LastGood) => Packed {
-  let whole: { lastGood: LastGood; octets: Uint8Array; id: string } | null = null;
+  let baseline: { lastGood: LastGood; octets: Uint8Array; id: string } | null = null;
   return (lastGood) => {
-    const changes = whole && fewChanges(whole.lastGood, withEqualParts(whole.lastGood, lastGood));
-    if (whole === null || changes === null) {
+    const changes =
+      baseline && findSmallChanges(baseline.lastGood, withEqualParts(baseline.lastGood, lastGood));
+    if (baseline === null || changes === null) {
       const id = randomUUID();
       const packed = packLastGood(configFile, lastGood, id);
-      whole = { lastGood, id, octets: new Uint8Array(new SharedArrayBuffer(packed.length)) };
-      whole.octets.set(packed);
-      return [whole.octets];
+      baseline = { lastGood, id, octets: new Uint8Array(new SharedArrayBuffer(packed.length)) };
+      baseline.octets.set(packed);
+      return [baseline.octets];
     }
+
     const { digest, nodes, faults = [] } = lastGood;
-    const base = { writer: WRITER, baseSize: whole.octets.length, baseId: whole.id };
+    const base = { writer: WRITER, baseSize: baseline.octets.length, baseId: baseline.id };
     const edit: SavedEdit = { ...base, ...NO_VERDICT, changes, nodes, verdict: { digest, faults } };
-    return [serialize(edit), whole.octets];
+    return [serialize(edit), baseline.octets];
   };
 }
 
-function fewChanges(before: LastGood, after: LastGood): StateChanges | null {
+/** Returns the changes for an edit, or null if there are too many or other parts have changed. */
+function findSmallChanges(before: LastGood, after: LastGood): StateChanges | null {
   const isAlike = (["node", "files", "folders"] as const).every(
     (key) => before[key] === after[key],
   );
@@ -211,37 +241,46 @@ function fewChanges(before: LastGood, after: LastGood): StateChanges | null {
   return changes === null || count > CHANGES_MAX ? null : withoutEqualNames(before.state, changes);
 }
 
-/** Null if they are none for this file. */
+/**
+ * Deserializes a configuration. Null if it belongs to another configuration file, or has an unknown
+ * format.
+ */
 export function openLastGood(octets: Uint8Array, configFile: string): LastGood | null {
-  return open(unpack(octets), configFile);
+  return restoreConfiguration(unpack(octets), configFile);
 }
 
 /** The whole configuration, and the edit of it if there is one. */
-type Found = readonly [Saved, SavedEdit?];
+type SavedParts = readonly [Saved, SavedEdit?];
 
-/** The configuration that an edit refers to follows it. */
-function unpack(octets: Uint8Array): Found {
-  const found = deserialize(octets) as Saved | SavedEdit;
-  return "baseSize" in found ? [deserialize(octets.subarray(-found.baseSize)), found] : [found];
+/** In an edit, the octets of its base configuration come last. */
+function unpack(octets: Uint8Array): SavedParts {
+  const decoded = deserialize(octets) as Saved | SavedEdit;
+  return "baseSize" in decoded
+    ? [deserialize(octets.subarray(-decoded.baseSize)), decoded]
+    : [decoded];
 }
 
-function withZones({ runs, ...saved }: Saved): Saved {
+function expandRuns({ runs, ...saved }: Saved): Saved {
   if (saved.version !== FORMAT_WITH_RUNS) return saved;
   const state = { ...saved.lastGood.state, zones: fromRuns(runs!) };
   return { ...saved, version: FORMAT, lastGood: { ...saved.lastGood, state } };
 }
 
-function open([whole, edit]: Found, configFile: string): LastGood | null {
-  const saved = edit === undefined ? withZones(whole) : edited(edit, withZones(whole));
+function restoreConfiguration([whole, edit]: SavedParts, configFile: string): LastGood | null {
+  const saved = edit === undefined ? expandRuns(whole) : applyEdit(edit, expandRuns(whole));
   const isKnown = saved.version === FORMAT || saved.version === PACKED_FORMAT;
   if (!isKnown || saved.configFile !== configFile) return null;
+
   const { state } = saved.lastGood;
   const lastGood = { ...saved.lastGood, state: { ...state, zones: packedZones(state.zones) } };
-  const isOwn = saved.reader === thisReader();
+  const isOwn = saved.reader === getReaderId();
   return isOwn ? { ...lastGood, ...saved.verdict } : adopt(lastGood);
 }
 
-/** A configuration that another program has read. The folder of that program may be gone. */
+/**
+ * Adapts a configuration that another program has read. Paths into the folder of that program are
+ * updated, since it may be gone.
+ */
 function adopt(lastGood: LastGood): LastGood {
   const { state } = lastGood;
   const maps = state.maps.map((map) => ({
@@ -252,7 +291,7 @@ function adopt(lastGood: LastGood): LastGood {
   return { ...lastGood, ...NO_VERDICT, state: { ...state, maps }, files };
 }
 
-function edited({ baseId, changes, nodes, verdict }: SavedEdit, saved: Saved): Saved {
+function applyEdit({ baseId, changes, nodes, verdict }: SavedEdit, saved: Saved): Saved {
   if (saved.id !== baseId) throw new Error("the edit belongs to another configuration");
   const state = changeState(saved.lastGood.state, withAllNames(saved.lastGood.state, changes));
   return { ...saved, verdict, lastGood: { ...saved.lastGood, state, ...(nodes && { nodes }) } };
@@ -265,8 +304,9 @@ export function writeLastGood(folder: string, whole: Uint8Array): void {
 }
 
 /**
- * Writes what a packer gives, and the rows that edits refer to only once. The edit is in the main file,
- * so if a file is lost there is no configuration, and never an older one. Throws like `writeLastGood`.
+ * Returns a function that writes the pieces of a packer. It writes each base only once. The edit is
+ * in the main file, so if a file is lost there is no configuration, and never an older one. Throws
+ * like `writeLastGood`.
  */
 export function createLastGoodWriter(folder: string): (pieces: Packed) => void {
   const baseFile = join(folder, LAST_BASE_NAME);
@@ -286,7 +326,7 @@ export function readLastGood(
   report?: ReportUnreadable,
 ): LastGood | null {
   try {
-    return open(readFound(folder), configFile);
+    return restoreConfiguration(readSavedParts(folder), configFile);
   } catch (error) {
     const file = join(folder, LAST_GOOD_NAME);
     if (existsSync(file))
@@ -295,13 +335,13 @@ export function readLastGood(
   }
 }
 
-function readFound(folder: string): Found {
+function readSavedParts(folder: string): SavedParts {
   const octets = readFileSync(join(folder, LAST_GOOD_NAME));
-  const found = decodeValueFile(octets) as Saved | SavedEdit;
-  if (!("baseSize" in found)) return [found];
-  if (found.baseId === undefined) return unpack(octets);
+  const decoded = decodeValueFile(octets) as Saved | SavedEdit;
+  if (!("baseSize" in decoded)) return [decoded];
+  if (decoded.baseId === undefined) return unpack(octets);
 
-  return [decodeValueFile(readFileSync(join(folder, LAST_BASE_NAME))) as Saved, found];
+  return [decodeValueFile(readFileSync(join(folder, LAST_BASE_NAME))) as Saved, decoded];
 }
 
 /**
@@ -323,7 +363,7 @@ export function readLastGoodWriter(folder: string): string | null {
   if (release !== undefined) return release;
 
   try {
-    const [whole] = readFound(folder);
+    const [whole] = readSavedParts(folder);
     if (whole.writer !== undefined) return findRelease(whole.writer)!;
     return whole.verdict === undefined ? "0.2.0" : "0.3.0 or 0.4.0";
   } catch {
@@ -334,17 +374,17 @@ export function readLastGoodWriter(folder: string): string | null {
 const findRelease = (text: string): string | undefined => /<azimuth (\S+?)>/.exec(text)?.[1];
 
 /**
- * What `configFile` says, if `folder` has it from an equal text; null if it must be read. What a
- * configuration says also depends on the machine, on the folders that it names, and in a cluster on
- * what the servers share.
+ * Returns the saved configuration if it was made from the current text of `configFile`, and null if
+ * that file must be parsed. It is also null with zone folders and in a cluster, because the result
+ * then depends on more than the text.
  */
 export function readUnchanged(folder: string, configFile: string): LastGood | null {
   try {
     const lastGood = hadLargeFolders(folder) ? null : readLastGood(folder, configFile);
     if (lastGood === null) return null;
     const { folders, node, digest } = lastGood;
-    const isWhole = folders.length === 0 && !node.cluster && node.stateFolder === folder;
-    return isWhole && octetsDigest(readConfig(configFile)) === digest ? lastGood : null;
+    const dependsOnTextAlone = folders.length === 0 && !node.cluster && node.stateFolder === folder;
+    return dependsOnTextAlone && octetsDigest(readConfig(configFile)) === digest ? lastGood : null;
   } catch {
     return null;
   }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Certificates, secrets, databases and lists that cannot be used, for status and metrics.
+ * Lists the certificates, secrets, databases and lists that cannot be used, for the status and the
+ * metrics.
  *
  * The previous content usually stays in force, so a problem would show only at a restart, or when
  * the data is too old. Each file has a sample while it is valid, too. So an alert can distinguish a
@@ -14,22 +15,23 @@ import { mapFiles } from "../../state/config/load.ts";
 import type { CoreView } from "../core/state.ts";
 import type { ConfigurationState } from "./configuration.ts";
 
-/** By file, what is wrong with it; empty for a sound one. */
+/** The errors of each file, by path. The list is empty for a valid file. */
 export type RefusedFiles = ReadonlyMap<string, readonly string[]>;
 
 export function refusedFiles(
   { loaded, credentialFaults }: Pick<ConfigurationState, "loaded" | "credentialFaults">,
   { maps }: Pick<CoreView, "maps">,
 ): RefusedFiles {
-  const all = [...credentialFiles(loaded), ...loaded.state.maps.flatMap(mapFiles)];
-  const files = new Map<string, readonly string[]>(all.map((file) => [file, []]));
+  const paths = [...credentialFiles(loaded), ...loaded.state.maps.flatMap(mapFiles)];
+  const files = new Map<string, readonly string[]>(paths.map((file) => [file, []]));
+
   const ofMaps = [...maps.values()].flatMap(({ faults }) => faults);
   for (const fault of [...credentialFaults, ...ofMaps]) {
     if (severityOf(fault) !== "error") continue;
     const { file } = fault.place;
-    const known = files.get(file) ?? [];
+    const details = files.get(file) ?? [];
     // Several maps may have one database.
-    if (!known.includes(fault.detail)) files.set(file, [...known, fault.detail]);
+    if (!details.includes(fault.detail)) files.set(file, [...details, fault.detail]);
   }
   return files;
 }

@@ -8,12 +8,15 @@
  * one are compiled, because it may contain the correction of a file that takes long.
  */
 
-/** Pause after a reading, in times of what it took. */
+/** The pause after a reading, as a multiple of its duration. */
 const PAUSE_TIMES = 9;
 /** The longest wait. Milliseconds. */
 const PAUSE_MS_MAX = 5000;
 
-/** `carryOut` reads before it first waits for anything. What it gives is for all that it stands for. */
+/**
+ * `carryOut` must read the files before its first `await`. Its result goes to all requests that it
+ * covers.
+ */
 export function createReloads<T>(carryOut: () => Promise<T>): () => Promise<T> {
   let freeAt = Number.NEGATIVE_INFINITY;
   let waiting: Promise<T> | null = null;

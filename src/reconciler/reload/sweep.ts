@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Compares the stamps of very many files with the known ones, a few milliseconds at a time. At once, a
- * million would hold up the control thread, and so failover, for seconds.
+ * Compares the stamps of very many files with the known ones, a few milliseconds at a time.
+ * Comparing a million at once would block the control thread for seconds.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { stampsOf } from "../compile/stamps.ts";
@@ -12,7 +12,7 @@ export const SLICE_FILES = 4096;
 export interface Swept {
   /** Files with another stamp, and those that were not examined. */
   readonly suspects: readonly string[];
-  /** How long the thread has worked for it. Milliseconds. */
+  /** The time that the thread has spent on it, without the pauses. */
   readonly tookMs: number;
 }
 
@@ -24,6 +24,7 @@ export async function sweep(
   const suspects: string[] = [];
   let tookMs = 0;
   const entries = files.entries();
+
   for (let isDone = false; !isDone; ) {
     const startedAt = performance.now();
     const [names, known]: [string[], string[]] = [[], []];
@@ -36,6 +37,7 @@ export async function sweep(
         known.push(value[1].stamp);
       }
     }
+
     for (const [i, stamp] of stampsOf(names).entries())
       if (stamp !== known[i]) suspects.push(names[i]!);
     tookMs += performance.now() - startedAt;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Notices changed files. Events of the operating system trigger a check, and stamps show what has
- * changed.
+ * Watches files and folders, and reports each change once the file is completely written. Events of
+ * the operating system trigger a check, which compares stamps (modification time, size, change time
+ * and inode) with the known ones. A "careful" check holds back files that may be half written.
  *
  * Folders are watched and not files: a file that is replaced by a rename takes its own watch with
  * it. From time to time all stamps are compared, which finds changes without an event, such as on
@@ -23,13 +24,15 @@
  *       files are examined only if the name may stand for others (a link, a folder, an unknown
  *       file). If nothing has changed then, as after a write to a log beside the configuration,
  *       that name is ignored from then on; the regular comparison goes on.
- *   W7  A job that is about to read a file reports its stamp, so that the file is not opened twice.
- *       If it changes before, it counts as changed.
- *   W8  With each report go the members of folders that may have come or gone (folder-events.ts).
+ *   W7  A file that a job is about to read gets its stamp from that job, so that it is not opened
+ *       twice. If it changes before that, it counts as changed.
+ *   W8  Each report includes the members of folders that may have been added or removed
+ *       (folder-events.ts).
  *   W9  The configuration is read before it can be watched. What changes in between counts as changed.
  *   W10 If there are very many files, all of them are first compared in the background (sweep.ts), and
  *       the check looks at those that have differed.
- *   W11 No name among received zones stands for another one: each refresh writes timers there.
+ *   In the folder of received zones, events for unwatched files are ignored, because each refresh
+ *   writes timers there.
  */
 import { closeSync, fstatSync, lstatSync, readSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -43,32 +46,45 @@ export type OnChange = (files: readonly string[], members: Members) => void;
 
 export interface Watcher {
   /**
-   * Replaces the set of watched files; `folders` matter as a whole: members come and go. A file
-   * that is new here and was read before, so that it has a stamp, counts as changed if it is
-   * another one by now; what somebody has read, W5 is for.
+   * Replaces the set of watched files. `folders` are watched for added and removed members. A new
+   * file that comes with a stamp has been read, and counts as changed if its stamp differs by now.
+   * Only files that were read are reported at once (W5).
    */
   setFiles(files: readonly FileStamp[], folders: readonly string[]): void;
-  /** The same for files that are to be watched beside the others: it costs what they are, not all. */
+  /**
+   * Like `setFiles`, but keeps the other files. Its cost depends only on the files that are added.
+   */
   addFiles(files: readonly FileStamp[]): void;
-  /** W9: these watched files or folders were read at `readAt`, in milliseconds of UNIX time. */
+  /**
+   * Reports those of these watched files or folders that have changed since `readAt`, a UNIX time
+   * in milliseconds (W9).
+   */
   recheck(files: readonly string[], readAt: number): void;
   /** Checks now; for SIGHUP. */
   check(): void;
-  /** W10: that check has not ended yet. */
+  /** Whether that check still waits for a background sweep (W10). */
   isChecking(): boolean;
   close(): void;
 }
 
-/** Stamp of a file that a job is about to read (W7); no real one is like it. */
+/** The stamp of a file that a job is about to read (W7). No real stamp equals it. */
 export const AWAITED = "awaited";
 
-/** A rename is one step; what follows at once belongs to it. Milliseconds. */
+/** How long to wait after a rename for others that belong to it (W1). */
 const QUIET_RENAME_MS = 5;
-/** W2. A copy from a slow disk or a network pauses for less. Milliseconds. */
+/**
+ * How long a file that is written in place must stay unchanged (W2). A copy from a slow disk or a
+ * network pauses for less.
+ */
 const QUIET_MS = 500;
-/** W3. Some editors leave the last line without an end on purpose. Milliseconds. */
+/**
+ * How long a file with an incomplete last line is held back (W3). Some editors leave out the last
+ * line end on purpose.
+ */
 const CUT_MS = 5000;
-/** Nor may a busy neighbour in the folder hold changes back for ever. Milliseconds. */
+/**
+ * The longest wait for a quiet folder, so that a busy neighbour cannot hold changes back for ever.
+ */
 const WAIT_MS_MAX = 2000;
 const POLL_INTERVAL_MS = 5000;
 /** The slow poll may take this part of the time at most: with very many files it comes less often. */
@@ -77,22 +93,21 @@ const POLL_SHARE_MAX = 1 / 100;
 const STAMP_MS = 0.003;
 /** The times of files come from a clock that moves in steps. Milliseconds. */
 const CLOCK_LAG_MS = 20;
-/** Names that are being written and not watched: more are forgotten, as nothing depends on them. */
+/** The most paths that are tracked as being written. Further ones are not recorded. */
 const WRITTEN_MAX = 1000;
 
-/** A file as it was reported last. For most it is the object that their job has given. */
+/** A file as it was last reported. For most files this is the object that their job has passed. */
 type Known = Pick<FileStamp, "stamp" | "endsLine">;
 
 const UNREAD: Known = { stamp: AWAITED, endsLine: true };
 
-/** A file that differs from what was reported, and may not be whole yet. */
+/** A file that differs from what was reported, and may not be complete yet. */
 interface Pending {
   readonly stamp: string;
-  /** When it was first seen so, or written to last. */
+  /** When this stamp was first seen, or the file was last written to. */
   readonly since: number;
 }
 
-/** What a watcher knows. */
 interface WatchState {
   readonly onChange: OnChange;
   readonly events: FolderEvents;
@@ -101,23 +116,26 @@ interface WatchState {
   readonly timers: CheckTimers;
   readonly files: Map<string, Known>;
   readonly pending: Map<string, Pending>;
-  /** W7: to be looked at as soon as the job has said what it was. */
+  /**
+   * The files that a requested check has skipped. Each is checked as soon as its job has reported
+   * its stamp (W7).
+   */
   readonly unsaid: Set<string>;
   /** Paths that were written to in place, and when last. */
   readonly written: Map<string, number>;
   /** Those among `files` that are folders. */
   folderNames: ReadonlySet<string>;
-  /** W6: the files of the next check, beside those that wait; null for everything. */
+  /** The files for the next check, in addition to the pending ones. Null means all files (W6). */
   touched: Set<string> | null;
-  /** W6: unwatched files that were written since the last full check. */
+  /** Unwatched files that were written since the last full check (W6). */
   readonly strangers: Set<string>;
-  /** W6: strangers that are behind no name of ours. */
+  /** Unwatched files whose writes have changed no watched file. Their events are ignored (W6). */
   readonly unrelated: Set<string>;
   /** Files that were given without a stamp, and that no job has read since. */
   readonly unread: Set<string>;
   /** When a file was last reported by itself (W5). */
   aloneAt: number;
-  /** W10: the last sweep that was asked for, and the one that has not begun yet. */
+  /** The last sweep that was requested, and the one that has not begun yet (W10). */
   sweeping: Promise<void>;
   nextSweep: { careful: boolean } | null;
   /** How long the last check of all files took. Milliseconds. */
@@ -128,8 +146,9 @@ interface WatchState {
 }
 
 /**
- * Calls `onChange` with the files whose stamps changed; a folder counts as changed by its members.
- * Unless it is `active`, it checks only on request. `isOwn`: whether W11 holds for a path.
+ * Calls `onChange` with the files whose stamps have changed. A folder counts as changed when
+ * members are added or removed. Unless it is `active`, the watcher checks only on request. `isOwn`
+ * returns true for paths among the received zones (W11).
  */
 export function createWatcher(
   onChange: OnChange,
@@ -161,24 +180,26 @@ export function createWatcher(
     requests: 0,
     isClosed: false,
   };
+
   const places = createPlaces(
     active,
     (place, event, name) => onEvent(state, place, event, name),
     (place) => state.folderNames.has(place) && state.events.note(null),
   );
   const addFiles = (list: readonly FileStamp[]): void => {
-    for (const one of list) addFile(state, one);
+    for (const stamp of list) addFile(state, stamp);
     places.add(placesOf(list));
-    checkUnsaid(state, list);
+    checkLateStamps(state, list);
   };
+
   return {
     setFiles(list, folders) {
       if (state.files.size > 0)
-        retain(state, new Set([...list.map((one) => one.file), ...folders]));
+        retain(state, new Set([...list.map((stamp) => stamp.file), ...folders]));
       state.unrelated.clear();
       state.folderNames = new Set(folders);
       for (const file of folders) {
-        if (!state.files.has(file)) state.files.set(file, knownAs(file, stampOf(file), true));
+        if (!state.files.has(file)) state.files.set(file, readKnown(file, stampOf(file), true));
       }
       addFiles(list);
       places.retain(new Set([...placesOf(list), ...folders]));
@@ -196,23 +217,25 @@ export function createWatcher(
   };
 }
 
-async function checkOnRequest(s: WatchState): Promise<void> {
-  const done = checkAll(s, false);
+async function checkOnRequest(state: WatchState): Promise<void> {
+  const done = checkAll(state, false);
   if (done === null) return;
-  s.requests += 1;
+  state.requests += 1;
   await done;
-  s.requests -= 1;
+  state.requests -= 1;
 }
 
-/** W9. */
-function recheck(s: WatchState, files: readonly string[], readAt: number): void {
+/**
+ * Marks the files that have changed since they were read, so that the next check reports them (W9).
+ */
+function recheck(state: WatchState, files: readonly string[], readAt: number): void {
   for (const file of files) {
-    const known = s.files.get(file);
+    const known = state.files.get(file);
     if (known === undefined || !(changeTimeOf(known.stamp) >= readAt - CLOCK_LAG_MS)) continue;
-    // With its inode, so that a writer who has not finished is waited for (W2).
-    s.files.set(file, { ...known, stamp: `unread-${inodeOf(known.stamp)}` });
-    s.touched?.add(file);
-    s.timers.soon();
+    // The inode is kept, so that an unfinished writer is still waited for (W2).
+    state.files.set(file, { ...known, stamp: `unread-${inodeOf(known.stamp)}` });
+    state.touched?.add(file);
+    state.timers.soon();
   }
 }
 
@@ -223,235 +246,294 @@ function retain({ files, pending, unsaid, unread }: WatchState, wanted: Readonly
   }
 }
 
-/** W6. A file that was written aside is gone by now, and that of a new zone is known after the first check. */
-function checkOnTimer(s: WatchState, isSlow: boolean): void {
-  if (s.touched !== null && !isSlow) {
-    const named = [...s.touched];
-    check(s, true);
-    if (named.every((path) => s.files.has(path) || isGone(path))) return;
+/**
+ * Checks the files that events have named, and all files only if a name remains unexplained (W6). A
+ * temporary file is gone by now, and the file of a new zone is known after the first check.
+ */
+function checkOnTimer(state: WatchState, isSlow: boolean): void {
+  if (state.touched !== null && !isSlow) {
+    const named = [...state.touched];
+    checkFiles(state, true);
+    if (named.every((path) => state.files.has(path) || isGone(path))) return;
   }
-  void checkAll(s, true);
-}
-
-/** Null if it is done at once. W10: requests share a sweep that has not begun yet. */
-function checkAll(s: WatchState, careful: boolean): Promise<void> | null {
-  if (s.files.size <= SLICE_FILES) {
-    const startedAt = performance.now();
-    if (careful) s.touched = null;
-    check(s, careful, null, [...s.files.keys()]);
-    s.wholeMs = performance.now() - startedAt;
-    return null;
-  }
-  if (s.nextSweep !== null) {
-    s.nextSweep.careful &&= careful;
-    return s.sweeping;
-  }
-  const next = { careful };
-  s.nextSweep = next;
-  s.touched ??= new Set();
-  s.sweeping = s.sweeping.then(async () => {
-    s.nextSweep = null;
-    const { suspects, tookMs } = await sweep(s.files, AWAITED);
-    s.wholeMs = tookMs;
-    if (s.isClosed) return;
-    // Events have come meanwhile, and the sweep may have passed their files before.
-    const isFlooded = s.touched === null;
-    if (!isFlooded) check(s, next.careful);
-    s.touched = null;
-    check(s, next.careful, null, new Set([...suspects, ...candidates(s)]));
-    if (isFlooded) void checkAll(s, true);
-  });
-  return s.sweeping;
+  void checkAll(state, true);
 }
 
 /**
- * Looks at `only` these; else at `all` that may differ, or at those of events. `careful`: at what may be
- * half written, later.
+ * Checks all files. Returns null if that is done at once, or else the promise of a sweep. Requests
+ * share a sweep that has not begun yet (W10).
  */
-function check(
-  s: WatchState,
+function checkAll(state: WatchState, careful: boolean): Promise<void> | null {
+  if (state.files.size <= SLICE_FILES) {
+    const startedAt = performance.now();
+    if (careful) state.touched = null;
+    checkFiles(state, careful, null, [...state.files.keys()]);
+    state.wholeMs = performance.now() - startedAt;
+    return null;
+  }
+
+  if (state.nextSweep !== null) {
+    state.nextSweep.careful &&= careful;
+    return state.sweeping;
+  }
+
+  const next = { careful };
+  state.nextSweep = next;
+  state.touched ??= new Set();
+  state.sweeping = state.sweeping.then(async () => {
+    state.nextSweep = null;
+    const { suspects, tookMs } = await sweep(state.files, AWAITED);
+    state.wholeMs = tookMs;
+    if (state.isClosed) return;
+
+    // Events may have come during the sweep, for files that it had already passed.
+    const isFlooded = state.touched === null;
+    if (!isFlooded) checkFiles(state, next.careful);
+    state.touched = null;
+    checkFiles(state, next.careful, null, new Set([...suspects, ...listCandidates(state)]));
+    if (isFlooded) void checkAll(state, true);
+  });
+  return state.sweeping;
+}
+
+/**
+ * Compares stamps, and reports the changed files. It examines `only`, or else `all`, or else the
+ * files that events have named. With `careful`, files that may be half written are left for a later
+ * check.
+ */
+function checkFiles(
+  state: WatchState,
   careful: boolean,
   only: Iterable<string> | null = null,
   all?: Iterable<string>,
 ): void {
-  const { events, files, pending, written } = s;
+  const { events, files, pending, written } = state;
   const now = performance.now();
-  const wanted = only ?? all ?? candidates(s);
-  const named = s.touched;
-  const wasWhole = only === null && named === null;
-  if (only === null) s.touched = new Set();
+  const wanted = only ?? all ?? listCandidates(state);
+  const named = state.touched;
+  const isFullCheck = only === null && named === null;
+  if (only === null) state.touched = new Set();
+
   const changed: string[] = [];
-  let wait = Number.POSITIVE_INFINITY;
-  let leftOut = 0;
-  // Such a check does not see the folders.
+  let waitMs = Number.POSITIVE_INFINITY;
+  let skippedCount = 0;
+  // A check of `only` some files does not examine the folders, so their members must be kept.
   let holdsFolder = only !== null;
   for (const file of wanted) {
     const known = files.get(file);
     if (known === undefined) continue;
     if (known.stamp === AWAITED && !named?.has(file) && !written.has(file)) {
-      // The slow poll comes again by itself.
-      if (!careful) s.unsaid.add(file);
-      leftOut += 1;
+      // Only a requested check needs a follow-up, because the slow poll repeats by itself.
+      if (!careful) state.unsaid.add(file);
+      skippedCount += 1;
       continue;
     }
+
     const stamp = stampOf(file);
-    const isFolder = s.folderNames.has(file);
-    if (stamp === known.stamp && !(isFolder && isDue(s, file, now))) {
+    const isFolder = state.folderNames.has(file);
+    if (stamp === known.stamp && !(isFolder && isFolderDue(state, file, now))) {
       pending.delete(file);
       continue;
     }
-    const left = careful ? waitFor(s, file, known, stamp, now) : 0;
-    if (left > 0) {
-      wait = Math.min(wait, left);
+
+    const leftMs = careful ? computeWaitMs(state, file, known, stamp, now) : 0;
+    if (leftMs > 0) {
+      waitMs = Math.min(waitMs, leftMs);
       holdsFolder ||= isFolder;
       continue;
     }
+
     if (isFolder) events.changed(file, careful && inodeOf(stamp) === inodeOf(known.stamp), now);
     pending.delete(file);
-    files.set(file, knownAs(file, stamp, isFolder));
+    files.set(file, readKnown(file, stamp, isFolder));
     changed.push(file);
   }
-  for (const [path, at] of written) if (now - at >= CUT_MS) written.delete(path);
+
+  for (const [path, writtenAt] of written) if (now - writtenAt >= CUT_MS) written.delete(path);
   for (const file of changed) written.delete(file);
-  if (wasWhole) {
-    const isFound = changed.length + pending.size + leftOut > 0 || Number.isFinite(wait);
-    if (!isFound) for (const path of s.strangers) s.unrelated.add(path);
-    s.strangers.clear();
+
+  // If a full check finds nothing, the unwatched files that were written are unrelated (W6).
+  if (isFullCheck) {
+    const isFound = changed.length + pending.size + skippedCount > 0 || Number.isFinite(waitMs);
+    if (!isFound) for (const path of state.strangers) state.unrelated.add(path);
+    state.strangers.clear();
   }
-  if (wait < Number.POSITIVE_INFINITY) s.timers.within(wait);
-  if (changed.length > 0) s.onChange(changed, events.take(holdsFolder));
+
+  if (waitMs < Number.POSITIVE_INFINITY) state.timers.within(waitMs);
+  if (changed.length > 0) state.onChange(changed, events.take(holdsFolder));
 }
 
-/** W8. A report has the configuration read, so one that can wait does not come while a file is written. */
-function isDue({ events, files, written }: WatchState, folder: string, now: number): boolean {
+/**
+ * Whether a folder with an unchanged stamp must be reported anyway (W8). A report causes a reload,
+ * so a mere recheck waits while a watched file is being written.
+ */
+function isFolderDue({ events, files, written }: WatchState, folder: string, now: number): boolean {
   if (events.isNamed(folder)) return true;
   return events.isRecheck(folder, now) && ![...written.keys()].some((path) => files.has(path));
 }
 
-/** W6. */
-function candidates(s: WatchState): Iterable<string> {
+/**
+ * The files that a partial check examines: those that events have named, those that wait, and all
+ * folders (W6).
+ */
+function listCandidates(state: WatchState): Iterable<string> {
   return new Set([
-    ...(s.touched ?? []),
-    ...s.pending.keys(),
-    ...s.written.keys(),
-    ...s.folderNames,
+    ...(state.touched ?? []),
+    ...state.pending.keys(),
+    ...state.written.keys(),
+    ...state.folderNames,
   ]);
 }
 
-/** How long a file that differs is still to be left alone; zero if it is whole. Milliseconds. */
-function waitFor(s: WatchState, file: string, known: Known, stamp: string, now: number): number {
+/** How long to wait before a changed file is reported. Zero if it is complete. */
+function computeWaitMs(
+  state: WatchState,
+  file: string,
+  known: Known,
+  stamp: string,
+  now: number,
+): number {
   if (stamp === "") return 0;
-  if (s.folderNames.has(file)) return waitForMember(s, file, now);
+  if (state.folderNames.has(file)) return waitForMember(state, file, now);
+
   const sameFile = inodeOf(stamp) === inodeOf(known.stamp);
-  const writtenAt = s.written.get(file);
+  const writtenAt = state.written.get(file);
   if (!sameFile && writtenAt === undefined) return 0;
-  const before = s.pending.get(file);
+
+  const before = state.pending.get(file);
   const seenAt = before?.stamp === stamp ? before.since : (writtenAt ?? now);
   const since = Math.max(seenAt, writtenAt ?? 0);
-  s.pending.set(file, { stamp, since });
-  const quiet = now - since;
-  if (quiet < QUIET_MS) return QUIET_MS - quiet;
-  const isCut = known.endsLine && quiet < CUT_MS && !endsLine(file);
-  return isCut ? CUT_MS - quiet : 0;
+  state.pending.set(file, { stamp, since });
+
+  const quietMs = now - since;
+  if (quietMs < QUIET_MS) return QUIET_MS - quietMs;
+  const isCut = known.endsLine && quietMs < CUT_MS && !endsLine(file);
+  return isCut ? CUT_MS - quietMs : 0;
 }
 
-/** A member that is new and being written would be read half. */
+/**
+ * How long to wait before a folder is reported, so that a new member is not read while it is half
+ * written.
+ */
 function waitForMember({ files, written }: WatchState, folder: string, now: number): number {
   let wait = 0;
-  for (const [path, at] of written) {
+  for (const [path, writtenAt] of written) {
     const wasThere = (files.get(path)?.stamp ?? "") !== "";
-    if (dirname(path) !== folder || wasThere || now - at >= QUIET_MS) continue;
-    // Written aside and renamed: that one is gone.
-    if (stampOf(path) !== "") wait = Math.max(wait, QUIET_MS - (now - at));
+    if (dirname(path) !== folder || wasThere || now - writtenAt >= QUIET_MS) continue;
+    // A temporary file that was renamed since then is gone, and needs no wait.
+    if (stampOf(path) !== "") wait = Math.max(wait, QUIET_MS - (now - writtenAt));
   }
   return wait;
 }
 
-/** A write is waited for on its own: however often it happens, it delays no rename. */
+/**
+ * Handles an event of the operating system. Writes have their own timer, so however frequent they
+ * are, they delay no rename.
+ */
 function onEvent(
-  s: WatchState,
+  state: WatchState,
   place: string,
   event: "rename" | "change",
   name: string | null,
 ): void {
   const path = name === null ? null : join(place, name);
-  if (path !== null && !s.files.has(path) && s.isOwn(path)) return;
-  const isMember = event === "rename" && s.folderNames.has(place);
-  s.events.note(isMember || path === null ? path : undefined);
+  if (path !== null && !state.files.has(path) && state.isOwn(path)) return;
+
+  const isMember = event === "rename" && state.folderNames.has(place);
+  state.events.note(isMember || path === null ? path : undefined);
+
   if (event === "change" && path !== null) {
-    if (s.unrelated.has(path)) return;
-    if (s.strangers.size < WRITTEN_MAX && !s.files.has(path)) s.strangers.add(path);
-  } else if (path === null || !s.isOwn(path)) s.unrelated.clear();
-  if (path === null || (s.touched?.size ?? 0) > s.files.size + WRITTEN_MAX) s.touched = null;
-  else s.touched?.add(path);
+    if (state.unrelated.has(path)) return;
+    if (state.strangers.size < WRITTEN_MAX && !state.files.has(path)) state.strangers.add(path);
+  } else if (path === null || !state.isOwn(path)) state.unrelated.clear();
+
+  if (path === null || (state.touched?.size ?? 0) > state.files.size + WRITTEN_MAX)
+    state.touched = null;
+  else state.touched?.add(path);
   if (event === "rename" || path === null) {
-    s.timers.soon();
-    if (path !== null) checkOne(s, path);
+    state.timers.soon();
+    if (path !== null) reportLoneRename(state, path);
     return;
   }
-  if (s.written.size < WRITTEN_MAX || s.written.has(path)) s.written.set(path, performance.now());
-  s.timers.within(QUIET_MS);
+  if (state.written.size < WRITTEN_MAX || state.written.has(path))
+    state.written.set(path, performance.now());
+  state.timers.within(QUIET_MS);
 }
 
-/** W5. */
-function checkOne(s: WatchState, file: string): void {
+/**
+ * Reports a file in use at once, if it was renamed into place and no other was just before (W5).
+ */
+function reportLoneRename(state: WatchState, file: string): void {
   const now = performance.now();
-  const known = s.files.get(file);
-  if (known === undefined || !isRead(s, file, known) || now - s.aloneAt < QUIET_RENAME_MS) return;
+  const known = state.files.get(file);
+  if (known === undefined || !isRead(state, file, known) || now - state.aloneAt < QUIET_RENAME_MS)
+    return;
+
   const stamp = stampOf(file);
-  if (stamp === "" || inodeOf(stamp) === inodeOf(known.stamp) || s.written.has(file)) return;
-  s.aloneAt = now;
-  s.pending.delete(file);
-  s.files.set(file, knownAs(file, stamp, false));
-  s.onChange([file], s.events.take(true));
+  if (stamp === "" || inodeOf(stamp) === inodeOf(known.stamp) || state.written.has(file)) return;
+
+  state.aloneAt = now;
+  state.pending.delete(file);
+  state.files.set(file, readKnown(file, stamp, false));
+  state.onChange([file], state.events.take(true));
 }
 
 const isRead = ({ unread, folderNames }: WatchState, file: string, { stamp }: Known): boolean =>
   stamp !== AWAITED && !unread.has(file) && !folderNames.has(file);
 
-function addFile(s: WatchState, given: FileStamp): void {
-  const { file, stamp } = given;
-  const { files } = s;
+function addFile(state: WatchState, reported: FileStamp): void {
+  const { file, stamp } = reported;
+  const { files } = state;
   const before = files.get(file);
-  // It may be one of these, or a link to one.
-  if (before === undefined && s.unrelated.size + s.strangers.size > 0 && !s.isOwn(file)) {
-    for (const names of [s.unrelated, s.strangers]) names.clear();
+  // The new file may be one of the unwatched files, or a link to one.
+  if (
+    before === undefined &&
+    state.unrelated.size + state.strangers.size > 0 &&
+    !state.isOwn(file)
+  ) {
+    for (const names of [state.unrelated, state.strangers]) names.clear();
   }
+
   if (stamp === AWAITED) {
     if (before !== undefined) return;
-    // Without events only a stamp tells of a repair while the job is under way.
-    files.set(file, s.active ? UNREAD : knownAs(file, stampOf(file), false));
+    // Without events, only a real stamp can reveal a repair while the job is running.
+    files.set(file, state.active ? UNREAD : readKnown(file, stampOf(file), false));
     return;
   }
-  if (stamp === "") s.unread.add(file);
-  else s.unread.delete(file);
-  if (before?.stamp === AWAITED && stamp !== "" && given.endsLine !== undefined) {
-    files.set(file, given);
+
+  if (stamp === "") state.unread.add(file);
+  else state.unread.delete(file);
+  if (before?.stamp === AWAITED && stamp !== "" && reported.endsLine !== undefined) {
+    files.set(file, reported);
     return;
   }
+
   if (before !== undefined && before.stamp !== AWAITED) return;
-  const known = knownAs(file, stampOf(file), false);
-  // For a job "" means that there was no file; one that has come since is a change.
+  const known = readKnown(file, stampOf(file), false);
+  // From a job, "" means that there was no file. One that has appeared since is a change.
   const isOther = stamp !== known.stamp && (stamp !== "" || before !== undefined);
   files.set(file, isOther ? { ...known, stamp } : known);
   if (!isOther) return;
-  s.touched?.add(file);
-  s.timers.soon();
+  state.touched?.add(file);
+  state.timers.soon();
 }
 
-/** W7: a requested check must report it, because there may be no second one. */
-function checkUnsaid(s: WatchState, list: readonly FileStamp[]): void {
-  if (s.unsaid.size === 0) return;
-  const late = list.filter(({ file, stamp }) => stamp !== AWAITED && s.unsaid.delete(file));
+/**
+ * Checks the files that a requested check has skipped, once their stamps have arrived. There may be
+ * no second request (W7).
+ */
+function checkLateStamps(state: WatchState, list: readonly FileStamp[]): void {
+  if (state.unsaid.size === 0) return;
+  const late = list.filter(({ file, stamp }) => stamp !== AWAITED && state.unsaid.delete(file));
   const files = late.map(({ file }) => file);
-  if (files.length > 0) check(s, false, files);
+  if (files.length > 0) checkFiles(state, false, files);
 }
 
-/** When to check next. */
+/** The timers that schedule the next check. */
 interface CheckTimers {
-  /** When an event is followed by none for QUIET_RENAME_MS. */
+  /** Checks once no further event has come for QUIET_RENAME_MS. */
   soon(): void;
-  /** For what waits; the earliest request counts. */
+  /** Checks after `waitMs`, for pending files. The earliest request counts. */
   within(waitMs: number): void;
   close(): void;
 }
@@ -463,6 +545,7 @@ function createTimers(
   pollMs: () => number,
 ): CheckTimers {
   if (!active) return { soon() {}, within() {}, close() {} };
+
   let timer: NodeJS.Timeout | null = null;
   let waitingSince = 0;
   let later: NodeJS.Timeout | null = null;
@@ -473,6 +556,7 @@ function createTimers(
     onTime(true);
     polledAt = performance.now();
   }, POLL_INTERVAL_MS).unref();
+
   return {
     soon() {
       if (timer === null) waitingSince = performance.now();
@@ -485,10 +569,10 @@ function createTimers(
       }, waitMs);
     },
     within(waitMs) {
-      const at = performance.now() + waitMs;
-      if (at >= laterAt) return;
+      const dueAt = performance.now() + waitMs;
+      if (dueAt >= laterAt) return;
       if (later !== null) clearTimeout(later);
-      laterAt = at;
+      laterAt = dueAt;
       later = setTimeout(() => {
         later = null;
         laterAt = Number.POSITIVE_INFINITY;
@@ -503,7 +587,7 @@ function createTimers(
   };
 }
 
-function knownAs(file: string, stamp: string, isFolder: boolean): Known {
+function readKnown(file: string, stamp: string, isFolder: boolean): Known {
   return { stamp, endsLine: !isFolder && stamp !== "" && endsLine(file) };
 }
 
@@ -520,7 +604,7 @@ function changeTimeOf(stamp: string): number {
   return Number(stamp.split("-").at(-2)) / 1e6;
 }
 
-/** Whether the last octet of a file is a newline; not so for what cannot be read. */
+/** Whether the last octet of a file is a newline. False if the file cannot be read. */
 function endsLine(file: string): boolean {
   try {
     const fd = openRegular(file);

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The folders that the operating system watches for watch.ts. */
+/**
+ * Keeps an `fs.watch` on each folder ("place") that watch.ts needs, and renews it if the folder is
+ * replaced.
+ */
 import { type FSWatcher, watch } from "node:fs";
 import { basename, dirname, sep } from "node:path";
 import type { FileStamp } from "../compile/zone.ts";
 
 interface WatchedPlaces {
   add(places: Iterable<string>): void;
-  /** Watches no others any more. */
+  /** Stops watching all other folders. */
   retain(places: ReadonlySet<string>): void;
   close(): void;
 }
@@ -14,7 +17,10 @@ interface WatchedPlaces {
 export function createPlaces(
   active: boolean,
   onEvent: (place: string, event: "rename" | "change", name: string | null) => void,
-  /** A watch begins or ends, so events may be missing. A new folder often gets the inode of the old one. */
+  /**
+   * Called when a watch begins or ends, so that events may be missing. The inode cannot show that,
+   * since a new folder often gets that of the old one.
+   */
   onGap: (place: string) => void,
 ): WatchedPlaces {
   const watchers = new Map<string, FSWatcher>();
@@ -23,11 +29,13 @@ export function createPlaces(
     watchers.delete(place);
     onGap(place);
   };
+
   const add = (place: string): void => {
     if (!active || watchers.has(place)) return;
     try {
       const watcher = watch(place, { persistent: false }, (event, name) => {
-        // The folder itself may have gone, and a watch does not pass to a new one of its name.
+        // The folder itself may have been removed, and a watch does not carry over to a new folder
+        // of that name.
         if (event === "rename" && name === basename(place) && watchers.has(place)) {
           drop(place);
           add(place);
@@ -38,9 +46,11 @@ export function createPlaces(
       watchers.set(place, watcher);
       onGap(place);
     } catch {
-      // A folder that is not there, or too many watches: the slow poll serves alone.
+      // The folder is missing, or there are too many watches. The slow poll still finds its
+      // changes.
     }
   };
+
   return {
     add(places) {
       for (const place of places) add(place);
@@ -55,7 +65,10 @@ export function createPlaces(
   };
 }
 
-/** The folders of files; neighbours mostly stand together. */
+/**
+ * The folders of these files. Consecutive files are mostly in the same folder, which is then not
+ * computed again.
+ */
 export function placesOf(list: readonly FileStamp[]): ReadonlySet<string> {
   const places = new Set<string>();
   let last = "";

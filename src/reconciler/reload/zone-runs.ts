@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The zones of large folders as the last good configuration keeps them: neighbours with the same settings
- * are two texts. As objects, a million would take the control thread seconds to write.
+ * Compacts the zones of large folders for the saved last good configuration. A "run" of consecutive
+ * zones with the same settings is stored as two strings, of apexes and of paths. As objects, a
+ * million zones would take the control thread seconds to write.
  */
 import { dnssecOf } from "../../steering/resource/signing.ts";
 import type { Zone } from "../../steering/resource/types.ts";
@@ -12,7 +13,7 @@ export interface ZoneRun extends Pick<Zone, "steered" | "transfer" | "dnssec"> {
   readonly files: string;
 }
 
-/** No path and no apex has it. */
+/** This character occurs in no path and no apex. */
 const SEPARATOR = "\0";
 
 export function toRuns(zones: readonly Zone[]): readonly (Zone | ZoneRun)[] {
