@@ -1,12 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The queries per second of each policy and region, as the sums of a survey. */
+/**
+ * Converts the query rates of each policy and region to and from the sums of a survey. A survey
+ * asks all servers of a cluster and adds up their numbers, so the result is the traffic of the
+ * whole cluster.
+ */
 
 import type { PolicyRates } from "../../runtime/dataplane/rates.ts";
 import { addSum, type Sums } from "../../state/documents/survey.ts";
 
 type Rates = ReadonlyMap<string, PolicyRates>;
 
-/** The key has the numbers of regions and runs: a server with another map must not add to the list. */
+/**
+ * Encodes the rates of this server. A run is one entry of `perSecond`. The key includes the numbers
+ * of regions and runs, so that the rates of a server with another map are not added to the same
+ * list.
+ */
 export function sumsOfRates(rates: Rates): Sums {
   const sums: Sums = new Map();
   for (const [id, { regions, perSecond, copyOf = id }] of rates) {
@@ -16,20 +24,25 @@ export function sumsOfRates(rates: Rates): Sums {
   return sums;
 }
 
-/** `own`: those of this server, which say what is counted, even without queries. */
-export function ratesOfSums(sums: Sums, own: Rates): Rates {
+/**
+ * Decodes the sums of all servers. `localRates` gives the policies that are counted here, even
+ * without queries. Sums for another policy, or for another number of regions, are skipped.
+ */
+export function ratesOfSums(sums: Sums, localRates: Rates): Rates {
   const rates = new Map<string, PolicyRates>();
-  const regionsOf = new Map<string, number>();
-  for (const [id, { regions, copyOf = id }] of own) {
+  const regionCounts = new Map<string, number>();
+  for (const [id, { regions, copyOf = id }] of localRates) {
     rates.set(id, { regions, copyOf, perSecond: new Float64Array(0) });
-    regionsOf.set(copyOf, regions);
+    regionCounts.set(copyOf, regions);
   }
-  for (const [key, list] of sums) {
-    const [, count, runs, copyOf = ""] = /^(\d+) (\d+) (.+)$/.exec(key) ?? [];
-    const regions = regionsOf.get(copyOf);
-    if (regions !== Number(count) || Number(runs) > regions) continue;
-    const perSecond = new Float64Array(Number(runs));
-    for (const [run, rate] of list) perSecond[run] = rate;
+
+  for (const [key, ratesByRun] of sums) {
+    const [, regionCount, runCount, copyOf = ""] = /^(\d+) (\d+) (.+)$/.exec(key) ?? [];
+    const regions = regionCounts.get(copyOf);
+    if (regions !== Number(regionCount) || Number(runCount) > regions) continue;
+
+    const perSecond = new Float64Array(Number(runCount));
+    for (const [run, rate] of ratesByRun) perSecond[run] = rate;
     rates.set(key, { regions, perSecond, copyOf });
   }
   return rates;

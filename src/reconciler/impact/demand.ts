@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The load that the clients of each region bring with them.
+ * Estimates the load that the clients of each region cause, so that a prediction can move this load
+ * with them. A site is the part of a pool at one POP. Sites report only their total load.
  *
- * Where load sharing has an estimate, that counts: it knows that reports lag behind the answers, and in
- * a cluster it has the queries of all servers. Other regions, such as those of policies that share by
- * weight, divide the rest of what their sites report by their queries.
+ * Where load sharing has an estimate for a region, it is used: it allows for the lag of reports
+ * behind answers, and in a cluster it includes the queries of all servers. The rest of a site's
+ * reported load is divided among its other regions in proportion to their queries. These are, for
+ * example, the regions of policies that share by weight.
  */
 
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
@@ -17,30 +19,38 @@ import { type Amount, add, type Outlet, type PoolAtPopKey, type Spread, siteOf }
 /** The clients of one policy, by region. No weight is 0. */
 export type Clients = Readonly<Record<keyof Amount, Float64Array>>;
 
-/** All addresses of IPv4 together weigh less than one query in half a minute. */
+/**
+ * The weight of one address. All IPv4 addresses together weigh less than one query in half a
+ * minute.
+ */
 const ADDRESS_WEIGHT = 1e-13;
 
-/** By site: what a client costs there, compared with elsewhere. */
+/** Returns for each site the load that a client causes there, relative to other sites. */
 export function costsOf({ trims }: ImpactJob): ReadonlyMap<PoolAtPopKey, number> {
   return new Map(trims.map(({ pool, pop, trim }) => [siteOf(pool, pop), Math.exp(trim)]));
 }
 
-/** `background`: the load of sites to which no client is steered. It stays where it is. */
+/**
+ * Returns `findClients`, which gives the rate, weight and load of each region of a policy, and
+ * `background`, the load of sites to which no client is steered. Background load does not move.
+ */
 export function estimateLoads(job: ImpactJob, scene: Scene) {
-  const reported = reportedLoads(job, scene);
+  const reported = collectReportedLoads(job, scene);
   const costs = costsOf(job);
-  const asking = new Set(reported.size === 0 ? [] : job.handovers.map(({ from }) => from));
-  const { explained, openWeights } = sumBySite(job, scene, asking);
+  const queriedPolicies = new Set(reported.size === 0 ? [] : job.handovers.map(({ from }) => from));
+  const { explained, openWeights } = sumBySite(job, scene, queriedPolicies);
 
+  // The unexplained load for each unit of weight, averaged over the reporting sites of the spread.
+  // NaN if none reports.
   const findLoadPerWeight = remembered(({ sites }: Spread): number => {
-    let [sum, known] = [0, 0];
+    let [sum, reportingPart] = [0, 0];
     for (const [site, part] of sites) {
       if (!reported.has(site)) continue;
-      const rest = reported.get(site)! / (costs.get(site) ?? 1) - explained.get(site)!;
-      sum += (part * Math.max(0, rest)) / openWeights.get(site)!;
-      known += part;
+      const unexplainedLoad = reported.get(site)! / (costs.get(site) ?? 1) - explained.get(site)!;
+      sum += (part * Math.max(0, unexplainedLoad)) / openWeights.get(site)!;
+      reportingPart += part;
     }
-    return sum / known;
+    return sum / reportingPart;
   });
 
   const findClients = (policy: string): Clients => {
@@ -49,7 +59,7 @@ export function estimateLoads(job: ImpactJob, scene: Scene) {
 
     const outcomes = scene.listOutcomes(policy);
     const load = counted.load.map(
-      (known, i) => known || findLoadPerWeight(outcomes[i]!.spread) * counted.weight[i]!,
+      (estimate, i) => estimate || findLoadPerWeight(outcomes[i]!.spread) * counted.weight[i]!,
     );
     return guessUnreported({ ...counted, load });
   };
@@ -59,6 +69,10 @@ export function estimateLoads(job: ImpactJob, scene: Scene) {
   };
 }
 
+/**
+ * Returns clients that send no queries. Their weight comes only from the number of addresses in the
+ * region.
+ */
 const findSilentClients = remembered(
   (regions: readonly Region[]): Clients => ({
     rate: new Float64Array(regions.length),
@@ -67,27 +81,34 @@ const findSilentClients = remembered(
   }),
 );
 
-/** Only with the load that load sharing has estimated. */
+/**
+ * Returns the clients of a policy. Their load is the estimate of load sharing, or NaN without one.
+ */
 function countClients(job: ImpactJob, { policies }: Scene, policy: string): Clients {
   const { regions } = policies.get(policy)!.structure;
   const silent = findSilentClients(regions);
-  const [rates, asked] = [job.rates, job.asked].map((lists) => {
+  const [rates, estimatedLoads] = [job.rates, job.asked].map((lists) => {
     const list = lists.get(policy);
     return list?.length === regions.length ? list : undefined;
   });
   return {
     rate: rates ?? silent.rate,
     weight: rates?.map((rate, i) => rate + silent.weight[i]!) ?? silent.weight,
-    load: asked ?? silent.load,
+    load: estimatedLoads ?? silent.load,
   };
 }
 
-/** Of the sites that report. */
-function reportedLoads(job: ImpactJob, { planned }: Scene): ReadonlyMap<PoolAtPopKey, number> {
+/** Returns the load of each site that reports one. */
+function collectReportedLoads(
+  job: ImpactJob,
+  { planned }: Scene,
+): ReadonlyMap<PoolAtPopKey, number> {
   if (planned.balance === null) return new Map();
+
   const { sites } = planned.balance.rows;
   const { groups, endpoints, strengths } = planned;
   const { load } = loadsOf(sites, groups, endpoints, strengths, job.facts.loads, job.lastLoads);
+
   return new Map(
     sites.sites.flatMap(({ pool, pop }, i) =>
       Number.isNaN(load[i]) ? [] : [[siteOf(pool, pop.id), load[i]!] as const],
@@ -95,7 +116,10 @@ function reportedLoads(job: ImpactJob, { planned }: Scene): ReadonlyMap<PoolAtPo
   );
 }
 
-/** The load of clients with an estimate, and the weight of the others. */
+/**
+ * Sums the clients of each site. `explained` is the load of those with an estimate, and
+ * `openWeights` the weight of those without.
+ */
 function sumBySite(job: ImpactJob, scene: Scene, policies: Iterable<string>) {
   const createSum = () => ({ load: 0, weight: 0 });
   const byOutlet = new Map<Outlet, ReturnType<typeof createSum>>();
@@ -123,7 +147,10 @@ function sumBySite(job: ImpactJob, scene: Scene, policies: Iterable<string>) {
   return { explained, openWeights };
 }
 
-/** At sites that do not report, a query costs what it costs at the other sites of its policy. */
+/**
+ * Fills in the load of regions whose sites do not report, from the mean load per query of the
+ * policy's other regions.
+ */
 function guessUnreported(clients: Clients): Clients {
   const { load, rate } = clients;
   const sumKnown = (list: Float64Array): number =>
@@ -133,6 +160,8 @@ function guessUnreported(clients: Clients): Clients {
 
   return {
     ...clients,
-    load: load.map((own, i) => (Number.isNaN(own) ? (rate[i]! * knownLoad) / knownRate : own)),
+    load: load.map((regionLoad, i) =>
+      Number.isNaN(regionLoad) ? (rate[i]! * knownLoad) / knownRate : regionLoad,
+    ),
   };
 }

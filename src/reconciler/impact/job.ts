@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Copies all that a prediction needs out of the control core. The prediction plans every region twice,
- * and may have to compile a map, so it runs in a thread of its own.
+ * Builds and runs the job that predicts how a change would move traffic. The job is a copy of
+ * everything that the prediction needs from the control core. It runs in a separate thread, because
+ * it plans every region twice and may have to compile a map.
  */
 
 import { isHidden } from "../../base/common/alias-id.ts";
@@ -23,24 +24,37 @@ import { sampleNames } from "../../steering/resource/steered-names.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { CoreView } from "../core/state.ts";
 
+/**
+ * The change to predict: either other forced states and delays (a drain, for example), or another
+ * configuration.
+ */
 export type Change =
   | { readonly forced: readonly ForcedState[]; readonly delays: Delays }
   | {
       readonly states: readonly [before: DesiredState, after: DesiredState];
-      /** By endpoint: what trial probes have found. Other new endpoints count as healthy. */
+      /** The results of trial probes, by endpoint id. Other new endpoints count as healthy. */
       readonly tried?: ReadonlyMap<string, EndpointVerdict>;
     };
 
 /** The steering before the change, or after it. */
 export interface Version {
-  /** Without zones, and without what exists only for ALIAS records. */
+  /**
+   * The steering alone: no zones, and none of the hidden resources that exist only for ALIAS
+   * records.
+   */
   readonly state: DesiredState;
   readonly forced: readonly ForcedState[];
-  /** By endpoint, without forced states. Those that are missing are new. */
+  /**
+   * Health verdicts by endpoint id, before forced states are applied. An endpoint without an entry
+   * is new.
+   */
   readonly judged: ReadonlyMap<string, EndpointVerdict>;
 }
 
-/** `part` of the clients of policy `from` have policy `to` afterwards; null: their name is not steered. */
+/**
+ * The fraction `part` of the clients of policy `from` gets policy `to` after the change. `to` is
+ * null if their name is no longer steered.
+ */
 export interface Handover {
   readonly from: string;
   readonly to: string | null;
@@ -56,70 +70,88 @@ export interface ImpactJob {
   readonly facts: Pick<CoreView, "loads" | "scores" | "measured" | "vantages" | "following">;
   readonly lastLoads: CoreView["loadTable"]["lastFacts"];
   readonly drains: readonly string[];
-  /** In either version (src/steering/planning/newcomers.ts). */
+  /**
+   * The endpoints of either version that were added and have never been up
+   * (src/steering/planning/newcomers.ts).
+   */
   readonly newcomers: readonly string[];
   /** By policy and region: queries per second. Policies without queries are left out. */
   readonly rates: ReadonlyMap<string, Float64Array>;
   /** By policy or branch, and region: the load that load sharing attributes to it. */
   readonly asked: ReadonlyMap<string, Float64Array>;
-  /** See `Demand.trim`. */
+  /**
+   * For each site, the logarithm of the relative load that a client causes there. See
+   * `Demand.trim`.
+   */
   readonly trims: readonly { readonly pool: string; readonly pop: string; readonly trim: number }[];
   readonly notes: readonly string[];
 }
 
-interface Present {
+interface ServerSnapshot {
   readonly server: string;
   readonly traffic: Traffic;
   readonly now: number;
 }
 
-/** Null before the first plans. */
-export function jobOf(core: CoreView, change: Change, present: Present): ImpactJob | null {
+/** Copies the input of a prediction from the core. Returns null before the first plans are made. */
+export function jobOf(core: CoreView, change: Change, snapshot: ServerSnapshot): ImpactJob | null {
   if (core.policies.size === 0 && core.desired.policies.length > 0) return null;
-  const { server, traffic, now } = present;
+
+  const { server, traffic, now } = snapshot;
   const { loads, scores, measured, vantages, following } = core;
   const { balance, strengths } = core.planned;
   const rates = [...core.policies.keys()].flatMap((id) => {
-    const own = traffic.ofPolicy(id) === 0 ? null : traffic.byRegion(id);
-    return own === null || isHidden(id) ? [] : [[id, own] as const];
+    const byRegion = traffic.ofPolicy(id) === 0 ? null : traffic.byRegion(id);
+    return byRegion === null || isHidden(id) ? [] : [[id, byRegion] as const];
   });
-  const isMoving = strengths.some(
+
+  const isWeightChanging = strengths.some(
     ({ leaving, weight, fullWeight }) => leaving || weight < fullWeight,
   );
-  const changed = "states" in change ? ofStates(core, change, now) : ofForced(core, change, now);
+
+  const described =
+    "states" in change
+      ? describeConfigChange(core, change, now)
+      : describeForcedChange(core, change, now);
   return {
-    ...changed,
+    ...described,
     server,
-    maps: mapsInForce(core),
+    maps: collectMapsInForce(core),
     facts: { loads, scores, measured, vantages, following },
     lastLoads: core.loadTable.lastFacts,
     drains: [...core.drains],
     newcomers: [...core.newcomers, ...("states" in change ? listNewcomers(...change.states) : [])],
     rates: new Map(rates),
-    asked: askedOf(core, traffic),
+    asked: collectEstimatedLoads(core, traffic),
     trims: (balance?.rows.sites.sites ?? []).map(({ pool, pop }, site) => {
       return { pool, pop: pop.id, trim: balance!.demand.trim[site]! };
     }),
-    notes: [...changed.notes, ...(isMoving ? [UNDER_WAY] : [])],
+    notes: [...described.notes, ...(isWeightChanging ? [UNDER_WAY_NOTE] : [])],
   };
 }
 
-const UNDER_WAY = "Slow starts and gradual drains that are under way count as finished.";
+const UNDER_WAY_NOTE = "Slow starts and gradual drains that are under way count as finished.";
 
-type Changed = Pick<ImpactJob, "versions" | "handovers" | "notes">;
+type DescribedChange = Pick<ImpactJob, "versions" | "handovers" | "notes">;
 
-function ofForced(
+/** The configuration stays the same, so all clients keep their policy. */
+function describeForcedChange(
   core: CoreView,
   { forced, delays }: Extract<Change, { readonly forced: unknown }>,
   now: number,
-): Changed {
+): DescribedChange {
   const present = served(core);
-  const state = steeringOf(present.desired);
+  const state = extractSteering(present.desired);
   const inner = innerPolicies(present.desired);
+
   return {
     versions: [
-      { state, forced: core.forced, judged: judgedWith(core, core.forced, present.delays, now) },
-      { state, forced, judged: judgedWith(core, forced, delays, now) },
+      {
+        state,
+        forced: core.forced,
+        judged: computeVerdicts(core, core.forced, present.delays, now),
+      },
+      { state, forced, judged: computeVerdicts(core, forced, delays, now) },
     ],
     handovers: state.policies.flatMap(({ id }) =>
       inner.has(id) ? [] : [{ from: id, to: id, part: 1 }],
@@ -128,22 +160,29 @@ function ofForced(
   };
 }
 
-function ofStates(
+function describeConfigChange(
   core: CoreView,
   { states, tried = new Map() }: Extract<Change, { readonly states: unknown }>,
   now: number,
-): Changed {
+): DescribedChange {
   const { forced } = core;
-  const [before, after] = states.map((one) => steeringOf(applyPeriods(one, Date.now()).state));
-  const judged = judgedWith(core, forced, served(core).delays, now);
-  const [old, next] = [probedOf(before!), probedOf(after!)];
-  const kept = [...judged].filter(([id]) => sameValue(old.get(id), next.get(id)));
-  const handovers = handoversOf(states);
+  const [before, after] = states.map((state) =>
+    extractSteering(applyPeriods(state, Date.now()).state),
+  );
+  const judged = computeVerdicts(core, forced, served(core).delays, now);
+
+  // An endpoint keeps its verdict only if it is still probed in the same way.
+  const [oldProbing, newProbing] = [collectProbeSettings(before!), collectProbeSettings(after!)];
+  const keptVerdicts = [...judged].filter(([id]) =>
+    sameValue(oldProbing.get(id), newProbing.get(id)),
+  );
+
+  const handovers = listHandovers(states);
   const isDivided = handovers.some(({ part }) => part < 1);
   return {
     versions: [
       { state: before!, forced, judged },
-      { state: after!, forced, judged: new Map([...kept, ...tried]) },
+      { state: after!, forced, judged: new Map([...keptVerdicts, ...tried]) },
     ],
     handovers,
     notes: isDivided
@@ -152,8 +191,11 @@ function ofStates(
   };
 }
 
-/** By endpoint: with another value its present health says nothing. */
-function probedOf({ pools }: DesiredState): ReadonlyMap<string, unknown> {
+/**
+ * Returns, by endpoint id, the settings that decide what is probed. If they change, the present
+ * verdict does not apply.
+ */
+function collectProbeSettings({ pools }: DesiredState): ReadonlyMap<string, unknown> {
   return new Map(
     pools.flatMap(({ id: pool, probes, endpoints }) =>
       endpoints.map(({ id, v4, v6, target, probeAddress, probePort }) => [
@@ -164,20 +206,21 @@ function probedOf({ pools }: DesiredState): ReadonlyMap<string, unknown> {
   );
 }
 
-function steeringOf({ pops, pools, maps, policies }: DesiredState): DesiredState {
-  const shown = <T extends { readonly id: string }>(all: readonly T[]) =>
-    all.filter(({ id }) => !isHidden(id));
-  const nothing = { probes: [], keys: [], remotes: [], zones: [] };
+function extractSteering({ pops, pools, maps, policies }: DesiredState): DesiredState {
+  const dropHidden = <T extends { readonly id: string }>(resources: readonly T[]) =>
+    resources.filter(({ id }) => !isHidden(id));
+  const emptyLists = { probes: [], keys: [], remotes: [], zones: [] };
   return {
-    ...nothing,
-    pops: shown(pops),
-    pools: shown(pools),
-    maps: shown(maps),
-    policies: shown(policies),
+    ...emptyLists,
+    pops: dropHidden(pops),
+    pools: dropHidden(pools),
+    maps: dropHidden(maps),
+    policies: dropHidden(policies),
   };
 }
 
-function judgedWith(
+/** Returns the verdict that each endpoint would have with these forced states and delays. */
+function computeVerdicts(
   core: CoreView,
   forced: readonly ForcedState[],
   delays: Delays,
@@ -190,49 +233,72 @@ function judgedWith(
   return new Map(endpoints.endpoints.map(({ id }, i) => [id, verdicts[i]!]));
 }
 
-function handoversOf([before, after]: readonly [DesiredState, DesiredState]): readonly Handover[] {
+/**
+ * Finds which policy each steered name has after the change. All names of a policy count as equally
+ * busy.
+ */
+function listHandovers([before, after]: readonly [
+  DesiredState,
+  DesiredState,
+]): readonly Handover[] {
   const { names, more } = sampleNames(before.zones, after.zones, 1);
-  const later = Map.groupBy(names[1], ({ owner }) => owner);
-  return [...Map.groupBy(names[0], ({ policy }) => policy)].flatMap(([from, own]) => {
+  const newRowsByOwner = Map.groupBy(names[1], ({ owner }) => owner);
+
+  return [...Map.groupBy(names[0], ({ policy }) => policy)].flatMap(([from, oldRows]) => {
     const counts = new Map<string | null, number>();
-    for (const { owner, types } of own) {
-      const rows = later.get(owner) ?? [];
-      const row = rows.find((one) => one.types.includes(types[0]!)) ?? rows[0];
+    for (const { owner, types } of oldRows) {
+      const rows = newRowsByOwner.get(owner) ?? [];
+      const row = rows.find((candidate) => candidate.types.includes(types[0]!)) ?? rows[0];
       const to = row?.policy ?? null;
       counts.set(to, (counts.get(to) ?? 0) + 1 + (more.get(owner) ?? 0));
     }
-    const all = [...counts.values()].reduce((sum, count) => sum + count, 0);
-    return Array.from(counts, ([to, count]) => ({ from, to, part: count / all }));
+
+    const total = [...counts.values()].reduce((sum, count) => sum + count, 0);
+    return Array.from(counts, ([to, count]) => ({ from, to, part: count / total }));
   });
 }
 
-/** From the plans, since `core.maps` may have those of a configuration that does not serve yet. */
-function mapsInForce({ policies, maps }: CoreView): ImpactJob["maps"] {
-  const found = new Map<string, MapFacts>();
+/**
+ * Takes the regions from the plans, because `core.maps` may already belong to a configuration that
+ * is not served yet.
+ */
+function collectMapsInForce({ policies, maps }: CoreView): ImpactJob["maps"] {
+  const factsByMap = new Map<string, MapFacts>();
   for (const { structure } of policies.values()) {
     const { map, client } = structure.policy;
-    if (found.has(map)) continue;
+    if (factsByMap.has(map)) continue;
+    // A policy with `client: site` has one more region at the end, which is not part of the map.
     const regions = client === "site" ? structure.regions.slice(0, -1) : structure.regions;
-    found.set(map, { regions, latencies: maps.get(map)?.latencies ?? new Map() });
+    factsByMap.set(map, { regions, latencies: maps.get(map)?.latencies ?? new Map() });
   }
-  return found;
+  return factsByMap;
 }
 
-/** The copies that ALIAS records use count for their policy, as they do in the traffic. */
-function askedOf({ planned: { balance } }: CoreView, traffic: Traffic): ImpactJob["asked"] {
-  const found = new Map<string, Float64Array>();
+/**
+ * Returns the load that load sharing attributes to each policy and region. The copy of a policy
+ * that an ALIAS record uses counts for the original, as it does in the traffic.
+ */
+function collectEstimatedLoads(
+  { planned: { balance } }: CoreView,
+  traffic: Traffic,
+): ImpactJob["asked"] {
+  const loadsByPolicy = new Map<string, Float64Array>();
   balance?.structures.forEach(({ policy: owner }, i) => {
-    const all = balance.demand.asked.subarray(balance.rows.first[i], balance.rows.first[i + 1]);
-    if (all.every((one) => one === 0)) return;
+    const regionLoads = balance.demand.asked.subarray(
+      balance.rows.first[i],
+      balance.rows.first[i + 1],
+    );
+    if (regionLoads.every((load) => load === 0)) return;
 
-    // Merged lines have one estimate, which is divided by their queries, or equally without any.
+    // Load sharing merges the lines of equal policies, and has one estimate for them. It is divided
+    // among the policies by their queries, or equally if there are none.
     const { merging } = balance.rows;
     const members = merging?.lines.get(owner.id)?.members.map(({ source, line }) => {
       const { policy, lineOf } = merging.sources[source]!;
       const rate = traffic.ofPolicy(policy.id) || Number.EPSILON;
       return { policy, weigh: (region: number) => (lineOf[region] === line ? rate : 0) };
     }) ?? [{ policy: owner, weigh: () => 1 }];
-    const totals = all.map((_, region) =>
+    const totals = regionLoads.map((_, region) =>
       members.reduce((sum, { weigh }) => sum + weigh(region), 0),
     );
 
@@ -241,21 +307,24 @@ function askedOf({ planned: { balance } }: CoreView, traffic: Traffic): ImpactJo
       weigh,
     } of members) {
       if (isHidden(copyOf)) continue;
-      const sums = getOrCompute(found, copyOf, () => new Float64Array(all.length));
-      for (let region = 0; region < all.length; region += 1)
-        sums[region]! += all[region]! * (weigh(region) / (totals[region] || 1));
+      const sums = getOrCompute(loadsByPolicy, copyOf, () => new Float64Array(regionLoads.length));
+      for (let region = 0; region < regionLoads.length; region += 1)
+        sums[region]! += regionLoads[region]! * (weigh(region) / (totals[region] || 1));
     }
   });
-  return found;
+  return loadsByPolicy;
 }
 
-/** For the reply of a dry run. Without `impact`, a warning may say why. */
+/**
+ * The result of a prediction, for the reply to a dry run. If `impact` is missing, a warning may
+ * give the reason.
+ */
 export interface Predicted {
   readonly impact?: Impact;
   readonly warnings: readonly string[];
 }
 
-/** A city database takes a while to compile. Milliseconds. */
+/** The time limit of a prediction. It is long because a city database compiles slowly. */
 const DEADLINE_MS = 100_000;
 
 export async function runJob(entry: URL, job: ImpactJob, stop: AbortSignal): Promise<Predicted> {

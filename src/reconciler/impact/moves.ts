@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Puts regions together whose clients move alike, and orders these moves by their traffic. */
+/**
+ * Finds how the clients of a region move between sites in a change. Regions of one policy that move
+ * in the same way are grouped into one move, and the moves are ordered by traffic.
+ */
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import type { Impact } from "../../state/documents/documents.ts";
 import { lossesOf } from "../../steering/planning/served.ts";
@@ -9,8 +12,9 @@ import { type Amount, NOWHERE, partsOfSite, type Spread } from "./spread.ts";
 type Move = Impact["moves"][number];
 
 /** What happens to the clients of a region. */
-interface Way extends Pick<Move, "from" | "to" | "morePlaces" | "left" | "family" | "isByLoad"> {
-  /** Of the clients: those that move. */
+interface Movement
+  extends Pick<Move, "from" | "to" | "morePlaces" | "left" | "family" | "isByLoad"> {
+  /** The fraction of the region's clients that moves. */
   readonly part: number;
 }
 
@@ -22,40 +26,45 @@ const PART_MIN = 1e-6;
 /** Load sharing itself ignores smaller changes. */
 const BY_LOAD_MIN = 0.01;
 
-/** By `service` of src/steering/planning/served.ts. */
-const LEFT = ["none", "down", "draining"] as const;
+/** The values of `Move.left`, indexed by `service` of src/steering/planning/served.ts. */
+const LEFT_BY_SERVICE = ["none", "down", "draining"] as const;
 
-/** Regions, and the queries of those of their clients that are concerned. */
+/** A number of regions, and the queries per second of their affected clients. */
 interface Sum {
   regions: number;
   rate: number;
 }
 
-/** The regions of a policy that go one way. */
+/** The regions of one policy that move in the same way. */
 interface Movers extends Sum {
   readonly policy: string;
-  readonly way: Way;
+  readonly way: Movement;
   weight: number;
-  /** Up to REGIONS_MAX, the heaviest first. */
+  /** The REGIONS_MAX regions with the largest weight, in descending order. */
   readonly first: { readonly region: string; readonly rate: number; readonly weight: number }[];
 }
 
-/** Takes one policy after the other, and keeps only the largest moves: there may be millions. */
+/**
+ * Collects the moves, one policy after another. It keeps only the largest, because there may be
+ * millions.
+ */
 export class Moves {
   readonly #moved: Sum = { regions: 0, rate: 0 };
   readonly #lost: Sum = { regions: 0, rate: 0 };
-  readonly #rest = { regions: 0, rate: 0, moves: 0 };
+  readonly #omitted = { regions: 0, rate: 0, moves: 0 };
   readonly #largest: Movers[] = [];
-  readonly #ofPolicy = new Map<string, Movers>();
+  readonly #currentPolicyMoves = new Map<string, Movers>();
 
-  add(policy: string, region: string, way: Way, clients: Readonly<Amount>): void {
-    const concerned = way.left === null ? way.part : 1;
-    const [rate, weight] = [concerned * clients.rate, concerned * clients.weight];
-    if (way.part > 0) addRegions(this.#moved, 1, way.part * clients.rate);
-    if (way.left !== null) addRegions(this.#lost, 1, rate);
+  add(policy: string, region: string, movement: Movement, clients: Readonly<Amount>): void {
+    // If the service gets worse, all clients of the region are affected, also those that do not
+    // move.
+    const affectedPart = movement.left === null ? movement.part : 1;
+    const [rate, weight] = [affectedPart * clients.rate, affectedPart * clients.weight];
+    if (movement.part > 0) addRegions(this.#moved, 1, movement.part * clients.rate);
+    if (movement.left !== null) addRegions(this.#lost, 1, rate);
 
-    const movers = getOrCompute(this.#ofPolicy, describeWay(way), () => {
-      return { policy, way, regions: 0, rate: 0, weight: 0, first: [] };
+    const movers = getOrCompute(this.#currentPolicyMoves, describeMovement(movement), () => {
+      return { policy, way: movement, regions: 0, rate: 0, weight: 0, first: [] };
     });
     addRegions(movers, 1, rate);
     movers.weight += weight;
@@ -69,35 +78,42 @@ export class Moves {
     if (first.length > REGIONS_MAX) first.pop();
   }
 
+  /**
+   * Merges the moves of the current policy into the largest. Moves with a loss of service rank
+   * first.
+   */
   endPolicy(): void {
-    if (this.#ofPolicy.size === 0) return;
+    if (this.#currentPolicyMoves.size === 0) return;
 
-    for (const movers of this.#ofPolicy.values()) this.#largest.push(movers);
-    this.#ofPolicy.clear();
+    for (const movers of this.#currentPolicyMoves.values()) this.#largest.push(movers);
+    this.#currentPolicyMoves.clear();
 
     const isLoss = ({ way }: Movers): number => Number(way.left !== null);
     this.#largest.sort((a, b) => isLoss(b) - isLoss(a) || b.weight - a.weight);
     for (const { regions, rate } of this.#largest.splice(MOVES_MAX)) {
-      addRegions(this.#rest, regions, rate);
-      this.#rest.moves += 1;
+      addRegions(this.#omitted, regions, rate);
+      this.#omitted.moves += 1;
     }
   }
 
   report(
-    shown: (rate: number) => number | null,
+    formatRate: (rate: number) => number | null,
   ): Pick<Impact, "moved" | "lost" | "moves" | "moreMoves"> {
-    const showSum = ({ regions, rate }: Sum) => ({ regions, queriesPerSecond: shown(rate) });
+    const showSum = ({ regions, rate }: Sum) => ({ regions, queriesPerSecond: formatRate(rate) });
     return {
       moved: showSum(this.#moved),
       lost: showSum(this.#lost),
       moves: this.#largest.map(({ policy, way: { part: _, ...way }, rate, regions, first }) => ({
         policy,
         ...way,
-        queriesPerSecond: shown(rate),
+        queriesPerSecond: formatRate(rate),
         count: regions,
-        regions: first.map((own) => ({ region: own.region, queriesPerSecond: shown(own.rate) })),
+        regions: first.map((entry) => ({
+          region: entry.region,
+          queriesPerSecond: formatRate(entry.rate),
+        })),
       })),
-      moreMoves: { ...showSum(this.#rest), moves: this.#rest.moves },
+      moreMoves: { ...showSum(this.#omitted), moves: this.#omitted.moves },
     };
   }
 }
@@ -107,59 +123,79 @@ function addRegions(sum: Sum, regions: number, rate: number): void {
   sum.rate += rate;
 }
 
-const describeWay = remembered((way: Way) => JSON.stringify(way));
+const describeMovement = remembered((movement: Movement) => JSON.stringify(movement));
 
-/** Millions of regions have few different outcomes, and most of these have one successor. */
-const lastWays = new WeakMap<
+/**
+ * Caches the last result for each old outcome. Millions of regions share few outcomes, and most of
+ * these turn into just one new outcome.
+ */
+const lastMovements = new WeakMap<
   Outcome,
-  { readonly after: Outcome | null; readonly way: Way | null }
+  { readonly after: Outcome | null; readonly way: Movement | null }
 >();
 
-/** `after` is null if the name is not steered any more. */
-export function findWay(before: Outcome, after: Outcome | null): Way | null {
-  const last = lastWays.get(before);
+/**
+ * Returns how the clients of a region move, or null if nothing changes. `after` is null if the name
+ * is no longer steered.
+ */
+export function findWay(before: Outcome, after: Outcome | null): Movement | null {
+  const last = lastMovements.get(before);
   if (last?.after === after) return last.way;
 
-  const way = wayOf(before, after);
-  lastWays.set(before, { after, way });
-  return way;
+  const movement = compareOutcomes(before, after);
+  lastMovements.set(before, { after, way: movement });
+  return movement;
 }
 
-/** Null if nothing changes. */
-function wayOf(before: Outcome, after: Outcome | null): Way | null {
+function compareOutcomes(before: Outcome, after: Outcome | null): Movement | null {
   const [old, next] = [before.spread, after?.spread ?? NOWHERE];
   const [loss] =
     after === null ? [{ level: 0, family: null }] : lossesOf(before.served, after.served);
-  const [leaving, coming] = [surplus(old, next), surplus(next, old)];
+
+  const [leaving, coming] = [listSurplusSites(old, next), listSurplusSites(next, old)];
   const part = Math.max(
-    ...[leaving, coming].map((all) => all.reduce((sum, [, one]) => sum + one, 0)),
+    ...[leaving, coming].map((sites) => sites.reduce((sum, [, sitePart]) => sum + sitePart, 0)),
   );
+
+  // The plans without balancing are equal, so load or scores alone cause the move.
   const isByBalance =
-    part > 0 && after !== null && surplus(before.calm, after.calm).length === 0 && old !== NOWHERE;
+    part > 0 &&
+    after !== null &&
+    listSurplusSites(before.calm, after.calm).length === 0 &&
+    old !== NOWHERE;
   if (loss === undefined && part < (isByBalance ? BY_LOAD_MIN : PART_MIN)) return null;
-  // Clients that keep their worse endpoints are shown where they are.
-  const [from, to] = part > 0 ? [leaving, coming] : [surplus(old, NOWHERE), surplus(next, NOWHERE)];
-  const placesOf = (all: typeof from) =>
-    all.slice(0, PLACES_MAX).map(([site, one]) => ({ ...partsOfSite(site), part: roundPart(one) }));
+
+  // If the service gets worse but no client moves, all sites are listed on both sides.
+  const [from, to] =
+    part > 0
+      ? [leaving, coming]
+      : [listSurplusSites(old, NOWHERE), listSurplusSites(next, NOWHERE)];
+  const listPlaces = (sites: typeof from) =>
+    sites
+      .slice(0, PLACES_MAX)
+      .map(([site, sitePart]) => ({ ...partsOfSite(site), part: roundPart(sitePart) }));
   return {
-    from: placesOf(from),
-    to: placesOf(to),
+    from: listPlaces(from),
+    to: listPlaces(to),
     morePlaces: Math.max(0, from.length - PLACES_MAX) + Math.max(0, to.length - PLACES_MAX),
-    left: loss === undefined ? null : LEFT[loss.level]!,
+    left: loss === undefined ? null : LEFT_BY_SERVICE[loss.level]!,
     family: loss?.family ?? null,
     isByLoad: isByBalance && !before.isScored && !after.isScored,
     part: roundPart(part),
   };
 }
 
-/** The sites that have more in `a` than in `b`, with the difference; the largest first. */
-function surplus(a: Spread, b: Spread): readonly (readonly [string, number])[] {
-  const found: [string, number][] = [];
+/**
+ * Returns the sites that get a larger part of the clients in `a` than in `b`, with the difference,
+ * largest first.
+ */
+function listSurplusSites(a: Spread, b: Spread): readonly (readonly [string, number])[] {
+  const surpluses: [string, number][] = [];
   for (const [site, part] of a.sites) {
-    const more = part - (b.sites.get(site) ?? 0);
-    if (more >= PART_MIN) found.push([site, more]);
+    const difference = part - (b.sites.get(site) ?? 0);
+    if (difference >= PART_MIN) surpluses.push([site, difference]);
   }
-  return found.sort((one, other) => other[1] - one[1]);
+  return surpluses.sort((first, second) => second[1] - first[1]);
 }
 
 const roundPart = (part: number): number => Number(part.toPrecision(3));

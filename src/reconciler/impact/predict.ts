@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Follows the clients of each region from the steering before a change to that after it. */
+/**
+ * Predicts the impact of a change on traffic. It plans the steering before and after the change
+ * (two scenes), and follows the clients of each region from their old endpoints to their new ones.
+ */
 
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
@@ -22,49 +25,62 @@ import { type Amount, addAmount, NOWHERE } from "./spread.ts";
 
 export function predict(job: ImpactJob): Impact {
   const { versions, server } = job;
-  const oldMaps = mapsOf(job.maps, versions[0].state, versions[0].state);
-  const newMaps = mapsOf(oldMaps, versions[0].state, versions[1].state);
-  const regions = regionsOf(versions[0].state, oldMaps);
+  const oldMaps = prepareMaps(job.maps, versions[0].state, versions[0].state);
+  const newMaps = prepareMaps(oldMaps, versions[0].state, versions[1].state);
+
+  const regions = collectPolicyRegions(versions[0].state, oldMaps);
   const before = sceneOf(
     job,
     versions[0],
     oldMaps,
-    learnedOf(job, [], regions, versions[0].state, oldMaps),
+    transferDemand(job, [], regions, versions[0].state, oldMaps),
   );
-  const learned = learnedOf(job, job.handovers, regions, versions[1].state, newMaps);
+  const learned = transferDemand(job, job.handovers, regions, versions[1].state, newMaps);
   const after = sceneOf(job, versions[1], newMaps, learned, before);
 
   const { findClients, background } = estimateLoads(job, before);
-  const followed: Followed = { moves: new Moves(), rate: 0, isByFamily: false };
+  const totals: ClientTotals = { moves: new Moves(), rate: 0, isByFamily: false };
   for (const [policy, handovers] of Map.groupBy(job.handovers, ({ from }) => from)) {
     const clients = findClients(policy);
-    for (const handover of handovers) followClients(followed, handover, clients, [before, after]);
-    followed.moves.endPolicy();
+    for (const handover of handovers) followClients(totals, handover, clients, [before, after]);
+    totals.moves.endPolicy();
   }
 
-  const all = followed.rate;
-  const shown = (rate: number): number | null => (all === 0 ? null : roundRate(rate));
+  const totalRate = totals.rate;
+  const formatRate = (rate: number): number | null => (totalRate === 0 ? null : roundRate(rate));
   return {
     server,
-    queriesPerSecond: shown(all),
-    ...followed.moves.report(shown),
-    ...receiversOf({ job, scenes: [before, after], hasQueries: all > 0, background, shown }),
-    notes: [...job.notes, ...notesOn(job, followed)],
+    queriesPerSecond: formatRate(totalRate),
+    ...totals.moves.report(formatRate),
+    ...receiversOf({
+      job,
+      scenes: [before, after],
+      hasQueries: totalRate > 0,
+      background,
+      shown: formatRate,
+    }),
+    notes: [...job.notes, ...listAssumptions(job, totals)],
   };
 }
 
-/** The maps that the policies of `next` use. `known`: those of `old`. */
-function mapsOf(known: ImpactJob["maps"], old: DesiredState, next: DesiredState) {
-  const placed = ({ pops }: DesiredState) =>
+/**
+ * Returns the maps that the policies of `next` use. It takes an unchanged map from `known`, the
+ * maps of `old`, and compiles the others.
+ */
+function prepareMaps(known: ImpactJob["maps"], old: DesiredState, next: DesiredState) {
+  const listPopLocations = ({ pops }: DesiredState) =>
     pops.map(({ id, latitude, longitude, country }) => [id, latitude, longitude, country]);
-  const hasSamePops = sameValue(placed(old), placed(next));
+  const hasSamePops = sameValue(listPopLocations(old), listPopLocations(next));
+
   const used = next.maps.filter(({ id }) => next.policies.some(({ map }) => map === id));
   return new Map(
     used.map((map) => {
-      const isSame = hasSamePops && old.maps.some((one) => sameValue(one, map));
+      const isSame = hasSamePops && old.maps.some((oldMap) => sameValue(oldMap, map));
       if (isSame && known.has(map.id)) return [map.id, known.get(map.id)!];
+
       const { built, regions, latencies } = compileMap({ map, pops: next.pops });
       if (built === null) throw new Error(`the map ${map.id} cannot be built`);
+
       const keyed = latencies.map(
         ({ region, pop, ms }) => [`${regions[region]!.name} ${pop}`, ms] as const,
       );
@@ -75,14 +91,19 @@ function mapsOf(known: ImpactJob["maps"], old: DesiredState, next: DesiredState)
 
 type PolicyRegions = ReadonlyMap<string, readonly Region[]>;
 
-function regionsOf(
+function collectPolicyRegions(
   { policies }: Pick<DesiredState, "policies">,
   maps: ImpactJob["maps"],
 ): PolicyRegions {
-  return new Map(policies.map((one) => [one.id, regionsOfPolicy(one, maps.get(one.map)!.regions)]));
+  return new Map(
+    policies.map((policy) => [policy.id, regionsOfPolicy(policy, maps.get(policy.map)!.regions)]),
+  );
 }
 
-/** Load sharing merges the lines of many equal policies, so the first of them can carry the demand of all. */
+/**
+ * Maps each policy id to that of the first policy with equal rules. Load sharing merges equal
+ * policies if there are many, so the first can carry the demand of all.
+ */
 function findFirstEqual(policies: DesiredState["policies"]): ReadonlyMap<string, string> {
   const groups = Map.groupBy(
     policies.filter(({ skip, strategy }) => !skip && !strategy),
@@ -93,119 +114,141 @@ function findFirstEqual(policies: DesiredState["policies"]): ReadonlyMap<string,
   );
 }
 
-/** The demand goes with the clients. It has no shares, so that `moveMaxRatio` holds nobody back. */
-function learnedOf(
+/**
+ * Builds the state that load sharing starts from. The estimated load follows the clients to their
+ * new policy and region. The state has no shares, so that `moveMaxRatio` does not limit the
+ * predicted move.
+ */
+function transferDemand(
   job: ImpactJob,
   handovers: readonly Handover[],
-  before: PolicyRegions,
+  oldRegions: PolicyRegions,
   { policies }: DesiredState,
   maps: ImpactJob["maps"],
 ): LearnedBalance {
-  const after = regionsOf({ policies }, maps);
+  const newRegions = collectPolicyRegions({ policies }, maps);
   const firstEqual = findFirstEqual(
     isLarge([...job.asked.values()], ({ length }) => length) ? policies : [],
   );
+
   const byPolicy = Map.groupBy(handovers, ({ from }) => from);
   const sums = new Map<string, Float64Array>();
-  for (const [id, asked] of job.asked) {
+  for (const [id, estimatedLoads] of job.asked) {
     const from = policyOfBranch(id);
     for (const { to, part } of byPolicy.get(from) ?? [{ to: from, part: 1 }]) {
-      const [old, next] = [before.get(from), after.get(to ?? "")];
-      if (next === undefined || old?.length !== asked.length) continue;
+      const [old, next] = [oldRegions.get(from), newRegions.get(to ?? "")];
+      if (next === undefined || old?.length !== estimatedLoads.length) continue;
+
       const policy = isBranch(id) && to === from ? id : to!;
-      const own = getOrCompute(
+      const regionLoads = getOrCompute(
         sums,
         firstEqual.get(policy) ?? policy,
         () => new Float64Array(next.length),
       );
       findSuccessors(old)(next).forEach((successor, region) => {
-        own[successor]! += part * asked[region]!;
+        regionLoads[successor]! += part * estimatedLoads[region]!;
       });
     }
   }
 
-  const rows = [...sums].flatMap(([policy, own]) =>
-    after
+  const rows = [...sums].flatMap(([policy, regionLoads]) =>
+    newRegions
       .get(policyOfBranch(policy))!
       .flatMap(({ name: region }, i) =>
-        own[i]! > 0 ? { policy, region, asked: own[i]!, shares: [] } : [],
+        regionLoads[i]! > 0 ? { policy, region, asked: regionLoads[i]!, shares: [] } : [],
       ),
   );
   return { sites: job.trims, rows };
 }
 
-/** Gives the region that has the clients of an old one: that of the same name, or else the nearest. */
-function createSuccessor(old: readonly Region[], next: readonly Region[]) {
+/**
+ * Returns a function from the index of an old region to that of the new region with its clients:
+ * the region of the same name, or else the nearest.
+ */
+function createSuccessorFinder(old: readonly Region[], next: readonly Region[]) {
   if (old === next) return (region: number) => region;
+
   const byName = new Map(next.map(({ name }, i) => [name, i]));
-  const nearest = ({ latitude, longitude }: Region): number => {
+  const findNearest = ({ latitude, longitude }: Region): number => {
     let [best, bestKm] = [byName.get("default") ?? 0, Number.POSITIVE_INFINITY];
-    next.forEach((one, i) => {
-      if (latitude === null || one.latitude === null) return;
-      const km = distanceKm(latitude, longitude!, one.latitude, one.longitude!);
+    next.forEach((candidate, i) => {
+      if (latitude === null || candidate.latitude === null) return;
+      const km = distanceKm(latitude, longitude!, candidate.latitude, candidate.longitude!);
       if (km < bestKm) [best, bestKm] = [i, km];
     });
     return best;
   };
-  return (region: number) => byName.get(old[region]!.name) ?? nearest(old[region]!);
+
+  return (region: number) => byName.get(old[region]!.name) ?? findNearest(old[region]!);
 }
 
-/** By old and new regions. Thousands of policies have the same. */
+/**
+ * Returns the successor of each old region. It is cached, because thousands of policies share their
+ * lists of regions.
+ */
 const findSuccessors = remembered((old: readonly Region[]) =>
-  remembered((next: readonly Region[]) => Uint32Array.from(old.keys(), createSuccessor(old, next))),
+  remembered((next: readonly Region[]) =>
+    Uint32Array.from(old.keys(), createSuccessorFinder(old, next)),
+  ),
 );
 
-/** Of all clients so far. */
-interface Followed {
+/** The totals over the clients that were followed so far. */
+interface ClientTotals {
   readonly moves: Moves;
   rate: number;
   isByFamily: boolean;
 }
 
-/** Adds them to the outlets of both scenes, and to the moves. A region that stays makes no object. */
+/**
+ * Adds the clients of a handover to the outlets of both scenes, and to the moves. It allocates
+ * nothing for a region that does not move.
+ */
 function followClients(
-  followed: Followed,
+  totals: ClientTotals,
   { from, to, part }: Handover,
   clients: Clients,
   [before, after]: readonly [Scene, Scene],
 ): void {
   const { regions } = before.policies.get(from)!.structure;
-  const heir = after.policies.get(to ?? "")?.structure;
-  const successors = findSuccessors(regions)(heir?.regions ?? regions);
-  const later = heir && after.listOutcomes(heir.policy.id);
+  const newStructure = after.policies.get(to ?? "")?.structure;
+  const successors = findSuccessors(regions)(newStructure?.regions ?? regions);
+  const newOutcomes = newStructure && after.listOutcomes(newStructure.policy.id);
   const amount: Amount = { rate: 0, weight: 0, load: 0 };
 
   before.listOutcomes(from).forEach((old, region) => {
-    const next = later?.[successors[region]!] ?? null;
+    const next = newOutcomes?.[successors[region]!] ?? null;
     const spread = next?.spread ?? NOWHERE;
     amount.rate = part * clients.rate[region]!;
     amount.weight = part * clients.weight[region]!;
     amount.load = part * clients.load[region]!;
 
-    for (const own of old.spread.outlets) addAmount(own.outlet.received, amount, own.part);
-    for (const own of spread.outlets) addAmount(own.outlet.received, amount, own.part);
-    followed.rate += amount.rate;
-    followed.isByFamily ||= old.spread.isByFamily || spread.isByFamily;
+    for (const share of old.spread.outlets) addAmount(share.outlet.received, amount, share.part);
+    for (const share of spread.outlets) addAmount(share.outlet.received, amount, share.part);
+    totals.rate += amount.rate;
+    totals.isByFamily ||= old.spread.isByFamily || spread.isByFamily;
 
-    const way = findWay(old, next);
-    if (way !== null) followed.moves.add(from, regions[region]!.name, way, amount);
+    const movement = findWay(old, next);
+    if (movement !== null) totals.moves.add(from, regions[region]!.name, movement, amount);
   });
 }
 
-function notesOn(
+/** Returns a note for each simplification that affects this prediction. */
+function listAssumptions(
   { versions: [old, next] }: ImpactJob,
-  { isByFamily }: Followed,
+  { isByFamily }: ClientTotals,
 ): readonly string[] {
-  const hasNew = next.state.pools.some(
+  const hasUnprobedEndpoints = next.state.pools.some(
     ({ id, probes, endpoints }) =>
-      probes.length > 0 && endpoints.some((one) => !next.judged.has(`${id}/${one.id}`)),
+      probes.length > 0 && endpoints.some((endpoint) => !next.judged.has(`${id}/${endpoint.id}`)),
   );
-  const policies = new Map(next.state.policies.map((one) => [one.id, one]));
+
+  const policies = new Map(next.state.policies.map((policy) => [policy.id, policy]));
   const hasOtherMap =
-    old.state.maps.some((map) => !next.state.maps.some((one) => sameValue(one, map))) ||
+    old.state.maps.some((map) => !next.state.maps.some((newMap) => sameValue(newMap, map))) ||
     old.state.policies.some(({ id, map }) => (policies.get(id)?.map ?? map) !== map);
+
   const notes = {
-    "New and changed endpoints count as healthy.": hasNew,
+    "New and changed endpoints count as healthy.": hasUnprobedEndpoints,
     "Networks that the change puts into another region are not counted as moving.": hasOtherMap,
     "Strategies keep their present scores.": next.state.policies.some(({ strategy }) => strategy),
     "IPv4 and IPv6 count as half of the queries each.": isByFamily,

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The queries and the load of POPs and endpoints, before a change and after it. */
+/**
+ * Builds the part of an impact report that lists the receivers of traffic, POPs and endpoints, with
+ * their queries and load before and after a change. Only those that the change affects are listed.
+ */
 import { getOrCompute } from "../../base/common/remembered.ts";
 import type { Impact } from "../../state/documents/documents.ts";
 import { costsOf } from "./demand.ts";
@@ -11,14 +14,17 @@ export interface ReceiversInput {
   readonly job: ImpactJob;
   readonly scenes: readonly [before: Scene, after: Scene];
   readonly hasQueries: boolean;
+  /** The load of sites to which no client is steered. */
   readonly background: ReadonlyMap<PoolAtPopKey, number>;
+  /** Rounds a rate for the report. It returns null if no queries were counted at all. */
   readonly shown: (rate: number) => number | null;
 }
 
-const NOTHING: Readonly<Amount> = { rate: 0, weight: 0, load: 0 };
+const NO_CLIENTS: Readonly<Amount> = { rate: 0, weight: 0, load: 0 };
 
 /** A POP or an endpoint in one version. */
-interface State extends Omit<Amount, "load"> {
+interface ReceiverState extends Omit<Amount, "load"> {
+  /** Load divided by capacity, or null if either is unknown. */
   readonly fullRatio: number | null;
 }
 
@@ -29,7 +35,7 @@ const CHANGE_MIN = 1e-4;
 export function receiversOf(
   input: ReceiversInput,
 ): Pick<Impact, "pops" | "morePops" | "endpoints" | "moreEndpoints"> {
-  const [old, next] = [sideOf(input, 0), sideOf(input, 1)];
+  const [old, next] = [createReceiverView(input, 0), createReceiverView(input, 1)];
   const measure = input.hasQueries ? "rate" : "weight";
   const pops = [...new Set([...old.pops.keys(), ...next.pops.keys()])]
     .map((pop) => ({ pop, before: old.ofPop(pop), after: next.ofPop(pop) }))
@@ -37,46 +43,57 @@ export function receiversOf(
       ({ before, after }) =>
         differs(before[measure], after[measure]) || before.fullRatio !== after.fullRatio,
     );
+
   const ids = [...new Set([...old.endpoints.keys(), ...next.endpoints.keys()])];
   const bySite = Map.groupBy(ids, (id) => next.endpoints.get(id) ?? old.endpoints.get(id)!);
-  const endpoints = [...bySite].flatMap(([site, own]) => {
-    // Of a site without clients on one side, the part is no number, and differs from none.
-    if (!own.some((id) => differs(old.partOf(id, site), next.partOf(id, site)))) return [];
+  const endpoints = [...bySite].flatMap(([site, siteEndpoints]) => {
+    // Endpoints are listed only if their parts within the site change. If the site has no clients
+    // in one version, the part is NaN, which `differs` treats as no change.
+    if (!siteEndpoints.some((id) => differs(old.partOf(id, site), next.partOf(id, site))))
+      return [];
     const { pop } = partsOfSite(site);
-    return own.map((id) => {
+    return siteEndpoints.map((id) => {
       return { endpoint: id, pop, before: old.ofEndpoint(id), after: next.ofEndpoint(id) };
     });
   });
+
   return {
-    pops: firstOf(pops, input),
+    pops: selectTopRows(pops, input),
     morePops: Math.max(0, pops.length - ROWS_MAX),
-    endpoints: firstOf(endpoints, input),
+    endpoints: selectTopRows(endpoints, input),
     moreEndpoints: Math.max(0, endpoints.length - ROWS_MAX),
   };
 }
 
 const differs = (a: number, b: number): boolean => Math.abs(a - b) > CHANGE_MIN * Math.max(a, b);
 
-/** Those that get over their capacity first, then the largest changes. */
-function firstOf<T extends { readonly before: State; readonly after: State }>(
+/**
+ * Returns the first ROWS_MAX rows for the report: those that exceed their capacity, then the
+ * largest changes.
+ */
+function selectTopRows<T extends { readonly before: ReceiverState; readonly after: ReceiverState }>(
   rows: readonly T[],
   { shown }: ReceiversInput,
 ) {
   const overflows = ({ before, after }: T): number =>
     Number((after.fullRatio ?? 0) >= 1 && after.fullRatio! > (before.fullRatio ?? 0));
   const change = ({ before, after }: T): number => Math.abs(after.weight - before.weight);
-  const stateOf = ({ rate, fullRatio }: State) => ({ queriesPerSecond: shown(rate), fullRatio });
+  const formatState = ({ rate, fullRatio }: ReceiverState) => ({
+    queriesPerSecond: shown(rate),
+    fullRatio,
+  });
+
   return rows
     .toSorted((a, b) => overflows(b) - overflows(a) || change(b) - change(a))
     .slice(0, ROWS_MAX)
     .map(({ before, after, ...names }) => {
-      return { ...names, before: stateOf(before), after: stateOf(after) };
+      return { ...names, before: formatState(before), after: formatState(after) };
     });
 }
 
 function addPart<K>(sums: Map<K, Amount>, key: K, amount: Readonly<Amount>, part: number): void {
   addAmount(
-    getOrCompute(sums, key, () => ({ ...NOTHING })),
+    getOrCompute(sums, key, () => ({ ...NO_CLIENTS })),
     amount,
     part,
   );
@@ -91,28 +108,43 @@ function sumReceived({ outlets }: Scene) {
   return { bySite, byEndpoint };
 }
 
-/** One version, as its POPs and endpoints see it. */
-function sideOf({ job, scenes, background }: ReceiversInput, side: 0 | 1) {
+/**
+ * Returns functions that give the queries and load of a POP or an endpoint, before the change
+ * (`side` 0) or after it (1).
+ */
+function createReceiverView({ job, scenes, background }: ReceiversInput, side: 0 | 1) {
   const { endpoints: index, balance } = scenes[side].planned;
   const { bySite, byEndpoint } = sumReceived(scenes[side]);
   const costs = costsOf(job);
+
   const reports = new Map([...job.lastLoads, ...job.facts.loads]);
-  const reporting = new Set(Array.from(reports.keys(), (id) => id.split("/")[0]));
+  const reportingPools = new Set(Array.from(reports.keys(), (id) => id.split("/")[0]));
   const capacities = new Map<PoolAtPopKey, number>();
   balance?.rows.sites.sites.forEach(({ pool, pop }, i) => {
     capacities.set(siteOf(pool, pop.id), balance.capacity[i]!);
   });
-  const ratioOf = (site: PoolAtPopKey, load: number, capacity = Number.POSITIVE_INFINITY) => {
-    if (!reporting.has(partsOfSite(site).pool) || capacity === Number.POSITIVE_INFINITY)
+
+  const computeFullRatio = (
+    site: PoolAtPopKey,
+    load: number,
+    capacity = Number.POSITIVE_INFINITY,
+  ) => {
+    if (!reportingPools.has(partsOfSite(site).pool) || capacity === Number.POSITIVE_INFINITY)
       return null;
     const ratio = load === 0 ? 0 : load / capacity;
     return Number.isFinite(ratio) ? Math.round(100 * ratio) / 100 : null;
   };
-  const ratioOfSite = (site: PoolAtPopKey): number | null => {
+
+  const computeSiteRatio = (site: PoolAtPopKey): number | null => {
     const capacity = capacities.get(site);
-    const own = (bySite.get(site)?.load ?? 0) * (costs.get(site) ?? 1);
-    return ratioOf(site, own + (capacity === 0 ? 0 : (background.get(site) ?? 0)), capacity);
+    const steeredLoad = (bySite.get(site)?.load ?? 0) * (costs.get(site) ?? 1);
+    return computeFullRatio(
+      site,
+      steeredLoad + (capacity === 0 ? 0 : (background.get(site) ?? 0)),
+      capacity,
+    );
   };
+
   const endpoints = new Map(index.endpoints.map(({ id, pool, pop }) => [id, siteOf(pool, pop.id)]));
   const pops = Map.groupBy(new Set(endpoints.values()), (site) => partsOfSite(site).pop);
   return {
@@ -120,21 +152,26 @@ function sideOf({ job, scenes, background }: ReceiversInput, side: 0 | 1) {
     pops,
     partOf: (id: string, site: PoolAtPopKey): number =>
       (byEndpoint.get(id)?.weight ?? 0) / (bySite.get(site)?.weight ?? Number.NaN),
-    ofPop(pop: string): State {
+    ofPop(pop: string): ReceiverState {
       const sites = pops.get(pop) ?? [];
       const sum = (key: keyof Amount): number =>
-        sites.reduce((all, site) => all + (bySite.get(site)?.[key] ?? 0), 0);
-      const ratios = sites.flatMap((site) => ratioOfSite(site) ?? []);
+        sites.reduce((total, site) => total + (bySite.get(site)?.[key] ?? 0), 0);
+      const ratios = sites.flatMap((site) => computeSiteRatio(site) ?? []);
       const fullRatio = ratios.length === 0 ? null : Math.max(...ratios);
       return { rate: sum("rate"), weight: sum("weight"), fullRatio };
     },
-    ofEndpoint(id: string): State {
-      const { rate, weight, load } = byEndpoint.get(id) ?? NOTHING;
+    ofEndpoint(id: string): ReceiverState {
+      const { rate, weight, load } = byEndpoint.get(id) ?? NO_CLIENTS;
       const site = endpoints.get(id);
       if (site === undefined) return { rate, weight, fullRatio: null };
+
       const { endpoint } = index.endpoints[index.at.get(id)!]!;
       const capacity = endpoint.capacity || reports.get(id)?.capacity || undefined;
-      return { rate, weight, fullRatio: ratioOf(site, load * (costs.get(site) ?? 1), capacity) };
+      return {
+        rate,
+        weight,
+        fullRatio: computeFullRatio(site, load * (costs.get(site) ?? 1), capacity),
+      };
     },
   };
 }

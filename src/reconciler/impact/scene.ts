@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Where the clients of each region go in one version of the steering, once all slow starts are over.
- * The plans are made by the code that makes those in force, with the present health and demand.
+ * Builds a scene: where the clients of each region go in one version of the steering, once all slow
+ * starts are over. It calls the planner of the live server, with the present health and demand.
  */
 
 import { planStates } from "../../base/layout/plan.ts";
@@ -22,23 +22,30 @@ import type { RegionPlan } from "../../steering/rules/region-plan.ts";
 import type { ImpactJob, Version } from "./job.ts";
 import { createSpreads, NOWHERE, type Outlet, type Spread } from "./spread.ts";
 
+/** Where the clients of one region go, and how well they are served. */
 export interface Outcome {
   readonly spread: Spread;
-  /** If there were room everywhere. */
+  /** The spread of the plan before load or scores move any client. */
   readonly calm: Spread;
   readonly served: Served;
-  /** Scores, such as latencies, have moved it from `calm`, and not load alone. */
+  /** True if scores such as latencies, and not load alone, make `spread` differ from `calm`. */
   readonly isScored: boolean;
 }
 
 export interface Scene extends PlanSet {
-  /** By region. The lists of all policies together would be too large, so only the last one is kept. */
+  /**
+   * Returns the outcome of each region. Only the last list is cached, because those of all policies
+   * would be too large.
+   */
   listOutcomes(policy: string): readonly Outcome[];
-  /** Of the outcomes that were listed. */
+  /** The outlets of all outcomes that were listed so far. */
   readonly outlets: ReadonlyMap<string, Outlet>;
 }
 
-/** `earlier`: its plans are kept where they do not depend on the change. */
+/**
+ * Plans one version in a scratch core. The plans of `earlier` are reused where the change does not
+ * affect them.
+ */
 export function sceneOf(
   job: ImpactJob,
   { state, forced, judged }: Version,
@@ -60,38 +67,53 @@ export function sceneOf(
   const settled = endpoints.endpoints.map(({ id }) =>
     settleVerdict(judged.get(id) ?? VERDICT_UNPROBED),
   );
-  const ordered = overlayForced(endpoints, settled, forcedTable(state, forced, job.drains), null);
-  const verdicts = markNewcomers(endpoints, new Set(job.newcomers), ordered);
+  const withForced = overlayForced(
+    endpoints,
+    settled,
+    forcedTable(state, forced, job.drains),
+    null,
+  );
+  const verdicts = markNewcomers(endpoints, new Set(job.newcomers), withForced);
   return createScene(planAll(core, 0, { ...core, desired: state, endpoints, verdicts }));
 }
 
 function createScene({ policies, planned }: PlanSet): Scene {
   const { outlets, findSpread } = createSpreads(planned);
   const findServed = createServedFinder(planned.endpoints, planned.strengths);
-  const describe = (structure: PolicyStructure, row: RegionPlan, plan: RegionPlan): Outcome => {
-    const divide = (given: RegionPlan): Spread =>
-      given.state === planStates.ALL_DOWN && structure.policy.allDown !== "all"
+  // `row` is the plan in force for the region, and `plan` the one before balancing.
+  const createOutcome = (
+    structure: PolicyStructure,
+    row: RegionPlan,
+    plan: RegionPlan,
+  ): Outcome => {
+    const spreadPlan = (regionPlan: RegionPlan): Spread =>
+      regionPlan.state === planStates.ALL_DOWN && structure.policy.allDown !== "all"
         ? NOWHERE
-        : findSpread(given);
-    const spread = divide(row);
+        : findSpread(regionPlan);
+    const spread = spreadPlan(row);
     return {
       spread,
-      calm: row === plan ? spread : divide(plan),
+      calm: row === plan ? spread : spreadPlan(plan),
       served: findServed(structure, plan),
       isScored: row !== plan && isScored(row.by ?? structure.policy),
     };
   };
 
-  /** Of plans that many policies have. Those with shares belong to one, and would only fill the memory. */
-  const common = new Map<RegionPlan, Outcome>();
-  const describeAll = ({ structure, plans }: PolicyRecord, rows: readonly RegionPlan[]) => {
-    const own = new Map<RegionPlan, Outcome>();
+  /**
+   * Caches the outcomes of plans that many policies share. A plan with shares belongs to one
+   * policy, and would only waste memory here.
+   */
+  const sharedOutcomes = new Map<RegionPlan, Outcome>();
+  const createOutcomes = ({ structure, plans }: PolicyRecord, rows: readonly RegionPlan[]) => {
+    const policyOutcomes = new Map<RegionPlan, Outcome>();
     return plans.map((plan, region) => {
-      if (rows[region] !== plan) return describe(structure, rows[region]!, plan);
+      if (rows[region] !== plan) return createOutcome(structure, rows[region]!, plan);
 
-      const known =
-        plan.branches === undefined && plan.state !== planStates.ALL_DOWN ? common : own;
-      return known.get(plan) ?? known.set(plan, describe(structure, plan, plan)).get(plan)!;
+      const cache =
+        plan.branches === undefined && plan.state !== planStates.ALL_DOWN
+          ? sharedOutcomes
+          : policyOutcomes;
+      return cache.get(plan) ?? cache.set(plan, createOutcome(structure, plan, plan)).get(plan)!;
     });
   };
 
@@ -103,7 +125,7 @@ function createScene({ policies, planned }: PlanSet): Scene {
     const rows = rowsInForce(policies, record);
     const inputs = [rows, record.plans, record.structure.policy.allDown];
     if (!last?.inputs.every((input, i) => input === inputs[i]))
-      last = { inputs, outcomes: describeAll(record, rows) };
+      last = { inputs, outcomes: createOutcomes(record, rows) };
     return last.outcomes;
   };
   return { policies, planned, outlets, listOutcomes };

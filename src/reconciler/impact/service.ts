@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Knows the traffic of each region, and predicts what a change would do to it. */
+/**
+ * The service of the control thread that measures the query rate of each region, and predicts how a
+ * change would move this traffic. The API uses it for dry runs. Predictions run one at a time.
+ */
 
 import { createRates } from "../../runtime/dataplane/rates.ts";
 import { readersEnd } from "../../runtime/dataplane/reader-counts.ts";
@@ -12,9 +15,12 @@ import { ratesOfSums, sumsOfRates } from "./cluster-traffic.ts";
 import type { Change, Predicted } from "./job.ts";
 
 export interface ImpactService extends Service {
-  /** Of the last half minute. It reads all tallies, so one call should serve a whole request. */
+  /**
+   * Returns this server's traffic of the last half minute. It reads all tallies, so call it once
+   * for each request.
+   */
   traffic(): Traffic;
-  /** The same, or that of all servers. Only that has a coverage. */
+  /** Returns the traffic of this server or of the cluster. Only the latter has a `coverage`. */
   trafficIn(scope: Scope): Promise<{ readonly traffic: Traffic; readonly coverage?: Coverage }>;
   predict(change: Change, scope?: Scope): Promise<Predicted>;
 }
@@ -29,12 +35,14 @@ export function createImpactService(
   const { data, loop, entries, now } = host;
   const rates = createRates(loop.publisher.tallies, readersEnd(data));
   const traffic = (): Traffic => trafficOf(loop.core, rates.read(now()));
+
   const trafficIn: ImpactService["trafficIn"] = async (scope) => {
     const survey = scope === "cluster" ? await askServers({ topic: "regions" }) : null;
     if (survey === null) return { traffic: traffic() };
-    const all = ratesOfSums(survey.sums, rates.read(now()));
-    return { traffic: trafficOf(loop.core, all), coverage: survey.coverage };
+    const clusterRates = ratesOfSums(survey.sums, rates.read(now()));
+    return { traffic: trafficOf(loop.core, clusterRates), coverage: survey.coverage };
   };
+
   const stop = new AbortController();
   const inTurn = createTurns();
   return {
@@ -51,6 +59,7 @@ export function createImpactService(
         const { traffic: present, coverage } = await trafficIn(scope);
         const job = jobOf(loop.core, change, { server, traffic: present, now: now() });
         if (job === null) return { warnings: [] };
+
         const { impact, warnings } = await runJob(entries.impact, job, stop.signal);
         return {
           warnings,

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** How plans divide their clients among sites and endpoints. */
+/**
+ * Computes the spread of a region's plan: the fraction of its clients that goes to each site and
+ * endpoint. A site is the part of a pool at one POP.
+ */
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
 import { createWeights } from "../../steering/planning/destinations.ts";
@@ -21,17 +24,23 @@ export function add<K>(sums: Map<K, number>, key: K, amount: number): void {
   sums.set(key, (sums.get(key) ?? 0) + amount);
 }
 
-/** Some clients. */
+/** The size of a set of clients, in three measures. */
 export interface Amount {
   /** Queries per second. */
   rate: number;
-  /** The rate, and a trace of the size of their regions for where there is none. */
+  /**
+   * The rate plus a tiny amount for the size of the regions, so that regions without queries can be
+   * ranked too.
+   */
   weight: number;
   /** In the unit of the reports; NaN if it is not known. */
   load: number;
 }
 
-/** The endpoints that some groups answer with in one family, in parts of 1. Many plans share one. */
+/**
+ * The endpoints and sites with which some groups answer in one address family, each with its
+ * fraction of the clients. Many plans share one outlet.
+ */
 export interface Outlet {
   readonly endpoints: ReadonlyMap<string, number>;
   readonly sites: ReadonlyMap<PoolAtPopKey, number>;
@@ -41,7 +50,7 @@ export interface Outlet {
 
 type Outlets = readonly { readonly outlet: Outlet; readonly part: number }[];
 
-/** How a plan divides its clients, in parts of 1. */
+/** How a plan divides its clients. The fractions add up to 1. */
 export interface Spread {
   readonly outlets: Outlets;
   readonly sites: ReadonlyMap<PoolAtPopKey, number>;
@@ -61,19 +70,19 @@ export function addAmount(
   sum.load += part * load;
 }
 
-/** `outlets` has all that `findSpread` has met so far. */
+/** Returns `findSpread`, and the map in which it collects all outlets that it creates. */
 export function createSpreads(planned: PlannedWith) {
   const { endpoints: index } = planned;
   const weightsOf = createWeights({ planned }, ({ id }) => id);
   const outlets = new Map<string, Outlet>();
 
   const makeOutlet = (weights: ReadonlyMap<string, number>): Outlet => {
-    const all = weights.values().reduce((sum, weight) => sum + weight, 0);
+    const totalWeight = weights.values().reduce((sum, weight) => sum + weight, 0);
     const [endpoints, sites] = [new Map<string, number>(), new Map<PoolAtPopKey, number>()];
     for (const [id, weight] of weights) {
       const { pool, pop } = index.endpoints[index.at.get(id)!]!;
-      endpoints.set(id, weight / all);
-      add(sites, siteOf(pool, pop.id), weight / all);
+      endpoints.set(id, weight / totalWeight);
+      add(sites, siteOf(pool, pop.id), weight / totalWeight);
     }
     return { endpoints, sites, received: { rate: 0, weight: 0, load: 0 } };
   };
@@ -82,6 +91,7 @@ export function createSpreads(planned: PlannedWith) {
     entries.map(({ group, families, part }) => `${group}.${families}.${part}`).join(),
   );
 
+  // `flag` is the address family, from `endpointFlags`.
   const listOutlets = (plan: RegionPlan, flag: number): Outlets => {
     const { branches, entries } = plan;
     if (!entries.some(({ families }) => families & flag)) return [];
@@ -100,25 +110,34 @@ export function createSpreads(planned: PlannedWith) {
   /** Queries are not counted by type, so A and AAAA count as equally frequent. */
   const findSpread = (plan: RegionPlan): Spread => {
     const [v4, v6] = [listOutlets(plan, endpointFlags.V4), listOutlets(plan, endpointFlags.V6)];
-    const all =
+    const mixed =
       v4.length + v6.length > 0
         ? mixOutlets([v4, v6], [1, 1])
         : listOutlets(plan, endpointFlags.OTHER);
-    const sites = sumSites(all);
+
+    const sites = sumSites(mixed);
     const hasBoth = v4.length > 0 && v6.length > 0;
-    const isByFamily = hasBoth && [v4, v6].some((own) => sumSites(own).size < sites.size);
-    return { outlets: all, sites, isByFamily };
+    const isByFamily =
+      hasBoth && [v4, v6].some((familyOutlets) => sumSites(familyOutlets).size < sites.size);
+    return { outlets: mixed, sites, isByFamily };
   };
   return { outlets, findSpread };
 }
 
-/** An empty list leaves its weight to the others. */
+/**
+ * Combines lists of outlets in proportion to their weights. The weight of an empty list goes to the
+ * others.
+ */
 function mixOutlets(lists: readonly Outlets[], weights: readonly number[]): Outlets {
-  const all = weights.reduce((sum, weight, i) => sum + (lists[i]!.length > 0 ? weight : 0), 0);
+  const totalWeight = weights.reduce(
+    (sum, weight, i) => sum + (lists[i]!.length > 0 ? weight : 0),
+    0,
+  );
   const mixed: Outlets[number][] = [];
   weights.forEach((weight, i) => {
     if (weight === 0) return;
-    for (const { outlet, part } of lists[i]!) mixed.push({ outlet, part: (part * weight) / all });
+    for (const { outlet, part } of lists[i]!)
+      mixed.push({ outlet, part: (part * weight) / totalWeight });
   });
   return mixed;
 }
@@ -128,7 +147,7 @@ function sumSites(outlets: Outlets): ReadonlyMap<PoolAtPopKey, number> {
 
   const sites = new Map<PoolAtPopKey, number>();
   for (const { outlet, part } of outlets) {
-    for (const [site, own] of outlet.sites) add(sites, site, part * own);
+    for (const [site, sitePart] of outlet.sites) add(sites, site, part * sitePart);
   }
   return sites;
 }

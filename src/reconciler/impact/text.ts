@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The impact of a change, as the commands print it. */
+/**
+ * Formats the predicted impact of a change for the command line: a summary, and tables of moves,
+ * POPs and endpoints.
+ */
 import { queriesText } from "../../base/common/coverage-text.ts";
 import { type Cell, cell, paint, tableText } from "../../runtime/terminal/table.ts";
 import type { Impact } from "../../state/documents/documents.ts";
@@ -7,7 +10,7 @@ import type { Impact } from "../../state/documents/documents.ts";
 type Move = Impact["moves"][number];
 type Sides = Pick<Impact["pops"][number], "before" | "after">;
 
-/** `--json` has more. */
+/** The limits of the tables. `--json` shows more. */
 const ROWS_SHOWN = 20;
 const REGIONS_SHOWN = 6;
 
@@ -17,23 +20,25 @@ const percent = (part: number): string => `${Math.round(100 * part)} %`;
 const rateText = (rate: number | null): string => (rate === null ? "-" : String(rate));
 const regionsText = (count: number): string => `${count} region${count === 1 ? "" : "s"}`;
 
-/** "" if nothing moves, and no POP gets fuller. */
+/** Returns "" if nothing moves and no POP gets fuller. */
 export function impactText(impact: Impact, colour: boolean): string {
   const { moves, pops, endpoints } = impact;
   if (moves.length + pops.length + endpoints.length === 0) return "";
-  const lines = (texts: readonly string[], style: "plain" | "bad" | "dim") =>
+
+  const paintLines = (texts: readonly string[], style: "plain" | "bad" | "dim") =>
     texts.map((text) => `${paint(text, style, colour)}\n`).join("");
-  const full = pops
+  const overloadWarnings = pops
     .filter(isOverflowing)
     .map(({ pop, after }) => `${pop} would be at ${percent(after.fullRatio!)} of its capacity.`);
-  const byPop = pops.map((one) => [one.pop, one] as const);
-  const byEndpoint = endpoints.map((one) => [one.endpoint, one] as const);
+  const byPop = pops.map((row) => [row.pop, row] as const);
+  const byEndpoint = endpoints.map((row) => [row.endpoint, row] as const);
+
   const parts = [
-    lines([summaryOf(impact)], "plain") + lines(full, "bad"),
-    movesTable(impact, colour),
-    sidesTable("POP", byPop, impact.morePops, colour),
-    sidesTable("ENDPOINT", byEndpoint, impact.moreEndpoints, colour),
-    lines([queriesText(impact), ...impact.notes], "dim"),
+    paintLines([formatSummary(impact)], "plain") + paintLines(overloadWarnings, "bad"),
+    formatMovesTable(impact, colour),
+    formatBeforeAfterTable("POP", byPop, impact.morePops, colour),
+    formatBeforeAfterTable("ENDPOINT", byEndpoint, impact.moreEndpoints, colour),
+    paintLines([queriesText(impact), ...impact.notes], "dim"),
   ];
   return parts.filter((part) => part !== "").join("\n");
 }
@@ -41,47 +46,52 @@ export function impactText(impact: Impact, colour: boolean): string {
 const isOverflowing = ({ before, after }: Sides): boolean =>
   (after.fullRatio ?? 0) >= 1 && after.fullRatio! > (before.fullRatio ?? 0);
 
-function summaryOf({ moved, moves, queriesPerSecond: all }: Impact): string {
+function formatSummary({ moved, moves, queriesPerSecond: totalRate }: Impact): string {
   if (moved.regions === 0) return "No client moves to another POP or pool.";
 
   const hasSeveralPolicies = moves.some(({ policy }) => policy !== moves[0]!.policy);
   const counting = hasSeveralPolicies ? " (regions are counted per policy)" : "";
   const regions = `Clients of ${regionsText(moved.regions)} move${counting}`;
-  if (all === null) return `${regions}.`;
+  if (totalRate === null) return `${regions}.`;
   const rate = moved.queriesPerSecond ?? 0;
-  return `${regions}: ${rate} queries/s, ${percent(rate / all)} of all.`;
+  return `${regions}: ${rate} queries/s, ${percent(rate / totalRate)} of all.`;
 }
 
-function movesTable({ moves, moreMoves }: Impact, colour: boolean): string {
+function formatMovesTable({ moves, moreMoves }: Impact, colour: boolean): string {
   if (moves.length === 0) return "";
+
   const rows = moves.slice(0, ROWS_SHOWN).map((move) => {
     const { policy, from, to, left, family, regions, count } = move;
     const names = regions
       .slice(0, REGIONS_SHOWN)
       .map(({ region }) => (region === "default" ? "unknown location" : region));
     const more = count > names.length ? ` and ${count - names.length} more` : "";
+
     const remarks = [
       ...(move.morePlaces > 0 ? [`${move.morePlaces} more places`] : []),
       ...(move.isByLoad ? ["by load"] : []),
       ...(left === null || to.length === 0 ? [] : [`${family ?? "all"}: ${LEFT_WORDS[left]}`]),
     ];
-    const target = placesText(move, to) + (remarks.length > 0 ? ` (${remarks.join(", ")})` : "");
+    const target = formatPlaces(move, to) + (remarks.length > 0 ? ` (${remarks.join(", ")})` : "");
     return [
       cell(policy),
-      cell(placesText(move, from)),
+      cell(formatPlaces(move, from)),
       cell(target, left === null ? "plain" : "bad"),
       cell(rateText(move.queriesPerSecond)),
       cell(names.join(", ") + more),
     ];
   });
+
   const columns = ["POLICY", "FROM", "TO", "QUERIES/S", "REGIONS"].map((heading) =>
     heading === "QUERIES/S" ? { heading, right: true as const } : { heading },
   );
-  return tableText(columns, rows, colour) + restText(moves.length + moreMoves.moves);
+  return tableText(columns, rows, colour) + formatOmittedRows(moves.length + moreMoves.moves);
 }
 
-/** Pools are named if the move is from one to another. */
-function placesText({ from, to }: Move, places: Move["from"]): string {
+/**
+ * Formats the sites on one side of a move. Pools are named only if the move involves more than one.
+ */
+function formatPlaces({ from, to }: Move, places: Move["from"]): string {
   const hasPools = new Set([...from, ...to].map(({ pool }) => pool)).size > 1;
   const texts = places.map(
     ({ pop, pool, part }) =>
@@ -90,31 +100,36 @@ function placesText({ from, to }: Move, places: Move["from"]): string {
   return texts.join(", ") || "nobody";
 }
 
-function sidesTable(
+function formatBeforeAfterTable(
   heading: string,
-  all: readonly (readonly [string, Sides])[],
-  more: number,
+  receivers: readonly (readonly [string, Sides])[],
+  omittedCount: number,
   colour: boolean,
 ): string {
   const isKnown = ({ queriesPerSecond, fullRatio }: Sides["after"]): boolean =>
     (queriesPerSecond ?? fullRatio) !== null;
-  if (!all.some(([, { before, after }]) => isKnown(before) || isKnown(after))) return "";
-  const load = (ratio: number | null): string => (ratio === null ? "-" : percent(ratio));
-  const rows = all.slice(0, ROWS_SHOWN).map(([name, sides]): Cell[] => {
+  if (!receivers.some(([, { before, after }]) => isKnown(before) || isKnown(after))) return "";
+
+  const formatLoad = (ratio: number | null): string => (ratio === null ? "-" : percent(ratio));
+  const rows = receivers.slice(0, ROWS_SHOWN).map(([name, sides]): Cell[] => {
     const { before, after } = sides;
     return [
       cell(name, "bold"),
       cell(rateText(before.queriesPerSecond)),
       cell(rateText(after.queriesPerSecond)),
-      cell(load(before.fullRatio)),
-      cell(load(after.fullRatio), isOverflowing(sides) ? "bad" : "plain"),
+      cell(formatLoad(before.fullRatio)),
+      cell(formatLoad(after.fullRatio), isOverflowing(sides) ? "bad" : "plain"),
     ];
   });
-  const figures = ["QUERIES/S", "AFTER", "LOAD", "AFTER"].map((one) => {
-    return { heading: one, right: true as const };
+
+  const figures = ["QUERIES/S", "AFTER", "LOAD", "AFTER"].map((title) => {
+    return { heading: title, right: true as const };
   });
-  return tableText([{ heading }, ...figures], rows, colour) + restText(all.length + more);
+  return (
+    tableText([{ heading }, ...figures], rows, colour) +
+    formatOmittedRows(receivers.length + omittedCount)
+  );
 }
 
-const restText = (count: number): string =>
+const formatOmittedRows = (count: number): string =>
   count > ROWS_SHOWN ? `  and ${count - ROWS_SHOWN} more\n` : "";
