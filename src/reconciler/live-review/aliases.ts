@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the ALIAS and CNAME records of a running server whose targets a change ends. */
+/**
+ * Searches the table of a running server for ALIAS and CNAME records whose targets lose their
+ * addresses in a change. Each function returns warnings for the operator.
+ */
 
 import type { AliasEffects } from "../../base/common/alias-id.ts";
 import type { ListChanges } from "../../base/common/sorted-list.ts";
@@ -14,35 +17,48 @@ import { servedNames } from "../review/served-names.ts";
 
 export interface AliasSources {
   readonly memory: Memory;
+  /** `aliasTargets` maps each ALIAS target to the apexes of the zones that point to it. */
   readonly services: { aliasTargets(): ReadonlyMap<string, ReadonlySet<string>> };
 }
 
-/** `counts` leaves out zones, such as those that the caller may not read. */
+/**
+ * Warns of ALIAS records whose target has lost its addresses. `includesZone` can leave out zones,
+ * such as those that the caller may not read.
+ */
 export function reviewAliases(
   { memory, services }: AliasSources,
   effects: AliasEffects,
-  counts: (apex: string) => boolean = () => true,
+  includesZone: (apex: string) => boolean = () => true,
 ): string[] {
   const byTarget = services.aliasTargets();
-  const zonesOf = (lost: ReadonlySet<string>) =>
-    new Set(lost.values().flatMap((target) => byTarget.get(target) ?? [])).values().filter(counts);
+  const findZonesPointingTo = (lost: ReadonlySet<string>) =>
+    new Set(lost.values().flatMap((target) => byTarget.get(target) ?? []))
+      .values()
+      .filter(includesZone);
   const table = { views: memory.table, root: currentRoot(memory.control) };
-  return strandedAliases(table, zonesOf, effects);
+  return strandedAliases(table, findZonesPointingTo, effects);
 }
 
-/** The same for a change of zones or steered names that leaves all records as they are served. */
+/** Like `reviewAliases`, for a change of zones or steered names that changes no served record. */
 export function reviewAliasesOfZones(
   sources: AliasSources,
   before: Pick<DesiredState, "zones">,
   changes: ListChanges<Zone>,
-  counts: (apex: string) => boolean = () => true,
+  includesZone: (apex: string) => boolean = () => true,
 ): string[] {
   const lost = lostTargets(before, changes, () => sources.services.aliasTargets().keys());
   const effects = lost.effects(servedNames(sources.memory).recordTypes);
-  return reviewAliases(sources, effects, (apex) => !changes.removed.includes(apex) && counts(apex));
+  return reviewAliases(
+    sources,
+    effects,
+    (apex) => !changes.removed.includes(apex) && includesZone(apex),
+  );
 }
 
-/** `owners`: the steered names that `put` may have removed. Their own zones are searched first. */
+/**
+ * Warns of CNAME records that point to removed steered names. `owners` are the names that the zones
+ * in `put` may have lost. These zones are searched first.
+ */
 export function reviewCnames(
   memory: Memory,
   { zones }: Pick<DesiredState, "zones">,
@@ -53,27 +69,30 @@ export function reviewCnames(
   const { ended } = lost.effects(servedNames(memory).recordTypes);
   if (ended.size === 0) return [];
 
-  const own = new Set(put.map(({ apex }) => apex));
+  const changedApexes = new Set(put.map(({ apex }) => apex));
   function* listApexes(): Generator<string> {
-    yield* own;
-    for (const { apex } of zones) if (!own.has(apex)) yield apex;
+    yield* changedApexes;
+    for (const { apex } of zones) if (!changedApexes.has(apex)) yield apex;
   }
   return findDanglingCnames(memory.table, currentRoot(memory.control), listApexes(), ended);
 }
 
-/** CNAME records of other zones that point to the steered names of a removed zone. `counts` leaves out zones. */
+/**
+ * Warns of CNAME records in other zones that point to the steered names of a removed zone.
+ * `includesZone` can leave out zones.
+ */
 export function reviewCnamesOfRemoval(
   memory: Memory,
   { zones }: Pick<DesiredState, "zones">,
   removed: Zone,
-  counts: (apex: string) => boolean = () => true,
+  includesZone: (apex: string) => boolean = () => true,
 ): string[] {
   const targets = new Set(Array.from(namesIn(removed.steered), ({ owner }) => owner));
   if (targets.size === 0) return [];
 
   const apexes = Iterator.from(zones)
     .map(({ apex }) => apex)
-    .filter((apex) => apex !== removed.apex && counts(apex));
+    .filter((apex) => apex !== removed.apex && includesZone(apex));
   // The zone may be served elsewhere, so clients need not lose their addresses.
   const describeHarm = (target: string): string =>
     `the CNAME target ${target} is in a zone that is no longer served`;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the state that the last run has served, so that an edit is also reviewed if the server was stopped meanwhile. */
+/**
+ * Reconstructs the state that the previous run served, so that an edit of the configuration is
+ * reviewed even if it was made while the server was stopped.
+ */
 
 import { statSync } from "node:fs";
 import { join } from "node:path";
@@ -19,12 +22,13 @@ export interface StartHost {
 }
 
 /**
- * Null if there is nothing to review. That includes large zone folders, since reading them twice would slow the start.
- * `rules`: the steering of the saved table. `state`: the loaded files with the changes by API.
+ * Returns null if there is nothing to review. It also does so with large zone folders, because
+ * reading them twice would slow the start. `savedSteering` is the steering of the saved table.
+ * `state` is the loaded files plus the changes made through the API.
  */
 export function readStateBeforeStart(
   { memory, stateFolder, data: { configFile } }: StartHost,
-  rules: DesiredState,
+  savedSteering: DesiredState,
   loaded: LastGood,
   state: DesiredState,
 ): DesiredState | null {
@@ -40,12 +44,13 @@ export function readStateBeforeStart(
   const former = readLastGood(stateFolder, configFile);
   if (former === null || former.digest === loaded.digest) return null;
 
-  // Taking the edit back from `state` keeps the zones of the API.
+  // The edit is undone in `state`, because `former` lacks the zones that were created through the
+  // API.
   const { removed, put } = zoneChanges(loaded.state, former.state);
   const changed = put.filter((zone) => !sameValue(zone, zoneAt(loaded.state, zone.apex)));
   const zones = withChanges(state.zones, { removed, put: changed }, apexOf);
 
   const { exportNumber, exportPoint, exportOmits = [] } = former.state;
-  const mark = exportNumber && exportPoint && { exportNumber, exportPoint, exportOmits };
-  return { ...rules, zones, ...mark };
+  const exportMark = exportNumber && exportPoint && { exportNumber, exportPoint, exportOmits };
+  return { ...savedSteering, zones, ...exportMark };
 }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the names that lose addresses by an edit of the configuration, and the secondaries that keep old ones. Both
- * take two steps: the old table is read before the edit is served, and compared with the new one afterwards. Only the
- * compiled zone shows whether a name that is no longer steered has records.
+ * Reviews an edit of the configuration for two harms: names that lose their addresses, and
+ * secondaries that keep old addresses. Each review has two steps: it reads the old table before the
+ * edit is served, and compares it with the new table afterwards. This is needed because only the
+ * compiled zone shows whether a name that is no longer steered has ordinary records.
  */
 
 import type { ListChanges } from "../../base/common/sorted-list.ts";
@@ -38,7 +39,7 @@ export function readFormerNames({ before, after }: ConfigEdit, served: ServedNam
   };
 }
 
-/** The returned function gives the harms, and is to be called when the edit is served. */
+/** Returns a function that lists the warnings. Call it once the edit is served. */
 export function prepareAddressReview(
   host: AliasSources,
   loop: () => Loop,
@@ -56,16 +57,19 @@ export function prepareAddressReview(
   };
 }
 
-/** Zones whose flattened records an edit of steering has changed. Secondaries fetch them only if the serial rises. */
+/**
+ * Tracks the zones whose flattened records (steered names, as a transfer sends them) were changed
+ * by an edit of steering. Secondaries fetch the new records only if the serial rises.
+ */
 export class ResteeredZones {
   readonly #memory: Memory;
   readonly #loop: () => Loop;
   /** By apex: the serial and the state that its secondaries have. The operator may raise the serial a little later. */
-  readonly #sent = new Map<
+  readonly #secondaryVersions = new Map<
     string,
     { readonly serial: number | null; readonly state: DesiredState }
   >();
-  /** The apexes that no reload has warned of. */
+  /** The apexes of which no reload has warned yet. */
   readonly #unreported = new Set<string>();
 
   constructor(memory: Memory, loop: () => Loop) {
@@ -74,37 +78,49 @@ export class ResteeredZones {
   }
 
   add({ before, after }: Pick<ConfigEdit, "before" | "after">): void {
-    const waiting = new Set(this.#listUnraised());
+    const unraised = new Set(this.#listUnraised());
     for (const apex of resentZones(before, after)) {
       this.#unreported.add(apex);
-      if (waiting.has(apex)) continue;
-      this.#sent.set(apex, { serial: this.#loop().signing.sourceSerial(apex), state: before });
+      if (unraised.has(apex)) continue;
+      this.#secondaryVersions.set(apex, {
+        serial: this.#loop().signing.sourceSerial(apex),
+        state: before,
+      });
     }
 
-    // An edit that is taken back leaves the secondaries with the right records.
-    for (const [state, apexes] of Map.groupBy(waiting, (apex) => this.#sent.get(apex)!.state)) {
+    // If an edit is undone, the secondaries have the right records again.
+    for (const [state, apexes] of Map.groupBy(
+      unraised,
+      (apex) => this.#secondaryVersions.get(apex)!.state,
+    )) {
       const different = new Set(resentZones(state, after));
-      for (const apex of apexes) if (!different.has(apex)) this.#sent.delete(apex);
+      for (const apex of apexes) if (!different.has(apex)) this.#secondaryVersions.delete(apex);
     }
   }
 
-  /** Leaves out zones that refused transfers before: their secondaries are still trying, and get the new records. */
+  /**
+   * Lists the zones whose secondaries have old records. It leaves out zones that refused transfers
+   * before the edit: their secondaries are still retrying, and will get the new records.
+   */
   listStale(): string[] {
     return this.#listUnraised().filter(
-      (apex) => !refusesTransfers(zoneAt(this.#sent.get(apex)!.state, apex)!),
+      (apex) => !refusesTransfers(zoneAt(this.#secondaryVersions.get(apex)!.state, apex)!),
     );
   }
 
-  /** The zones that still have their old serial. Forgets the others. A signed zone raises it by itself. */
+  /**
+   * Lists the zones that still have their old serial, and forgets the others. A signed zone raises
+   * its serial by itself.
+   */
   #listUnraised(): string[] {
-    if (this.#sent.size === 0) return [];
+    if (this.#secondaryVersions.size === 0) return [];
 
     const { isSigned } = servedNames(this.#memory);
-    for (const [apex, { serial }] of this.#sent) {
+    for (const [apex, { serial }] of this.#secondaryVersions) {
       const keepsSerial = serial !== null && serial === this.#loop().signing.sourceSerial(apex);
-      if (!keepsSerial || isSigned(apex)) this.#sent.delete(apex);
+      if (!keepsSerial || isSigned(apex)) this.#secondaryVersions.delete(apex);
     }
-    return [...this.#sent.keys()];
+    return [...this.#secondaryVersions.keys()];
   }
 
   listHarms(): string[] {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reviews the ALIAS and CNAME records of edited zones. A target may be in another zone of the same edit, or may still
- * be looked up. So the changes are collected, and judged once all zones are served.
+ * Reviews the ALIAS and CNAME records of edited zones. A target may be in another zone of the same
+ * edit, or its lookup may still be running. So the changes are collected first, and reviewed once
+ * all zones are served.
  */
 
 import { type AliasEffects, aliasOf } from "../../base/common/alias-id.ts";
@@ -26,7 +27,10 @@ export class EditedAliases {
   readonly #report: EditReport;
   /** By apex: the new ALIAS targets, and the names that have lost their addresses. */
   readonly #effects = new Map<string, AliasEffects>();
-  /** Names with another target, which their own zone does not decide. */
+  /**
+   * The names whose target has changed, where their own zone alone cannot show whether this loses
+   * addresses.
+   */
   readonly #repointed: { apex: string; before: DesiredState; names: readonly Repointed[] }[] = [];
   /** By apex of each edited or new zone: the ALIAS targets that it had before, or that were reviewed already. */
   readonly #knownTargets = new Map<string, (string | null)[]>();
@@ -45,7 +49,10 @@ export class EditedAliases {
     this.#knownTargets.set(apex, []);
   }
 
-  /** `policies`: the ids in the zone before the edit, which include its ALIAS records. The first edit counts. */
+  /**
+   * Remembers the ALIAS targets that a zone had before its first edit. `policies` are the policy
+   * ids in the zone, among which are those of its ALIAS records.
+   */
   noteEditedZone(apex: string, policies: readonly string[]): void {
     if (this.#knownTargets.has(apex)) return;
     const targets = policies.flatMap((id) => aliasOf(id)?.target ?? []);
@@ -61,7 +68,9 @@ export class EditedAliases {
     else addEffects(earlier, aliases);
   }
 
-  /** To be called when all zones are served. */
+  /**
+   * Adds the warnings for the collected changes to the report. Call it once all zones are served.
+   */
   reportHarms(): void {
     const report = this.#report;
     try {
@@ -94,10 +103,11 @@ export class EditedAliases {
     for (const [apex, known] of this.#knownTargets) {
       const zone = zonesWithAliases.has(apex) && zoneAt(this.#loop().core.desired, apex);
       if (!zone) continue;
-      const fresh = services
+
+      const newAliases = services
         .zonePart(apex)
         .aliases?.filter(({ target }) => !known.includes(target));
-      this.#report.addNewWarnings([], findBrokenAliases(zone, fresh), apex);
+      this.#report.addNewWarnings([], findBrokenAliases(zone, newAliases), apex);
     }
   }
 

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reviews the files that a server loads by itself: edits without a cluster, also while it was stopped, and the revision
- * that replaces its own files when it joins one. Later revisions were reviewed before they were made.
+ * Warns the operator of harms in the files that a server loads by itself. A harm is something that
+ * clients, secondaries or validators lose by a change. The review covers edits on a server without
+ * a cluster, also those made while it was stopped, and the revision that replaces a server's own
+ * files when it joins a cluster. Later revisions were reviewed before they were committed.
  *
  * A review begins before an edit is served, while the table still shows the old state (`configured`, `edited`). It ends
  * when all zones are served (`tick`, or the end of a reload). This file orders these steps, and report.ts keeps the result.
@@ -49,16 +51,22 @@ import { findingsOf, type Steering, steeringOf } from "./steering.ts";
 import { type Snapshot, takeSnapshot } from "./targets.ts";
 
 export interface EditReview {
-  /** A configuration was loaded. To be called before `state` is fed to the loop. */
+  /** Reviews a loaded configuration. Call it before `state` is fed to the loop. */
   configured(loaded: LastGood, state: DesiredState, faults: readonly Fault[]): void;
-  /** A changed zone file was compiled, and is not served yet. */
+  /** Reviews a changed zone file that is compiled, but not served yet. */
   edited(zone: EditedZone): void;
   tick(): void;
-  /** A reload begins. It gets the harms and new findings that no reload has reported before this moment. */
+  /**
+   * Call it when a reload begins. The reload gets the harms and new findings that no reload has
+   * reported until then.
+   */
   beginReport(): FinishReport;
   /** The harms of replacing the server's own files by those of its cluster. */
   ofJoining(): readonly string[];
-  /** The zones whose secondaries miss an edit of steering, because the serial has not risen since. */
+  /**
+   * Lists the zones whose secondaries lack an edit of steering, because the serial has not risen
+   * since.
+   */
   listStaleZones(): readonly string[];
 }
 
@@ -96,15 +104,18 @@ class EditReviewer {
   #loadedFaults: readonly Fault[] = [];
   /** The first revision of the cluster is loaded, and not wholly served yet. */
   #isJoining = false;
-  /** Ends when all reviews that have begun are in the report. */
+  /** Resolves when all reviews that have begun are in the report. */
   #pending: Promise<unknown> = Promise.resolve();
   /** The second step of the review of addresses. */
   #findAddressHarms: (() => readonly string[]) | null = null;
-  /** As it was before the first edit that no reload has reported. */
+  /** The steering before the first edit that no reload has reported. */
   #formerSteering: Steering | null = null;
   /** The table before the first edit. It is held until all edits are served. */
   #snapshot: Snapshot | null = null;
-  /** Their names are known only when they are compiled. */
+  /**
+   * The apexes of added zones. They are reviewed later, because their names are known only once
+   * they are compiled.
+   */
   readonly #newZones: string[] = [];
 
   constructor(host: Host, loop: () => Loop, reader: () => StoreReader, storedZones: ZoneRows) {
@@ -124,14 +135,16 @@ class EditReviewer {
     const { core } = this.#loop();
     this.#loaded = loaded;
     this.#loadedFaults = faults;
+
     if (previous === loaded) return;
     if (previous?.revision !== undefined) {
-      this.#followRevision(core.desired, state);
+      this.#trackRevision(core.desired, state);
       return;
     }
 
     const isOwnFiles = loaded.revision === undefined;
     if (previous && isOwnFiles) this.report.addNewWarnings(previousFaults, faults);
+
     try {
       const before = previous
         ? core.desired
@@ -161,8 +174,11 @@ class EditReviewer {
     }
   }
 
-  /** `apply` has reviewed it, and warned of stale secondaries. They are a trouble until their serial rises. */
-  #followRevision(before: DesiredState, after: DesiredState): void {
+  /**
+   * Tracks a later revision of the cluster. `apply` has already reviewed it and warned of stale
+   * secondaries, but these are listed as a trouble until the serial rises.
+   */
+  #trackRevision(before: DesiredState, after: DesiredState): void {
     try {
       this.resteered.add({ before, after });
       this.resteered.markReported();
@@ -175,6 +191,7 @@ class EditReviewer {
     const { before, after, changes } = edit;
     const { report } = this;
     const served = servedNames(this.#host.memory);
+
     report.addHarms([
       ...reviewZones(before, changes, served),
       ...idleSettings(before, changes.put, served),
@@ -210,25 +227,27 @@ class EditReviewer {
     if (!this.#isJoining) this.#signing.edited(apex);
     this.#aliases.noteEditedZone(apex, policies);
 
-    const root = () => currentRoot(this.#host.memory.control);
-    const inTable = (owner: Uint8Array) => typesInTable(views, this.#findInTable(next.apex), owner);
-    const children = childrenOf(views, root, next.apex, digest);
+    const getRoot = () => currentRoot(this.#host.memory.control);
+    const listTypesInTable = (owner: Uint8Array) =>
+      typesInTable(views, this.#findInTable(next.apex), owner);
+    const children = childrenOf(views, getRoot, next.apex, digest);
     this.#snapshot ??= takeSnapshot(this.#loop(), this.#loop().core.desired);
     const { state: before, zones: served } = this.#snapshot;
-    const neighbours = { inTable, children, isZone: this.#isZone, served };
+    const neighbours = { inTable: listTypesInTable, children, isZone: this.#isZone, served };
     const work = finishInSlices(reviewBuilt(views, header, policies, next, neighbours));
     const reviewed = work.catch((error) => void this.report.logFailure(error));
 
-    // The results are reported in the order of the edits, since each may mend the harms of those before it.
+    // The results are reported in the order of the edits, because an edit may repair the harms of
+    // earlier ones.
     const findings = this.#isJoining ? null : faults;
     this.#pending = this.#pending.then(async () => {
       this.report.markAsEarlier(apex);
       if (findings !== null) this.report.addNewWarnings(findings.before, findings.after, apex);
 
-      const found = await reviewed;
-      if (found === undefined) return;
-      this.report.addHarms(found.harms, apex);
-      this.#aliases.addChanges(apex, before, found);
+      const recordHarms = await reviewed;
+      if (recordHarms === undefined) return;
+      this.report.addHarms(recordHarms.harms, apex);
+      this.#aliases.addChanges(apex, before, recordHarms);
     });
   }
 
@@ -243,7 +262,7 @@ class EditReviewer {
     if (this.#aliases.hasPendingChanges && this.#isServed()) this.#aliases.reportHarms();
 
     const hasUnreported = !this.report.isEmpty || this.#formerSteering !== null;
-    if (hasUnreported && this.report.hasExpired()) this.#forget();
+    if (hasUnreported && this.report.hasExpired()) this.#clearReport();
   }
 
   async takeReport(): Promise<readonly string[]> {
@@ -263,14 +282,15 @@ class EditReviewer {
     ];
     const { omittedCount } = this.report;
     this.resteered.markReported();
-    this.#forget();
+    this.#clearReport();
     return omittedCount === 0 ? lines : [...lines, `and ${omittedCount} more: see the log`];
   }
 
   #finishAddresses(): void {
     try {
       this.report.addHarms(this.#findAddressHarms?.() ?? []);
-      // Only logged, since the operator may still raise the serial before a reload asks.
+      // These are only logged, because the operator may still raise the serial before the next
+      // reload.
       if (this.#findAddressHarms !== null)
         for (const harm of this.resteered.listHarms()) this.report.logHarm(harm);
     } catch (error) {
@@ -317,13 +337,13 @@ class EditReviewer {
     );
   }
 
-  /** Waits for the pending reviews, which still read it. */
+  /** Releases the snapshot after the pending reviews, which still read it. */
   #releaseSnapshot(): void {
     this.#pending = this.#pending.then(this.#snapshot?.release);
     this.#snapshot = null;
   }
 
-  #forget(): void {
+  #clearReport(): void {
     this.report.clear();
     this.#formerSteering = null;
     this.#aliases.forgetKnownTargets();

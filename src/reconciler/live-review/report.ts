@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Collects the harms and new warnings of edits until a reload reports them. The watcher is often faster than the
- * operator, whose reload then finds no change, and would otherwise report nothing.
+ * Keeps the harms and new warnings of edits until a reload reports them. The file watcher often
+ * loads an edit before the operator runs `reload`. That reload then finds no change, and would
+ * otherwise report nothing.
  */
 
 import { type Fault, severityOf } from "../../base/common/faults.ts";
@@ -9,9 +10,9 @@ import { reasonOf } from "../../base/common/reason.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
 import { faultLine } from "../desired/unserved-text.ts";
 
-/** Lines of one report. Further ones are only counted. */
+/** The most lines in a report. Further lines are only counted. */
 const LINES_MAX = 100;
-/** A report is dropped if nothing was added for so long. Milliseconds. */
+/** A report is dropped if nothing was added to it for this long. */
 const KEPT_MS = 600_000;
 
 export class EditReport {
@@ -45,7 +46,7 @@ export class EditReport {
     return [...this.#lines.keys()];
   }
 
-  /** For a line that other code logs. */
+  /** Adds a line without logging it. */
   addLine(line: string, apex?: string): void {
     this.postponeExpiry();
     if (this.#lines.size < LINES_MAX) this.#lines.set(line, apex);
@@ -55,14 +56,14 @@ export class EditReport {
   /** Adds the warnings of `after` that `before` lacks, and returns them. */
   addNewWarnings(before: readonly Fault[], after: readonly Fault[], apex?: string): Fault[] {
     const known = new Set(before.map(({ detail }) => detail));
-    const fresh = after.filter(
+    const newWarnings = after.filter(
       (fault) => severityOf(fault) === "warning" && !known.has(fault.detail),
     );
-    for (const fault of fresh) this.addLine(faultLine(fault), apex);
-    return fresh;
+    for (const fault of newWarnings) this.addLine(faultLine(fault), apex);
+    return newWarnings;
   }
 
-  /** Also logs them. */
+  /** Adds harms to the report, and logs them. */
   addHarms(harms: readonly string[], apex?: string): void {
     for (const harm of harms) {
       this.logHarm(harm);
@@ -81,7 +82,10 @@ export class EditReport {
     this.#log.error({ reason: reasonOf(error) }, "the review has failed");
   }
 
-  /** The zone was edited again, which may have mended what its lines say. */
+  /**
+   * Marks the lines of a zone that was edited again, because the new edit may have made them
+   * untrue.
+   */
   markAsEarlier(apex: string): void {
     for (const [line, zone] of this.#lines) {
       if (zone !== apex) continue;

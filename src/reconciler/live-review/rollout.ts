@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the records and steered names of a change that the revision which is being rolled out will not serve. The
- * review of that revision came before the change, and could not name them.
+ * Warns if a change by API sets records or steered names that the revision being rolled out (the
+ * staged revision) will not serve. That revision was reviewed before the change was made, so its
+ * own review could not name them.
  */
 
 import { join } from "node:path";
@@ -54,14 +55,21 @@ export function changedTypes({ diff }: ChangeResult): ChangedType[] {
 export type Hidden = ReturnType<ServedNames["hiddenBy"]>;
 
 export interface RolloutReview {
-  /** `files`: null without a rollout. `steering`: the same with the steering changes by API. */
+  /**
+   * Sets the staged revision. `files` is its state, or null without a rollout. `steering` is that
+   * state plus the steering changes made through the API.
+   */
   stage(files: DesiredState | null, steering: DesiredState | null): void;
   /**
-   * One line for each cause of a loss. `changed` is called only during a rollout. `isMade`: the change is in the store,
-   * and only then can the result say that the staged zone will fail with it.
+   * Returns one warning for each cause of a loss. `changed` is called only during a rollout.
+   * `isMade` means that the change is already in the store. Only then can the result warn that the
+   * staged zone will fail to compile with it.
    */
   losses(apex: string, changed: () => readonly ChangedType[], isMade: boolean): Promise<string[]>;
-  /** The names that the revision adds, and that a new zone at `apex` would hide. A string says why they are not known. */
+  /**
+   * Returns the names that the revision adds and that a new zone at `apex` would hide. A string
+   * gives the reason why they are unknown.
+   */
   hiddenBy(apex: string): Promise<Hidden | string>;
 }
 
@@ -75,8 +83,8 @@ interface Rollout {
 }
 
 const LINES_MAX = 10;
-/** After so many changed rows a zone is compared again in any case. */
-const ROWS_MAX = 1000;
+/** After this many changed rows, a zone is compared again whatever they are. */
+const CHANGED_ROWS_MAX = 1000;
 /** These decide whether other names and types are valid. */
 const STRUCTURAL_TYPES: readonly number[] = [Type.NS, Type.DS, Type.DNAME, Type.ALIAS];
 
@@ -96,8 +104,8 @@ export function createRolloutReview(host: () => Host): RolloutReview {
     async losses(apex, changed, isMade) {
       if (rollout === null) return [];
       try {
-        const found = await findLosses(host(), rollout, apex, { changed: changed(), isMade });
-        return firstLines([...new Set(found)], LINES_MAX);
+        const losses = await findLosses(host(), rollout, apex, { changed: changed(), isMade });
+        return firstLines([...new Set(losses)], LINES_MAX);
       } catch (error) {
         rollout?.compared.delete(apex);
         return [describeFailure(error)];
@@ -120,12 +128,12 @@ async function findHiddenNames(host: Host, rollout: Rollout, apex: string): Prom
   if (!stagedParent || stagedParent.apex === apex) return null;
   if (!zoneAt(rollout.files, stagedParent.apex)) return null;
 
-  // A zone of the API in between hides them already.
+  // If a zone of the API lies between the two, it hides the names already.
   const parentInForce = zoneAt(desired, stagedParent.apex);
   const nearest = zoneAbove(desired, apex);
   if (nearest?.isFromApi && nearest.apex.length > stagedParent.apex.length) return null;
 
-  // So does a delegation.
+  // A delegation between them hides the names too.
   const { added } = await compareWithStaged(host, rollout, [parentInForce, stagedParent], []);
   const { recordTypes } = servedNames(host.memory);
   for (let name = apex; name !== stagedParent.apex; name = parentOf(name)) {
@@ -151,11 +159,11 @@ async function findLosses(
 ): Promise<string[]> {
   const { desired } = host.loop.core;
   const zone = zoneAt(desired, apex);
-  // The members of a catalog are in no revision.
+  // The member zones of a catalog are not part of any revision.
   const isConcerned = zone?.isFromApi || zoneAt(host.configuration.state.loaded.state, apex);
   if (zone === undefined || !isConcerned || changed.length === 0) return [];
 
-  // The revision may end the whole zone, or all its records.
+  // The revision may remove the whole zone, or replace all its records.
   const staged = rollout.findStaged(zone).zone;
   const additions = changed.filter(({ change }) => change !== "delete");
   if (staged === undefined)
@@ -171,18 +179,21 @@ async function findLosses(
   if (added.get(apex)?.includes(Type.RRSIG))
     return [lostToRolloutText(`has a signed file for ${apex}`)];
 
-  // Or it may hide single names.
+  // Otherwise it may still hide single names.
   const isNewZone = (name: string): boolean =>
     zoneAt(rollout.files, name) !== undefined &&
     zoneAt(desired, name) === undefined &&
     host.storedZones.stagedZone(name) !== undefined;
   return additions
-    .flatMap((addition) => findCause(addition, next, added, isNewZone) ?? [])
+    .flatMap((addition) => findCauseOfLoss(addition, next, added, isNewZone) ?? [])
     .map(lostToRolloutText);
 }
 
-/** Why the staged zone will not serve this type, as the predicate of a sentence about the revision. */
-function findCause(
+/**
+ * Returns why the staged zone will not serve this type, or null if it will. The text continues a
+ * sentence whose subject is the revision.
+ */
+function findCauseOfLoss(
   { owner, type, change }: ChangedType,
   next: Zone,
   added: StagedZone["added"],
@@ -199,13 +210,17 @@ function findCause(
   }
 
   // Records and steering of one name can exclude each other.
-  const rivals = change === "steer" ? (added.get(owner) ?? []) : steeredTypes(next, owner);
-  const isLost = type === Type.ALIAS ? rivals.some(givesAddress) : isSteeredAway(rivals, type);
+  const competingTypes = change === "steer" ? (added.get(owner) ?? []) : steeredTypes(next, owner);
+  const isLost =
+    type === Type.ALIAS ? competingTypes.some(givesAddress) : isSteeredAway(competingTypes, type);
   if (!isLost) return null;
   return change === "steer" ? `has records for ${owner}` : `steers ${owner}`;
 }
 
-/** A comparison reads the whole zone in a thread. Most changes cannot alter its result, so they reuse the last one. */
+/**
+ * Finds the records that the staged file adds to a zone. A comparison reads the whole zone in a
+ * thread. Most changes cannot alter its result, so they reuse the last one.
+ */
 async function compareWithStaged(
   host: Host,
   { files, compared }: Rollout,
@@ -247,19 +262,22 @@ async function compareWithStaged(
 
 type NamedType = Omit<ChangedType, "change">;
 
-/** Finds changes that did not pass this review, such as those by UPDATE or on other servers. True if there are too many to tell. */
+/**
+ * Checks for relevant changes that did not pass this review, such as those by UPDATE or on other
+ * servers. It also returns true if there are too many changes to examine.
+ */
 function hasStoredChange(
   reader: StoreReader,
   apex: string,
   sinceVersion: number,
   matters: (changed: NamedType) => boolean,
 ): boolean {
-  const rows = reader.changes(sinceVersion, ROWS_MAX);
+  const rows = reader.changes(sinceVersion, CHANGED_ROWS_MAX);
   const rrsets = rows
     .filter(({ scope, key }) => scope === zoneScope(apex) && key.startsWith(RRSET_KEYS))
     .map(({ key }) => nameOfKey(key));
   return (
-    rows.length === ROWS_MAX ||
+    rows.length === CHANGED_ROWS_MAX ||
     rrsets.some(({ owner, type }) => matters({ owner: nameToText(owner), type }))
   );
 }

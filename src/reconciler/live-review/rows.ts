@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the records of the API that stop being served because the files begin to steer their names. */
+/**
+ * Warns of records that were set through the API and will no longer be served, because the
+ * configuration files begin to steer their names.
+ */
 import { typeText } from "../../dns/protocol/iana.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import { isSteeredAway } from "../../dns/zone/exclusion.ts";
@@ -10,19 +13,25 @@ import { changedNames, sameNames } from "../../steering/resource/steered-names.t
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 import { type RecordTypes, steeredTypes } from "../review/addresses.ts";
 
-/** `zones`: as they will be. `served`: the types before that. */
+/**
+ * Yields one warning for each such RRset. `zones` are the zones after the change. `servedTypes`
+ * gives the record types of a name before it.
+ */
 export function* steeredAwayRows(
   reader: StoreReader,
   before: DesiredState,
   zones: readonly Zone[],
-  served: RecordTypes,
+  servedTypes: RecordTypes,
 ): Generator<string> {
   for (const zone of zones) {
     const old = zoneAt(before, zone.apex);
     if (!old || sameNames(old.steered, zone.steered) || !hasRRsetRows(reader, zone.apex)) continue;
+
     for (const [name] of changedNames(old.steered, zone.steered)) {
       const steered = steeredTypes(zone, name);
-      for (const type of served(name)?.filter((one) => isSteeredAway(steered, one)) ?? []) {
+      for (const type of servedTypes(name)?.filter((servedType) =>
+        isSteeredAway(steered, servedType),
+      ) ?? []) {
         const key = rowKey({ owner: nameFromText(name)!, type });
         if (reader.get({ scope: zoneScope(zone.apex), key })?.value)
           yield `${name} ${typeText(type)}, set at run time, is not served while the files steer that name`;

@@ -1,31 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Gives a reload all warnings that were reported while it waited. Overlapping reloads wait for the same work, and the one
- * that ends first takes the warnings of both. The other one would report a harmful edit as harmless.
+ * Lets overlapping reloads share their warnings: each gets all that were reported while it waited.
+ * Such reloads wait for the same work. Without this, the first to finish would take the warnings of
+ * both, and the other would report a harmful edit as harmless.
  */
 
-/** The reports form a chain from old to new, so those that no reload holds are collected as garbage. */
-interface Link {
+/**
+ * The reports form a linked list from old to new, so the garbage collector frees those that no
+ * reload refers to.
+ */
+interface ReportLink {
   readonly lines: readonly string[];
-  next: Link | null;
+  next: ReportLink | null;
 }
 
-/** To be called when the files are served. `more` are further warnings that can be taken only once. */
+/**
+ * Returns the warnings of a reload. Call it once the files are served. `more` are further warnings
+ * to share with overlapping reloads.
+ */
 export type FinishReport = (more?: readonly string[]) => Promise<readonly string[]>;
 
-/** The result is to be called when a reload begins. `take` returns each warning once. */
+/** Returns a function to call when a reload begins. `take` must return each warning only once. */
 export function shareReport(take: () => Promise<readonly string[]>): () => FinishReport {
-  let last: Link = { lines: [], next: null };
+  let last: ReportLink = { lines: [], next: null };
 
   return () => {
-    const begin = last;
+    const lastAtStart = last;
     return async (more = []) => {
-      const taken: Link = { lines: [...(await take()), ...more], next: null };
+      const taken: ReportLink = { lines: [...(await take()), ...more], next: null };
       last.next = taken;
       last = taken;
 
       const reports: (readonly string[])[] = [];
-      for (let link = begin.next; link !== null; link = link.next) reports.push(link.lines);
+      for (let link = lastAtStart.next; link !== null; link = link.next) reports.push(link.lines);
       return reports.length === 1 ? taken.lines : [...new Set(reports.flat())];
     };
   };

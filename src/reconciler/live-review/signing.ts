@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Gives edited zones the findings of `check` about signing, which need the compiled zone and its settings. */
+/**
+ * Runs the DNSSEC checks of `azimuth check` on the zones that were edited on a running server. The
+ * checks need the compiled zone, so the zones are noted at the edit, and checked once they are
+ * served.
+ */
 import type { Fault } from "../../base/common/faults.ts";
 import type { ListChanges } from "../../base/common/sorted-list.ts";
 import { zoneAt } from "../../steering/resource/changes.ts";
@@ -9,42 +13,51 @@ import { concernedZones, isSigned, withChildren } from "../review/signed-zones.t
 import { servedSource, signingFindings } from "../review/signing.ts";
 import { createZoneTree } from "../review/zone-tree.ts";
 
-/** One tree for all reviews of this thread. */
+/** Finds the child zones of a zone. All reviews of this thread share it. */
 export const childZones = createZoneTree();
 
 export function createSigningReview(loop: () => Loop) {
-  const due = new Set<string>();
-  /** By apex, of the zones that had any at their last check. */
+  const uncheckedZones = new Set<string>();
+  /** The findings of the last check, by apex. Zones without findings have no entry. */
   const findings = new Map<string, readonly Fault[]>();
+
   return {
     configured(before: DesiredState, state: DesiredState, changes: ListChanges<Zone>): void {
-      for (const apex of concernedZones(before, state, changes)) due.add(apex);
+      for (const apex of concernedZones(before, state, changes)) uncheckedZones.add(apex);
     },
     edited(apex: string): void {
-      if (isSigned(zoneAt(loop().core.desired, apex))) due.add(apex);
+      if (isSigned(zoneAt(loop().core.desired, apex))) uncheckedZones.add(apex);
     },
-    isDue: (): boolean => due.size > 0,
-    /** To be called when these zones are served. */
+    isDue: (): boolean => uncheckedZones.size > 0,
+    /**
+     * Checks the noted zones, and returns their former and their present findings. Call it once
+     * these zones are served.
+     */
     async take(): Promise<Record<"before" | "after", readonly Fault[]>> {
-      const apexes = [...due];
+      const apexes = [...uncheckedZones];
       if (apexes.length === 0) return { before: [], after: [] };
-      due.clear();
+
+      uncheckedZones.clear();
       const { core, publisher, signing } = loop();
       const { views, directory } = publisher.image;
+
       const before = apexes.flatMap((apex) => findings.get(apex) ?? []);
       const after = apexes.flatMap((apex) => {
         findings.delete(apex);
         const zone = zoneAt(core.desired, apex);
         if (!isSigned(zone)) return [];
-        const found = signingFindings(
+
+        const zoneFindings = signingFindings(
           withChildren(core.desired, zone, childZones),
           servedSource(views, directory?.ref ?? 0, apex),
           { file: zone.file, line: 0, column: 0 },
         );
-        found.push(...signing.listWarnings(apex));
-        if (found.length > 0) findings.set(apex, found);
-        return found;
+
+        zoneFindings.push(...signing.listWarnings(apex));
+        if (zoneFindings.length > 0) findings.set(apex, zoneFindings);
+        return zoneFindings;
       });
+
       return { before, after };
     },
   };

@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Gives a reload the findings of `check` about maps and steering that the edits before it have brought. */
+/**
+ * Runs the checks of `azimuth check` on maps and steering. A reload compares the findings from
+ * before and after its edits, and reports the new ones.
+ */
 import type { Fault } from "../../base/common/faults.ts";
 import type { PlaceOf } from "../../steering/resource/place.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import type { CoreView, MapRecord } from "../core/state.ts";
 import { adviceOn } from "../jobs/advice.ts";
 
-/** With more, advice would hold up the reply. The log has it a little later. */
+/**
+ * With more policies, computing advice would delay the reply. It still appears in the log a little
+ * later.
+ */
 const POLICIES_MAX = 1000;
 
 export interface Steering {
@@ -15,8 +21,10 @@ export interface Steering {
 }
 
 export function steeringOf({ desired, maps }: CoreView): Steering {
-  const kept = [...maps].map(([id, { regions, faults }]) => [id, { regions, faults }] as const);
-  return { state: desired, maps: new Map(kept) };
+  const mapEntries = [...maps].map(
+    ([id, { regions, faults }]) => [id, { regions, faults }] as const,
+  );
+  return { state: desired, maps: new Map(mapEntries) };
 }
 
 export function findingsOf({ state, maps }: Steering, placeOf: PlaceOf): Fault[] {

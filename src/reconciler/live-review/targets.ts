@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The targets of edited CNAME and ALIAS records. The zones of one reload are served one by one, so old targets are
- * followed in the table from before the first of them, and new ones in the table after the last.
+ * Reviews CNAME and ALIAS records whose target was edited. The zones of one reload are served one
+ * after another, so a chain of targets could mix old and new zones. Old targets are therefore
+ * followed in a snapshot of the table from before the first zone, and new targets in the table
+ * after the last.
  */
 import type { Repointed } from "../../base/common/chain-end.ts";
 import { isHeld, releaseHold, takeHold } from "../../runtime/dataplane/publisher.ts";
@@ -15,30 +17,36 @@ import { servedNames, zonesInTable } from "../review/served-names.ts";
 
 export interface Snapshot {
   readonly state: DesiredState;
-  /** The present ones instead, if the table has needed their room. */
+  /**
+   * The zones at the time of the snapshot, or the present zones if the table has had to reuse that
+   * memory.
+   */
   readonly zones: Zones;
   release(): void;
 }
 
 export function takeSnapshot({ publisher }: Loop, state: DesiredState): Snapshot {
   const { table, control } = publisher.memory;
-  const present = () => zonesInTable(table, currentRoot(control));
-  const [hold, held] = [takeHold(publisher, { isWeak: true }), present()];
+  const readPresentZones = () => zonesInTable(table, currentRoot(control));
+  const [hold, heldZones] = [takeHold(publisher, { isWeak: true }), readPresentZones()];
   return {
     state,
-    zones: (apex) => (isHeld(publisher, hold) ? held : present())(apex),
+    zones: (apex) => (isHeld(publisher, hold) ? heldZones : readPresentZones())(apex),
     release: () => releaseHold(publisher, hold),
   };
 }
 
+/**
+ * Follows the new targets that were left unknown, and warns of the names that have lost addresses.
+ */
 export function reviewServedTargets(
   { core, publisher }: Loop,
   before: DesiredState,
   names: readonly Repointed[],
 ): string[] {
   const { endOf } = servedNames(publisher.memory);
-  const followed = names.map(({ ends: [had, has], ...rest }): Repointed => {
-    return { ...rest, ends: [had, "unknown" in has ? endOf(has.unknown) : has] };
+  const followed = names.map(({ ends: [oldEnd, newEnd], ...rest }): Repointed => {
+    return { ...rest, ends: [oldEnd, "unknown" in newEnd ? endOf(newEnd.unknown) : newEnd] };
   });
   return reviewRepointed(followed, [before, core.desired], () => presentHealth(core), Date.now());
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Compares zone files with the table in a thread of its own, so that no build waits for it. */
+/**
+ * Compares zone files with the table in a separate thread, so that no zone build has to wait for
+ * it.
+ */
 
 import type { Memory } from "../../runtime/dataplane/memory.ts";
 import { releaseHold, takeHold } from "../../runtime/dataplane/publisher.ts";
@@ -14,7 +17,10 @@ export interface ReviewHost {
   readonly stateFolder: string;
 }
 
-/** `name`: an export of workers/compiler.ts. It gets `job` with `stateFolder` and `served`. */
+/**
+ * Calls the export `name` of workers/compiler.ts with `job`, `stateFolder` and the served table.
+ * The table is held until it returns.
+ */
 export function reviewInThread<T>(
   { entries, loop, memory, stateFolder }: ReviewHost,
   name: "revisionZones" | "stagedZone",
