@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The check of a checkout. Secrets, certificates, databases and strategies are files of each server. One that is
- * within the bounds of the checkout is checked. The others are left to the review of a server
+ * Helps `azimuth check` with a checkout: a copy of a cluster's shared configuration on a machine
+ * that is not one of its servers. Secrets, certificates, databases and strategies are files of each
+ * server, so a checkout may lack them. Such a file is checked if it is readable and within the
+ * bounds of the checkout. The others are left to the review on a server
  * (src/features/cluster/control/server-files.ts).
  */
 
@@ -21,12 +23,13 @@ import type { GeoMap } from "../../steering/resource/types.ts";
 import { sharedFileFaults } from "../reload/certificates.ts";
 
 /**
- * `namesServer`: the environment names a server on another machine. Then a file that was written by hand, or
- * exported by release 0.4.0, is a checkout too, unless it is that of a single server or of one that runs here.
+ * `namesRemoteServer` means that the environment names a server on another machine. Then a file
+ * that was written by hand, or exported by release 0.4.0, counts as a checkout too, unless it
+ * configures a single server or one that runs on this machine.
  */
-export function isCheckout(config: string, namesServer: boolean): boolean {
+export function isCheckout(config: string, namesRemoteServer: boolean): boolean {
   if (isCheckoutFile(config)) return true;
-  if (!namesServer || sizeOf(config) === 0) return false;
+  if (!namesRemoteServer || sizeOf(config) === 0) return false;
   if (isUsedStateFolder(stateFolderOf(config))) return false;
 
   try {
@@ -40,46 +43,47 @@ export function isCheckout(config: string, namesServer: boolean): boolean {
 
 type Bounds = FileBounds | undefined;
 
-/** What is wrong with the secrets and certificates of shared sections that are on this machine. */
+/** Checks those secrets and certificates of the shared sections that exist on this machine. */
 export function findPresentFileFaults({ state }: Loaded, bounds: Bounds): readonly Fault[] {
   const present = new Set(sharedCredentialFiles(state).filter((file) => isReadable(file, bounds)));
-  const keep = (file: string): string => (present.has(file) ? file : "");
+  const keepIfPresent = (file: string): string => (present.has(file) ? file : "");
 
   const faults = sharedFileFaults({
     keys: state.keys.filter(({ secretFile }) => present.has(secretFile)),
     remotes: state.remotes.map(({ tls, ...remote }) => {
-      const hasOwn = tls?.own && present.has(tls.own.certificate) && present.has(tls.own.key);
-      const own = hasOwn ? tls.own : undefined;
-      return { ...remote, tls: tls && { ...tls, ca: keep(tls.ca ?? ""), own } };
+      const hasCertificateAndKey =
+        tls?.own && present.has(tls.own.certificate) && present.has(tls.own.key);
+      const own = hasCertificateAndKey ? tls.own : undefined;
+      return { ...remote, tls: tls && { ...tls, ca: keepIfPresent(tls.ca ?? ""), own } };
     }),
     probes: state.probes.map((probe) => ({
       ...probe,
-      ca: keep(probe.ca),
+      ca: keepIfPresent(probe.ca),
       secrets: (probe.secrets ?? []).filter(({ file }) => present.has(file)),
     })),
     loads: (state.loads ?? []).map((load) => ({
       ...load,
-      ca: keep(load.ca),
-      tokenFile: keep(load.tokenFile),
-      // A certificate cannot be judged without its key.
-      certificate: present.has(load.key) ? keep(load.certificate) : "",
+      ca: keepIfPresent(load.ca),
+      tokenFile: keepIfPresent(load.tokenFile),
+      // A certificate cannot be checked without its key.
+      certificate: present.has(load.key) ? keepIfPresent(load.certificate) : "",
     })),
   });
   return faults.filter(({ place }) => present.has(place.file));
 }
 
-/** The files and options that only a server can check, for people. */
+/** Lists the files and options that only a server can check, for the report. */
 export function listLeftToServers(loaded: Loaded, bounds: Bounds): string[] {
   const { state, node } = loaded;
   const files = [...sharedCredentialFiles(state), ...state.maps.flatMap(mapFiles)];
-  const left = files.filter((file) => !isReadable(file, bounds));
+  const unchecked = files.filter((file) => !isReadable(file, bounds));
 
   if (!hasStrategies(loaded)) {
-    for (const { strategy } of state.policies) if (strategy) left.push(`strategy ${strategy}`);
+    for (const { strategy } of state.policies) if (strategy) unchecked.push(`strategy ${strategy}`);
   }
   if (node.edns.reportAgent === "" && state.maps.some((map) => map.learnsResolvers))
-    left.push("node.reportAgent");
-  return [...new Set(left)];
+    unchecked.push("node.reportAgent");
+  return [...new Set(unchecked)];
 }
 
 export function hasStrategies({ node }: Loaded): boolean {
@@ -90,22 +94,25 @@ export function lacksMapFiles(map: GeoMap, bounds: Bounds): boolean {
   return !mapFiles(map).every((file) => isReadable(file, bounds));
 }
 
-/** The built-in database stands in for one that is not here, so that the zones which use the map are compiled. */
+/**
+ * Removes the files that are missing here from a map. The built-in database replaces a missing one,
+ * so that the zones which use the map can still be compiled.
+ */
 export function withoutAbsentFiles(map: GeoMap, bounds: Bounds): GeoMap {
   if (!lacksMapFiles(map, bounds)) return map;
 
   const isPresent = (file: string): boolean => isReadable(file, bounds);
-  const keep = (file = ""): string => (isPresent(file) ? file : "");
+  const keepIfPresent = (file = ""): string => (isPresent(file) ? file : "");
   const database = map.cityFile || map.countryFile;
   return {
     ...map,
     ...(database !== "" && !isPresent(database) && { isBuiltin: true }),
-    cityFile: keep(map.cityFile),
-    countryFile: keep(map.countryFile),
-    asnFile: keep(map.asnFile),
+    cityFile: keepIfPresent(map.cityFile),
+    countryFile: keepIfPresent(map.countryFile),
+    asnFile: keepIfPresent(map.asnFile),
     asns: isPresent(map.asnFile) ? map.asns : [],
-    latencyFile: keep(map.latencyFile),
-    resolverFile: keep(map.resolverFile),
+    latencyFile: keepIfPresent(map.latencyFile),
+    resolverFile: keepIfPresent(map.resolverFile),
     feedFiles: (map.feedFiles ?? []).filter(isPresent),
   };
 }

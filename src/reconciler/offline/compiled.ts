@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Compiles a configuration as a server does, but without a server: the same jobs, core and
- * publisher work on separate memory, in one call. The time is an argument, and nothing is probed.
+ * Compiles a configuration without a server, for commands such as `check`, `explain` and `what-if`.
+ * It runs the same compilers, core and publisher as a server, but synchronously and on separate
+ * memory. The time is an argument, and nothing is probed.
  */
 
 import { join, resolve } from "node:path";
@@ -47,37 +48,42 @@ export interface Compiled {
   readonly core: ControlCore;
   readonly memory: Memory;
   readonly publisher: Publisher;
-  /** What else happens to it, such as a forced state. */
+  /** Passes a further event to the core, such as a forced state, and runs its effects. */
   feed(event: ControlEvent): void;
   /** Adds the hidden policies that the ALIAS records of its zones need. */
   withAliases(state: DesiredState): DesiredState;
 }
 
 export interface CompileOptions {
-  /** UNIX time, for rows that are in service for a time only; now unless given. */
+  /** The UNIX time at which scheduled periods are evaluated. The default is the present. */
   readonly atMs?: number | undefined;
-  /** With the sections that the servers of a cluster share. */
+  /** Also loads the sections that the servers of a cluster share. */
   readonly served?: boolean | undefined;
-  /** For servers at other places, which check their own files. */
+  /** Compiles for servers on other machines, which check their own files. */
   readonly anywhere?: boolean;
   /**
-   * Files that stand for those that maps name. Then only zones with steered names are compiled, as others
-   * do not depend on any.
+   * Replacement files for the databases that maps name, by original path. If set, only zones with
+   * steered names are compiled, because no others depend on a database.
    */
   readonly databases?: ReadonlyMap<string, string> | undefined;
-  /** As for ZoneJob. */
+  /** See `ZoneJob.isCheck`. */
   readonly isCheck?: boolean;
-  /** As if all probes passed; otherwise endpoints with probes are not confirmed yet. */
+  /** Assumes that all probes pass. Otherwise, endpoints with probes count as not yet confirmed. */
   readonly allUp?: boolean;
-  /** With the changes by API of this state folder, and not those of its own. */
+  /**
+   * Takes the changes made through the API from this state folder instead of the configured one.
+   */
   readonly stateFolder?: string | undefined;
-  /** Which files may be read and quoted. Default: by the kind of the configuration. */
+  /** The files that may be read and quoted. The default depends on the kind of configuration. */
   readonly bounds?: FileBounds | undefined;
-  /** Stands for the file of every zone. */
+  /** Replaces the contents of every zone file. */
   readonly zoneText?: Uint8Array;
 }
 
-/** Loads and compiles everything, with the changes by API; null if the configuration itself has errors. */
+/**
+ * Loads and compiles a configuration, including the changes made through the API. `compiled` is
+ * null if the configuration itself has errors.
+ */
 export function compileAll(
   config: string,
   options: CompileOptions = {},
@@ -87,52 +93,59 @@ export function compileAll(
 } {
   const { served = false, anywhere = false } = options;
   const isCheckout = anywhere || (!served && isCheckoutFile(config));
-  const ofCheckout = options.bounds ?? findCheckoutBounds(config);
-  const how = { defaultCountryFile: defaultCountryFile(), served, anywhere, isCheckout };
-  const read = loadConfig(resolve(config), { ...how, bounds: ofCheckout });
-  if (read.value === null) return { compiled: null, faults: read.faults };
+  const checkoutBounds = options.bounds ?? findCheckoutBounds(config);
+  const loadOptions = { defaultCountryFile: defaultCountryFile(), served, anywhere, isCheckout };
+  const loadResult = loadConfig(resolve(config), { ...loadOptions, bounds: checkoutBounds });
+  if (loadResult.value === null) return { compiled: null, faults: loadResult.faults };
 
-  const bounds = ofCheckout ?? findRevisionBounds(read.value);
-  const { stateFolder = read.value.node.stateFolder } = options;
-  const stored = anywhere ? null : withStored(config, read.value, stateFolder);
-  const written = stored?.state ?? read.value.state;
-  const found = withLookups(resolve(config), written, read.value.node, stateFolder);
-  const loaded = { ...read.value, state: found.state };
-  const ofFiles = isCheckout ? findPresentFileFaults(loaded, bounds) : fileFaults(loaded);
+  const bounds = checkoutBounds ?? findRevisionBounds(loadResult.value);
+  const { stateFolder = loadResult.value.node.stateFolder } = options;
+  const stored = anywhere ? null : withStored(config, loadResult.value, stateFolder);
+  const mergedState = stored?.state ?? loadResult.value.state;
+  const resolved = withLookups(resolve(config), mergedState, loadResult.value.node, stateFolder);
+  const loaded = { ...loadResult.value, state: resolved.state };
+
+  const faultsOfFiles = isCheckout ? findPresentFileFaults(loaded, bounds) : fileFaults(loaded);
   const maps = anywhere ? loaded.state.maps.map((map) => withoutAbsentFiles(map, bounds)) : null;
-  const present = maps === null ? loaded : { ...loaded, state: { ...loaded.state, maps } };
-  const { compiled, faults } = compileLoaded(present, { ...options, bounds });
-  // The files alone are within the budget, or they would not have been loaded.
+  const compilable = maps === null ? loaded : { ...loaded, state: { ...loaded.state, maps } };
+  const { compiled, faults } = compileLoaded(compilable, { ...options, bounds });
+
+  // Loading has checked the signature budget for the files alone. The changes from the store may
+  // exceed it.
   const { variantsMax } = signingOf(loaded.node);
-  const excess = loaded.lacksNode ? [] : budgetFaults(loaded.state, variantsMax, loaded.placeOf);
+  const faultsOfBudget = loaded.lacksNode
+    ? []
+    : budgetFaults(loaded.state, variantsMax, loaded.placeOf);
+
   return {
     compiled: anywhere ? { ...compiled, loaded } : compiled,
     faults: [
-      ...read.faults,
+      ...loadResult.faults,
       ...(stored?.faults ?? []),
-      ...(anywhere ? [] : found.faults),
-      ...excess,
-      ...ofFiles,
-      ...(isCheckout ? [] : expiryFaults(loaded.node, ofFiles)),
+      ...(anywhere ? [] : resolved.faults),
+      ...faultsOfBudget,
+      ...faultsOfFiles,
+      ...(isCheckout ? [] : expiryFaults(loaded.node, faultsOfFiles)),
       ...faults,
     ],
   };
 }
 
 export function compileLoaded(
-  given: Loaded,
+  original: Loaded,
   options: CompileOptions,
 ): { compiled: Compiled; faults: readonly Fault[] } {
   const { atMs = Date.now(), databases, allUp = false, isCheck = false, zoneText } = options;
-  const wanted = databases === undefined ? given : onlySteered(given);
-  const loaded = allUp ? withoutProbes(wanted) : wanted;
+  const selected = databases === undefined ? original : keepSteeredZones(original);
+  const loaded = allUp ? withoutProbes(selected) : selected;
+
   const faults: Fault[] = [];
   const memory = createMemory(loaded.node.limits.tableMiB);
   const publisher = createPublisher(memory);
   const core = createCore();
   const updatesOf = updatesFinder(loaded.node.stateFolder);
   const sources = {
-    store: zoneText ? undefined : storeOf(options.stateFolder ?? loaded.node.stateFolder),
+    store: zoneText ? undefined : findStore(options.stateFolder ?? loaded.node.stateFolder),
     updatesOf,
     isCheck,
     zoneText,
@@ -140,40 +153,49 @@ export function compileLoaded(
     placeOf: loaded.placeOf,
     databases: databases ?? new Map(),
   };
+
   const feed = (first: ControlEvent): void => {
     const queue = [first];
-    // It grows meanwhile. Taking events out at the front would move all others, each time.
+    // The queue grows during the loop. Events are not removed from its front, because each removal
+    // would move all others.
     for (const event of queue) {
       for (const effect of step(core, event)) {
-        append(queue, carryOut(core, publisher, effect, sources, faults));
+        append(queue, runEffect(core, publisher, effect, sources, faults));
       }
     }
   };
+
   const { state } = applyPeriods(loaded.state, atMs);
   const ends = plannedEnds(state, atMs, 0);
   feed({ kind: "configured", now: 0, state, ends, tableInForce: false });
+
+  // ALIAS records are known only from the compiled zones. Their hidden policies are added to the
+  // state afterwards.
   const aliases = createAliases(core, () => publisher.image, 0);
   for (const { zone, waiting } of core.zones.waiting.values()) {
     const refusal = aliases.admit(zone.apex, waiting!.policies);
     if (refusal === null) aliases.touch(zone.apex, waiting!.policies);
     else faults.push(refusal);
   }
-  const stored = storedLookups(options.stateFolder ?? loaded.node.stateFolder);
-  const world = {
-    find: onlyAllowed(stored, state.allowAddresses),
+
+  const findStoredLookup = storedLookups(options.stateFolder ?? loaded.node.stateFolder);
+  const lookupContext = {
+    find: onlyAllowed(findStoredLookup, state.allowAddresses),
     failureOf: () => null,
     nowMs: atMs,
   };
-  const withAliases = (plain: DesiredState) => aliases.expand(plain, world);
+  const withAliases = (plain: DesiredState) => aliases.expand(plain, lookupContext);
+
   // The subnets of regions come from maps that are in the table, so there may be two rounds.
   for (let round = 0; round < 2 && aliases.isOutdated(atMs); round += 1) {
     feed({ kind: "configured", now: 0, state: withAliases(state), ends, tableInForce: false });
   }
-  append(faults, brokenAliases(core, aliases));
+
+  append(faults, findBrokenAliasFaults(core, aliases));
   return { compiled: { loaded, core, memory, publisher, feed, withAliases }, faults };
 }
 
-function brokenAliases({ zones }: ControlCore, aliases: Aliases): Fault[] {
+function findBrokenAliasFaults({ zones }: ControlCore, aliases: Aliases): Fault[] {
   return [...aliases.zones].flatMap(([apex, ids]) => {
     const details = ids.flatMap((id) => {
       const { kind, notes } = aliases.resolved().get(id)!;
@@ -184,8 +206,11 @@ function brokenAliases({ zones }: ControlCore, aliases: Aliases): Fault[] {
   });
 }
 
-/** A user who may not look into the state folder can still check the files. */
-function storeOf(stateFolder: string): StoreJob | undefined {
+/**
+ * Returns undefined if the store is missing or inaccessible, so that a user without access to the
+ * state folder can still check the files.
+ */
+function findStore(stateFolder: string): StoreJob | undefined {
   return sizeOf(join(stateFolder, STORE_FILE)) > 0 ? { stateFolder } : undefined;
 }
 
@@ -195,13 +220,16 @@ interface Sources {
   readonly isCheck: boolean;
   readonly zoneText: Uint8Array | undefined;
   readonly bounds: FileBounds | undefined;
-  /** The core does not know where a map is configured, and its faults are to say so. */
+  /** Gives the faults of a map their place in the configuration, which the core does not know. */
   readonly placeOf: PlaceOf;
   readonly databases: ReadonlyMap<string, string>;
 }
 
-/** One effect, at once; what it reports comes back as events. */
-function carryOut(
+/**
+ * Runs one effect of the core synchronously, and returns its results as events. It appends to
+ * `faults`.
+ */
+function runEffect(
   core: ControlCore,
   publisher: Publisher,
   effect: ControlEffect,
@@ -226,6 +254,7 @@ function carryOut(
       return { kind: "zone-compiled", now: 0, ...result };
     });
   }
+
   if (effect.kind === "compile-map") {
     const place = placeOf(["maps", effect.map.id], "key");
     const map = withDatabases(effect.map, databases);
@@ -233,35 +262,37 @@ function carryOut(
     append(faults, result.faults);
     return [{ kind: "map-compiled", now: 0, ...result }];
   }
+
   if (effect.kind === "write-plans") writePlans(publisher, effect.groups, effect.rows);
   if (effect.kind === "call-again") return [{ kind: "turn-ended", now: 0 }];
   if (effect.kind !== "publish") return [];
-  const done = publishEffect(publisher, effect);
-  if ("epoch" in done) freeMaps(effect);
-  const found = "epoch" in done ? [] : done;
-  append(faults, found);
-  return [{ kind: "publication-done", now: 0, faults: found }];
+
+  const result = publishEffect(publisher, effect);
+  if ("epoch" in result) freeMaps(effect);
+  const publishFaults = "epoch" in result ? [] : result;
+  append(faults, publishFaults);
+  return [{ kind: "publication-done", now: 0, faults: publishFaults }];
 }
 
-function onlySteered(loaded: Loaded): Loaded {
+function keepSteeredZones(loaded: Loaded): Loaded {
   const zones = loaded.state.zones.filter(({ steered }) => steered.length > 0);
   return { ...loaded, state: { ...loaded.state, zones } };
 }
 
-/** What is not probed counts as up. */
+/** An endpoint without probes counts as up. */
 function withoutProbes(loaded: Loaded): Loaded {
   const pools = loaded.state.pools.map((pool) => ({ ...pool, probes: [] }));
   return { ...loaded, state: { ...loaded.state, pools } };
 }
 
 function withDatabases(map: GeoMap, databases: ReadonlyMap<string, string>): GeoMap {
-  const fileOf = (file: string): string => databases.get(file) ?? file;
+  const replaceFile = (file: string): string => databases.get(file) ?? file;
   const { cityFile, countryFile, asnFile } = map;
   return {
     ...map,
-    cityFile: map.isBuiltin ? (databases.get(downloadedFile(map)) ?? "") : fileOf(cityFile),
-    countryFile: fileOf(countryFile),
-    asnFile: fileOf(asnFile),
-    ...(map.feedFiles && { feedFiles: map.feedFiles.map(fileOf) }),
+    cityFile: map.isBuiltin ? (databases.get(downloadedFile(map)) ?? "") : replaceFile(cityFile),
+    countryFile: replaceFile(countryFile),
+    asnFile: replaceFile(asnFile),
+    ...(map.feedFiles && { feedFiles: map.feedFiles.map(replaceFile) }),
   };
 }

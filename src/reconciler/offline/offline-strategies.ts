@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs the operator's own strategies for commands that need no server. They run in the same kind of
- * thread, with the same files and limits, so the results are those of a server.
+ * Runs the operator's strategies (plug-ins that score POPs) for commands that need no server. They
+ * run in the same kind of thread as on a server, with the same files and limits, so the results are
+ * the same.
  *
  * When a strategy fails, a server continues with its last valid scores. These commands report the
  * error instead.
@@ -23,20 +24,26 @@ import type { Compiled } from "./compiled.ts";
 
 type Scores = readonly StrategyAnswer["scores"][];
 
-/** Strategies that are loaded. */
-interface Strategies {
+/** A thread that has loaded the strategies. */
+interface StrategyRunner {
   readonly names: readonly string[];
   score(inputs: readonly StrategyInput[]): Promise<Scores | { readonly error: string }>;
   close(): Promise<void>;
 }
 
 export interface Scorer {
-  /** Has them look at the present state; null if no policy has a strategy. */
+  /**
+   * Runs the strategies on the present state, and feeds their scores to the core. Returns null
+   * unless they fail.
+   */
   score(): Promise<null | { readonly refusal: string }>;
   close(): Promise<void>;
 }
 
-/** The strategies of a compiled configuration; nothing is started before there is a question. */
+/**
+ * Creates the scorer of a compiled configuration. Its thread starts only when there is something to
+ * score.
+ */
 export function createScorer(
   compiled: Compiled,
   now: () => number,
@@ -48,12 +55,14 @@ export function createScorer(
   return {
     async score() {
       const questions = strategyQuestions(core);
-      // Without a folder a server goes by distance, too.
+      // Without a folder of strategies, a server ranks by distance too.
       if (questions.length === 0 || folder === null) return null;
+
       opened ??= openStrategies(folder, answerMs);
       const strategies = await opened;
       const refuse = (error: string) => ({ refusal: `strategies in ${folder}: ${error}` });
       if ("error" in strategies) return refuse(strategies.error);
+
       const scores = await strategies.score(questions);
       if ("error" in scores) return refuse(scores.error);
       compiled.feed({ kind: "scored", now: now(), scores: scoreTable(questions, scores) });
@@ -66,66 +75,77 @@ export function createScorer(
   };
 }
 
-/** For `azimuth check`: what keeps a server from running them. */
+/** For `azimuth check`: returns the faults that would keep a server from running the strategies. */
 export async function strategyFaults({ core, loaded }: Compiled): Promise<readonly Fault[]> {
   const { node, state, placeOf } = loaded;
   const folder = node.strategiesFolder;
-  const wanted = state.policies.filter(({ strategy }) => strategy !== undefined);
-  const refer = (why: (name: string) => string): readonly Fault[] =>
-    wanted.map(({ id, strategy }) => {
+  const policiesWithStrategy = state.policies.filter(({ strategy }) => strategy !== undefined);
+  const createReferenceFaults = (why: (name: string) => string): readonly Fault[] =>
+    policiesWithStrategy.map(({ id, strategy }) => {
       const detail = `policy ${id}: strategy ${strategy} cannot run, because ${why(strategy!)}`;
       return fault("CONFIG_REFERENCE", placeOf(["policies", id, "strategy"]), detail);
     });
-  if (folder === null) return refer(() => "node.strategies is not set");
+
+  if (folder === null) return createReferenceFaults(() => "node.strategies is not set");
   if (strategyFiles(folder).files.length === 0) {
-    return refer(() => `there are no strategies in ${folder}`);
+    return createReferenceFaults(() => `there are no strategies in ${folder}`);
   }
+
   const strategies = await openStrategies(folder, STRATEGY_ANSWER_MS);
-  const failed = (error: string): readonly Fault[] => [
+  const createFailureFaults = (error: string): readonly Fault[] => [
     fault("CONFIG_STRATEGY", placeOf(["node", "strategies"]), `${folder}: ${error}`),
   ];
-  if ("error" in strategies) return failed(strategies.error);
+  if ("error" in strategies) return createFailureFaults(strategies.error);
+
   try {
     const { names } = strategies;
-    const unknown = refer(
+    const unknown = createReferenceFaults(
       (name) => `${folder} has no strategy of that name${suggestionText(name, names)}`,
     );
-    const missing = unknown.filter((_, i) => !names.includes(wanted[i]!.strategy!));
+    const missing = unknown.filter((_, i) => !names.includes(policiesWithStrategy[i]!.strategy!));
     if (missing.length > 0) return missing;
+
     const scores = await strategies.score(strategyQuestions(core));
-    return "error" in scores ? failed(scores.error) : [];
+    return "error" in scores ? createFailureFaults(scores.error) : [];
   } finally {
     await strategies.close();
   }
 }
 
-/** Loads the strategies of a folder; an error if a server would put them aside. */
+/**
+ * Loads the strategies of a folder in a new thread. Returns an error if a server would reject them.
+ */
 async function openStrategies(
   folder: string,
   answerMs: number,
-): Promise<Strategies | { readonly error: string }> {
+): Promise<StrategyRunner | { readonly error: string }> {
   const { files } = strategyFiles(folder);
   const worker = startStrategyThread(threadEntries().strategy, files);
   const close = async (): Promise<void> => void (await worker.terminate());
-  const loaded = await reportOf(worker, answerMs);
+
+  const loaded = await awaitReport(worker, answerMs);
   if (loaded.kind !== "loaded") {
     await close();
     return { error: loaded.kind === "failed" ? loaded.error : "it did not load" };
   }
+
   return {
     names: loaded.names,
     close,
     async score(inputs) {
       worker.postMessage(inputs);
-      const report = await reportOf(worker, answerMs);
-      if (report.kind === "scored") return scoresOf(inputs, report.answers);
+      const report = await awaitReport(worker, answerMs);
+      if (report.kind === "scored") return extractScores(inputs, report.answers);
       return { error: report.kind === "failed" ? report.error : "it did not answer" };
     },
   };
 }
 
-/** An error for a later pool refuses nothing: the scorer then orders its POPs. */
-function scoresOf(
+/**
+ * Returns the scores, or the first error. An error for an overflow pool is ignored, because the
+ * built-in scorer then orders its POPs.
+ */
+function extractScores(
   inputs: readonly StrategyInput[],
   answers: readonly StrategyAnswer[],
 ): Scores | { readonly error: string } {
@@ -133,8 +153,11 @@ function scoresOf(
   return failed === undefined ? answers.map(({ scores }) => scores) : { error: failed.error! };
 }
 
-/** What the thread says next. */
-function reportOf(worker: Worker, answerMs: number): Promise<StrategyReport> {
+/**
+ * Waits for the next message of the thread. An error, an exit or a timeout becomes a `failed`
+ * report.
+ */
+function awaitReport(worker: Worker, answerMs: number): Promise<StrategyReport> {
   const { promise, resolve } = Promise.withResolvers<StrategyReport>();
   const fail = (error: string): void => resolve({ kind: "failed", error });
   const timer = setTimeout(() => fail(`no answer within ${answerMs} ms`), answerMs);

@@ -35,20 +35,25 @@ import { createScorer, strategyFaults } from "./offline-strategies.ts";
 import type { SigningReport } from "./signing-check.ts";
 import { namesToBeSigned } from "./to-be-signed.ts";
 
-/** What was found in a configuration and everything that it names. */
+/** The result of checking a configuration and all files that it names. */
 export interface CheckReport {
   readonly faults: readonly Fault[];
-  /** How many there are of what, in order: `{ zones: 3, policies: 2 }`. Plural nouns as keys. */
+  /** Counts in the order of printing, with plural nouns as keys: `{ zones: 3, policies: 2 }`. */
   readonly summary: Readonly<Record<string, number>>;
-  /** Not given: no zone is to be signed. */
+  /** Absent if no zone is to be signed. */
   readonly signing?: SigningReport;
   /** Maps with one point for each country, for which the built-in database would be better. */
   readonly coarseMaps?: readonly string[];
-  /** Of a checkout: the files and options that it names, and that are not on this machine. */
+  /**
+   * For a checkout: the files and options that it names and that cannot be checked on this machine.
+   */
   readonly leftToServers?: readonly string[];
 }
 
-/** What came of compiling: the file that was written, or null if faults kept it from being. */
+/**
+ * The result of `azimuth compile`. `written` is null if errors prevented the file from being
+ * written.
+ */
 export interface CompileReport {
   readonly faults: readonly Fault[];
   readonly written: null | {
@@ -59,7 +64,10 @@ export interface CompileReport {
   };
 }
 
-/** `azimuth check`: everything that a server would read, all faults at once. `anywhere`: of a checkout. */
+/**
+ * `azimuth check`: reads everything that a server would read, and reports all faults at once.
+ * `anywhere` is set for a checkout, whose servers are on other machines.
+ */
 export async function checkConfig(
   config: string,
   anywhere = false,
@@ -67,14 +75,19 @@ export async function checkConfig(
 ): Promise<CheckReport> {
   const bounds = findCheckoutBounds(config, distrust);
   const { compiled, faults } = compileAll(config, { anywhere, bounds, isCheck: true });
-  if (compiled === null) return { faults: faults.map(refuse), summary: {} };
+  if (compiled === null) return { faults: faults.map(promoteToError), summary: {} };
+
   const { loaded } = compiled;
   const { state, placeOf } = loaded;
-  // Advice on the regions of a stand-in would be wrong.
-  const lacking = anywhere ? state.maps.filter((map) => lacksMapFiles(map, bounds)) : [];
-  const standIns = new Set(lacking.map(({ id }) => id));
-  const maps = new Map([...compiled.core.maps].filter(([id]) => !standIns.has(id)));
-  // Only the servers know whether their limit is higher.
+
+  // The built-in database replaces a missing one. Advice on the regions of such a map would be
+  // wrong.
+  const incompleteMaps = anywhere ? state.maps.filter((map) => lacksMapFiles(map, bounds)) : [];
+  const incompleteMapIds = new Set(incompleteMaps.map(({ id }) => id));
+  const maps = new Map([...compiled.core.maps].filter(([id]) => !incompleteMapIds.has(id)));
+
+  // Without a `node` section the default limit applies, and only the servers know whether theirs is
+  // higher. Signing is not tried then.
   const isOverBudget =
     loaded.lacksNode && budgetOf(state).signatures > signingOf(loaded.node).variantsMax;
   const toSign = isOverBudget ? [] : state.zones.filter(isToBeSigned);
@@ -82,11 +95,13 @@ export async function checkConfig(
     toSign.length === 0
       ? null
       : (await import("./signing-check.ts")).checkSigning(compiled, toSign);
+
   const { strategiesFolder } = loaded.node;
   // Loading a strategy runs it, with all the rights of this command.
   const skipsStrategies = bounds !== undefined || (anywhere && !hasStrategies(loaded));
-  const ofStrategies = skipsStrategies ? [] : await strategyFaults(compiled);
-  const ownFaults = [...faults, ...(signing?.faults ?? []), ...ofStrategies];
+  const faultsOfStrategies = skipsStrategies ? [] : await strategyFaults(compiled);
+  const allFaults = [...faults, ...(signing?.faults ?? []), ...faultsOfStrategies];
+
   const coarseMaps = state.maps
     .filter(
       ({ isRouted, granularity, cityFile, countryFile }) =>
@@ -98,7 +113,7 @@ export async function checkConfig(
     ...(anywhere && { leftToServers: listLeftToServers(loaded, bounds) }),
     ...(!anywhere && skipsStrategies && strategiesFolder && { leftToServers: [strategiesFolder] }),
     ...(signing && { signing: signing.report }),
-    faults: [...ownFaults.map(refuse), ...adviceOn(state, maps, placeOf).toSorted(byPlace)],
+    faults: [...allFaults.map(promoteToError), ...adviceOn(state, maps, placeOf).toSorted(byPlace)],
     summary: {
       zones: state.zones.length,
       pools: state.pools.length,
@@ -110,8 +125,8 @@ export async function checkConfig(
 }
 
 /**
- * A server must start with what a released version has served, so to servers these are warnings.
- * A check is the time to mend them, so here they are errors.
+ * These findings are only warnings on a server, which must start with any configuration that a
+ * released version has served. A check is the time to correct them, so here they are errors.
  */
 const ERRORS_OF_CHECK: Partial<Record<Fault["key"], Fault["key"]>> = {
   CONFIG_COUNTRY_UNKNOWN: "CONFIG_COUNTRY",
@@ -119,31 +134,40 @@ const ERRORS_OF_CHECK: Partial<Record<Fault["key"], Fault["key"]>> = {
   SECRET_FILE_INCOMPLETE: "SECRET_FILE",
 };
 
-function refuse(found: Fault): Fault {
-  return { ...found, key: ERRORS_OF_CHECK[found.key] ?? found.key };
+function promoteToError(finding: Fault): Fault {
+  return { ...finding, key: ERRORS_OF_CHECK[finding.key] ?? finding.key };
 }
 
 /**
- * `azimuth compile`: the saved table that a server would start from, in its state folder unless
- * `wanted` names a file or another folder.
+ * `azimuth compile`: writes the saved table that a server would start from. It goes into the state
+ * folder, unless `output` names a file or another folder.
  */
-export async function compileConfig(config: string, wanted: string | null): Promise<CompileReport> {
+export async function compileConfig(config: string, output: string | null): Promise<CompileReport> {
   const { compiled, faults } = compileAll(config, { served: true });
   if (compiled === null || hasError(faults)) return { faults, written: null };
+
   const { publisher, loaded } = compiled;
-  refuseSigned(loaded);
-  const out = wanted === null ? ownTable(loaded.node.stateFolder) : fileAt(resolve(wanted));
-  const octets = (await saveTable(out, publisher, Math.floor(Date.now() / 1000)))?.octets ?? 0;
-  if (octets > 0 && dirname(out) === loaded.node.stateFolder) giveToOwner(out);
+  refuseSignedZones(loaded);
+
+  const file =
+    output === null
+      ? prepareSavedTablePath(loaded.node.stateFolder)
+      : resolveOutputFile(resolve(output));
+  const octets = (await saveTable(file, publisher, Math.floor(Date.now() / 1000)))?.octets ?? 0;
+  if (octets > 0 && dirname(file) === loaded.node.stateFolder) chownToFolderOwner(file);
+
   const digest = publisher.image.directory?.digest;
   return {
     faults,
-    written: { file: out, octets, digest: digest === undefined ? "" : digestText(digest) },
+    written: { file, octets, digest: digest === undefined ? "" : digestText(digest) },
   };
 }
 
-/** The table would have such zones without signatures, and validators would reject them. */
-function refuseSigned({ node, state }: Loaded): void {
+/**
+ * Throws if the server signs zones. The table would hold them without signatures, and validators
+ * would reject them.
+ */
+function refuseSignedZones({ node, state }: Loaded): void {
   const hasKeys = existsSync(join(node.stateFolder, KEYS_FOLDER));
   if (!hasKeys && !state.zones.some(isToBeSigned)) return;
   const text =
@@ -152,30 +176,34 @@ function refuseSigned({ node, state }: Loaded): void {
 }
 
 /** A file that root writes into the state folder must be readable for the user of the server. */
-function giveToOwner(file: string): void {
+function chownToFolderOwner(file: string): void {
   const { uid, gid } = statSync(dirname(file));
   if (process.geteuid?.() === 0 && uid !== 0) lchownSync(file, uid, gid);
 }
 
-/** The saved table of a server that does not run. */
-function ownTable(folder: string): string {
+/**
+ * Creates the state folder, and returns the path of its saved table. Throws if a server is using
+ * the folder.
+ */
+function prepareSavedTablePath(folder: string): string {
   const pid = serverIn(folder);
   if (pid !== null) {
     const text = `process ${pid} is a server that uses ${folder} and saves its own table there; stop it, or give another file with --output`;
-    // A code makes it a refusal and no defect of the program; the system's own have other words.
+    // The code marks the error as a refusal and not as a bug. It differs from all codes of the
+    // operating system.
     throw Object.assign(new Error(text), { code: "STATE_IN_USE" });
   }
   makeFolder(folder, 0o700);
   return join(folder, SAVED_TABLE_NAME);
 }
 
-/** The name that a server looks for, if a folder is meant. */
-function fileAt(path: string): string {
+/** If `path` is a folder, appends the file name that a server looks for. */
+function resolveOutputFile(path: string): string {
   const isFolder = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
   return isFolder ? join(path, SAVED_TABLE_NAME) : path;
 }
 
-/** By then a server goes by the scores of its strategies. Milliseconds. */
+/** After this time, a server steers by the scores of its strategies. */
 const SCORED_AFTER_MS = 10_000;
 
 /** `azimuth explain --offline`. */
@@ -190,20 +218,24 @@ export async function explainConfig(
     allUp: atMs !== undefined,
   });
   if (compiled === null) return { error: `${config} has errors`, faults };
+
   const scorer = createScorer(compiled, () => 0);
   const refused = await scorer.score();
   await scorer.close();
   if (refused !== null) return { error: refused.refusal };
+
   compiled.feed({ kind: "tick", now: SCORED_AFTER_MS });
   const { memory, core, loaded } = compiled;
   const signed = namesToBeSigned(loaded.state.zones);
-  const story = createExplainer(memory, core, loaded.node.udpPayloadSizeMax, signed).explain(query);
-  return "error" in story ? story : { ...story, ...lookupWarnings(faults) };
+  const explanation = createExplainer(memory, core, loaded.node.udpPayloadSizeMax, signed).explain(
+    query,
+  );
+  return "error" in explanation ? explanation : { ...explanation, ...lookupWarnings(faults) };
 }
 
 /**
- * `azimuth explain --at`: the answer of a server at a time whose table is still kept; or in the future, if
- * everything works then.
+ * `azimuth explain --at`: explains the answer at a past time, from a saved table of that time. For
+ * a future time, it uses the configuration and assumes that all endpoints are up.
  */
 export async function explainPast(
   config: string,
@@ -211,20 +243,25 @@ export async function explainPast(
   atMs: number,
 ): Promise<ExplainDocument | Refusal> {
   if (atMs > Date.now()) return explainConfig(config, query, atMs);
+
   const { value, faults } = loadConfig(resolve(config), { defaultCountryFile: "" });
   const node = value?.node ?? salvageNode(config);
   if (node === null) return { error: `${config} has errors`, faults };
+
   const atSecs = Math.floor(atMs / 1000);
-  const earlier = tableAt(node.stateFolder, atSecs);
-  if (earlier === null) {
+  const savedTable = tableAt(node.stateFolder, atSecs);
+  if (savedTable === null) {
     const oldest = earlierTables(node.stateFolder).at(-1);
     const since = oldest && new Date(oldest.savedAtSecs * 1000).toISOString();
-    const what = since === undefined ? "there are none" : `the oldest is from ${since}`;
-    return { error: `no saved table from that time exists in ${node.stateFolder}: ${what}` };
+    const available = since === undefined ? "there are none" : `the oldest is from ${since}`;
+    return { error: `no saved table from that time exists in ${node.stateFolder}: ${available}` };
   }
-  const memory = createMemory(Math.max(node.limits.tableMiB, Math.ceil(earlier.octets / 2 ** 20)));
-  const { header, ...read } = readTableFile(memory, earlier.file, atSecs);
-  if (header === null) return { error: `${earlier.file} cannot be read`, ...read };
+
+  const memory = createMemory(
+    Math.max(node.limits.tableMiB, Math.ceil(savedTable.octets / 2 ** 20)),
+  );
+  const { header, ...read } = readTableFile(memory, savedTable.file, atSecs);
+  if (header === null) return { error: `${savedTable.file} cannot be read`, ...read };
   publishTable(memory, header);
   return createExplainer(memory, null, node.udpPayloadSizeMax).explain(query);
 }

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What `azimuth check` says of zones that are to be signed: what they cost, and what is wrong with them.
+ * The part of `azimuth check` for zones that are to be signed: it reports their cost in signatures,
+ * memory and time, and their faults.
  *
- * Each goes through the real signer, with blank signatures of the real size. So the figures and the
- * findings are those of a server, and no key is read.
+ * Each zone goes through the real signing code, with blank signatures of the real size. So the
+ * figures and findings are those of a server, and no key is read.
  */
 import { createHash } from "node:crypto";
 import { type Fault, fault } from "../../base/common/faults.ts";
@@ -28,10 +29,10 @@ import { servedSource, signingFindings } from "../review/signing.ts";
 import { createZoneTree } from "../review/zone-tree.ts";
 import type { Compiled } from "./compiled.ts";
 
-/** For one key; a rollover of the algorithm needs all of it twice. */
+/** The cost of signing a zone with one key. An algorithm rollover doubles it. */
 export interface SigningCost {
   readonly signatures: number;
-  /** Octets of the table, beside those of the zone without signatures. */
+  /** The octets of the table that are needed in addition to the unsigned zone. */
   readonly bytes: number;
   /** An estimate of the processor time for all signatures. */
   readonly seconds: number;
@@ -41,8 +42,9 @@ export interface ZoneBudget {
   readonly zone: string;
   /** Null if it has no data yet, or cannot be signed. */
   readonly cost: SigningCost | null;
-  /** The part of its signatures that counts for `variantsMax`. */
+  /** The signatures of steered answers. Only these count against `variantsMax`. */
   readonly steeredSignatures: number;
+  /** The largest contributions to `steeredSignatures`. */
   readonly largestTerms: readonly BudgetTerm[];
   readonly bundledPolicies: readonly string[];
 }
@@ -62,17 +64,20 @@ export function checkSigning(
   const { image } = compiled.publisher;
   const { variantsMax } = signingOf(node);
   const faults: Fault[] = [];
-  const blanks = new Map<number, Blank>();
+  const blankSigners = new Map<number, BlankSigner>();
   const placeOfZone = ({ file }: Zone): Fault["place"] =>
     file === "" ? placeOf(["zones"], "key") : { file, line: 0, column: 0 };
-  const costOf = (zone: Zone, policy: SigningPolicy): SigningCost | null => {
+
+  const measureSigningCost = (zone: Zone, policy: SigningPolicy): SigningCost | null => {
     const entry = findZone(image, nameFromText(zone.apex)!);
     const header = entry && readZoneHeader(image.views, entry.header.ref);
     if (entry === null || header === null || header.negativeSoa.length === 0) return null;
+
     const inForce = { views: image.views, header, policies: entry.policies };
     const { algorithm = DEFAULT_ALGORITHM } = policy;
-    const { key, signer } = blanks.get(algorithm) ?? makeBlank(algorithm);
-    blanks.set(algorithm, { key, signer });
+    const { key, signer } = blankSigners.get(algorithm) ?? createBlankSigner(algorithm);
+    blankSigners.set(algorithm, { key, signer });
+
     const spec = specOf(firstState(policy, [key], 0));
     const tools = { signer, digest: sha256, createHash };
     const input = { inForce, source: null, spec, states: [state], nowSecs: 0, variantsMax };
@@ -81,41 +86,49 @@ export function checkSigning(
       tools,
     );
     const signed = finish((work) => work.parts.map((_, part) => signPart(work, part, tools)));
-    for (const one of signed.faults) faults.push({ ...one, place: placeOfZone(zone) });
+
+    for (const finding of signed.faults) faults.push({ ...finding, place: placeOfZone(zone) });
     if (signed.value === null) return null;
+
     const { shards, denial, signing } = signed.value;
     const signatures = signing!.made ?? 0;
-    const bytes = denial.segments.reduce((sum, one) => sum + one.octets.length, shards.at.at(-1)!);
+    const bytes = denial.segments.reduce(
+      (sum, segment) => sum + segment.octets.length,
+      shards.at.at(-1)!,
+    );
     return { signatures, bytes, seconds: (signatures * signingCost([key])) / 1e6 };
   };
+
   const budgets = zones.map((zone): ZoneBudget => {
     const terms = termsOf(state, zone);
     const policies = [...new Set(terms.map(({ policy }) => policy))].sort();
     return {
       zone: zone.apex,
-      cost: costOf(zone, zone.dnssec as SigningPolicy),
+      cost: measureSigningCost(zone, zone.dnssec as SigningPolicy),
       steeredSignatures: terms.reduce((sum, { signatures }) => sum + signatures, 0),
       largestTerms: terms.slice(0, TERMS_MAX),
       bundledPolicies: policies.filter((policy) => isBundledPolicy(state, policy)),
     };
   });
+
   const childZones = createZoneTree();
   for (const zone of state.zones.filter(isSigned)) {
     const source = servedSource(image.views, image.directory?.ref ?? 0, zone.apex);
     const signed = withChildren(state, zone, childZones);
-    for (const one of signingFindings(signed, source, placeOfZone(zone))) faults.push(one);
+    for (const finding of signingFindings(signed, source, placeOfZone(zone))) faults.push(finding);
   }
-  faults.push(...roomFaults(compiled, budgets));
+
+  faults.push(...checkTableRoom(compiled, budgets));
   return { report: { variantsMax, zones: budgets }, faults };
 }
 
 /** A key, and a signer whose signatures have the size of that key's. */
-interface Blank {
+interface BlankSigner {
   readonly key: PublicKey;
   readonly signer: Signer;
 }
 
-function makeBlank(algorithm: number): Blank {
+function createBlankSigner(algorithm: number): BlankSigner {
   const { key, pkcs8 } = generateKey(algorithm, FLAGS_KSK);
   const sample = { octets: new Uint8Array(1), ends: Uint32Array.of(1) };
   const { length } = createSigner(new Map([[key.id, pkcs8]])).sign(key, sample);
@@ -123,12 +136,13 @@ function makeBlank(algorithm: number): Blank {
   return { key, signer: { sign, verify: () => true } };
 }
 
-function roomFaults({ loaded, publisher }: Compiled, budgets: readonly ZoneBudget[]): Fault[] {
+function checkTableRoom({ loaded, publisher }: Compiled, budgets: readonly ZoneBudget[]): Fault[] {
   const { total, free } = arenaUse(publisher.image.arena);
   const neededMiB =
     budgets.reduce((sum, { cost }) => sum + (cost?.bytes ?? 0), total - free) / 2 ** 20;
   const { tableMiB } = loaded.node.limits;
   if (neededMiB <= tableMiB) return [];
+
   const detail = `with their signatures the zones need ${Math.ceil(neededMiB)} MiB, but node.limits.tableMiB is ${tableMiB}`;
   return [fault("TABLE_FULL", loaded.placeOf(["node", "limits", "tableMiB"]), detail)];
 }
