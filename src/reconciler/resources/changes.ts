@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Makes or tries changes of steering resources. It is imported at the first one. */
+/**
+ * Carries out changes of steering resources (POPs, pools, policies and so on) for the API.
+ * `prepare` checks a change and builds its transaction, `change` also commits it, and `dryRun` only
+ * reports its effects. The module is imported at the first change.
+ */
 
 import { listText } from "../../base/common/list-text.ts";
 import { attempts } from "../../base/system/attempts.ts";
@@ -41,23 +45,26 @@ import {
   refused,
 } from "./types.ts";
 
-type Method<T> = (
+type ChangeMethod<T> = (
   changes: readonly ResourceChange[],
   options?: ChangeOptions,
 ) => Promise<T | Refused>;
 
 export interface Changes {
   /** Commits nothing. The result is for `host.store.commit`, or for `also` of a change of a zone. */
-  readonly prepare: Method<PreparedChange>;
+  readonly prepare: ChangeMethod<PreparedChange>;
   /** Resolves when the change is served. */
-  readonly change: Method<Changed>;
-  readonly dryRun: Method<DryRun>;
+  readonly change: ChangeMethod<Changed>;
+  readonly dryRun: ChangeMethod<DryRun>;
 }
 
 export interface ChangesOptions {
-  /** Null if the configuration in force does not have the written form. */
+  /**
+   * Returns the state that a change is checked against, or null if the configuration in force lacks
+   * its written form.
+   */
   present(): Present | null;
-  /** Resolves when the next rows of steering have come from the store. */
+  /** Resolves when the store next delivers steering rows. */
   nextRows(): Promise<void>;
   readonly stop: AbortSignal;
 }
@@ -65,86 +72,108 @@ export interface ChangesOptions {
 export function createChanges(host: Host, { present, nextRows, stop }: ChangesOptions): Changes {
   const { store, data } = host;
   const inTurn = createTurns();
+
   const prepare = (
     changes: readonly ResourceChange[],
     options: ChangeOptions = {},
   ): (Checked & PreparedChange) | Refused => {
-    const now = present();
-    if (now === null) return refused(503, `Nothing can be changed: ${NOT_COMBINED}.`);
+    const current = present();
+    if (current === null) return refused(503, `Nothing can be changed: ${NOT_COMBINED}.`);
+
     const refusesHarm = host.configuration.state.loaded.node.requireForce === true;
-    const checked = prepareWithOrphans({ ...now, expand: host.composer.preview }, changes, {
+    const checked = prepareWithOrphans({ ...current, expand: host.composer.preview }, changes, {
       ...options,
       refusesHarm,
     });
     if ("refusal" in checked) return checked;
+
     const shortage = explainSteeringShortage(...checked.states);
     if (shortage !== null)
       return refused(422, `Nothing has changed: to plan the policies, ${shortage}.`);
-    const revision = data.node.cluster ? { revision: now.revision ?? 0 } : {};
-    const isKept = checked.writes.length > 0 || options.author?.undoes !== undefined;
-    const { exportNumber = 0, exportPoint } = now.merged.files.state;
-    const resources = formerResources(now, checked);
+
+    const revision = data.node.cluster ? { revision: current.revision ?? 0 } : {};
+    const needsHistory = checked.writes.length > 0 || options.author?.undoes !== undefined;
+    const { exportNumber = 0, exportPoint } = current.merged.files.state;
+    const resources = listFormerResources(current, checked);
     const entry = { by: "", ...options.author, exportNumber, exportPoint, resources };
-    const history = isKept ? [pendingEntry(entry)] : [];
+    const history = needsHistory ? [pendingEntry(entry)] : [];
+
     return {
       ...checked,
       warnings: [
         ...checked.warnings,
         ...warnOfFailedMaps(host, checked),
         // With `replacesRecords` the same transaction may give a name records.
-        ...(options.replacesRecords ? [] : stranded(host, checked)),
+        ...(options.replacesRecords ? [] : warnOfLostTargets(host, checked)),
       ],
       writes: [...checked.writes, ...history],
       base: store.head().version,
       ...revision,
     };
   };
+
   return {
     async prepare(changes, options) {
       const prepared = prepare(changes, options);
-      return "refusal" in prepared ? prepared : withLostNames(host, prepared.states, prepared);
+      return "refusal" in prepared ? prepared : addRolloutWarnings(host, prepared.states, prepared);
     },
-    // Any two changes conflict, so each begins when the one before it is stored.
+    // Any two changes conflict, so each begins only when the previous one is stored.
     change: (changes, options) =>
       new Promise((resolve) => {
         void inTurn("change", async () => {
           let states: Checked["states"] | undefined;
-          const again = () => {
+          const prepareAgain = () => {
             const prepared = prepare(changes, options);
             if (!("refusal" in prepared)) states = prepared.states;
             return prepared;
           };
-          const done = options?.replacesRecords
-            ? commitReplacing(host, changes, again, () => commit(host, again, present))
-            : commit(host, again, present);
+
+          const committing = options?.replacesRecords
+            ? commitReplacing(host, changes, prepareAgain, () =>
+                commitChange(host, prepareAgain, present),
+              )
+            : commitChange(host, prepareAgain, present);
           resolve(
-            done.then(async (made) =>
-              "refusal" in made
-                ? made
-                : raiseSerials(host, states!, await withLostNames(host, states!, made, true)),
+            committing.then(async (result) =>
+              "refusal" in result
+                ? result
+                : raiseSerials(
+                    host,
+                    states!,
+                    await addRolloutWarnings(host, states!, result, true),
+                  ),
             ),
           );
-          await Promise.race([done, nextRows()]).catch(() => {});
+
+          await Promise.race([committing, nextRows()]).catch(() => {});
         });
       }),
     async dryRun(changes, options) {
       let states: Checked["states"] | undefined;
-      const tried = await inTurn("dry run", async () => {
+      const result = await inTurn("dry run", async () => {
         store.poll();
         const prepared = prepare(changes, options);
         if ("refusal" in prepared) return prepared;
         states = prepared.states;
-        const deleted = options?.replacesRecords ? inTheWay(host, changes, prepared) : [];
-        const warnings = [...prepared.warnings, ...deleted.map(describeReplacement)];
-        const checked = await withLostNames(host, prepared.states, { ...prepared, warnings });
+
+        const replacedZones = options?.replacesRecords
+          ? listReplacedRecords(host, changes, prepared)
+          : [];
+        const warnings = [...prepared.warnings, ...replacedZones.map(describeReplacement)];
+        const checked = await addRolloutWarnings(host, prepared.states, { ...prepared, warnings });
         return tryChange(host, checked, stop, options?.shownPolicy);
       });
-      // Outside the turn, so that a silent machine does not hold up other previews.
-      return "refusal" in tried ? tried : withTriedProbes(host, tried, states!, options);
+      // The probes run outside the turn, so that an endpoint that does not answer delays no other
+      // dry run.
+      return "refusal" in result ? result : withTriedProbes(host, result, states!, options);
     },
   };
 }
 
+/**
+ * With `prunes`, a first pass finds the resources that the change leaves unused, and a second one
+ * deletes them too.
+ */
 function prepareWithOrphans(
   present: Present,
   changes: readonly ResourceChange[],
@@ -152,16 +181,17 @@ function prepareWithOrphans(
 ): Checked | Refused {
   if (!options.prunes) return prepareChange(present, changes, options);
 
-  const alone = prepareChange(present, changes, { ...options, force: true });
-  if ("refusal" in alone) return alone;
+  const unpruned = prepareChange(present, changes, { ...options, force: true });
+  if ("refusal" in unpruned) return unpruned;
 
-  const orphans = listOrphans(alone.states, changes, options.role ?? "operate");
+  const orphans = listOrphans(unpruned.states, changes, options.role ?? "operate");
   return prepareChange(present, [...changes, ...orphans], options);
 }
 
+/** Sends the new probes of a change once, and adds their results to the dry run. */
 async function withTriedProbes(
   { log, services }: Host,
-  tried: DryRun,
+  dryRun: DryRun,
   states: Checked["states"],
   { role = "operate", author }: ChangeOptions = {},
 ): Promise<DryRun> {
@@ -170,39 +200,49 @@ async function withTriedProbes(
     outcome === "untried" ? [] : address,
   );
   if (addresses.length > 0) log.info({ by: author?.by, addresses }, "a dry run has sent probes");
-  if (failing.size === 0) return probes.length === 0 ? tried : { ...tried, probes };
+  if (failing.size === 0) return probes.length === 0 ? dryRun : { ...dryRun, probes };
 
-  // The first prediction took these machines for healthy.
-  const { impact: _, ...rest } = tried;
+  // The first prediction assumed that these endpoints are healthy, so it is repeated.
+  const { impact: _, ...rest } = dryRun;
   const predicted = await services.get(impactService).predict({ states, tried: failing });
-  const warnings = [...new Set([...tried.warnings, ...predicted.warnings])];
+  const warnings = [...new Set([...dryRun.warnings, ...predicted.warnings])];
   return { ...rest, ...predicted, warnings, probes };
 }
 
-/** Warns of the steered names that the zones of a staged revision have no place for. */
-async function withLostNames<T extends Pick<Changed, "resources" | "warnings">>(
+/**
+ * Adds warnings for the steered names that the staged revision will not serve. `isCommitted` is
+ * false for a change that is only prepared.
+ */
+async function addRolloutWarnings<T extends Pick<Changed, "resources" | "warnings">>(
   { rollout }: Host,
   [, after]: Checked["states"],
-  made: T,
-  isMade = false,
+  result: T,
+  isCommitted = false,
 ): Promise<T> {
-  const names = made.resources.filter(({ kind }) => kind === "names");
-  const warnings = [...made.warnings];
-  for (const [apex, own] of Map.groupBy(names, ({ parent }) => parent)) {
-    const typesOf = (owner: string): ChangedType[] =>
+  const names = result.resources.filter(({ kind }) => kind === "names");
+  const warnings = [...result.warnings];
+  for (const [apex, zoneNames] of Map.groupBy(names, ({ parent }) => parent)) {
+    const listSteeredTypes = (owner: string): ChangedType[] =>
       steeredTypes(zoneAt(after, apex), owner).map((type) => ({ owner, type, change: "steer" }));
     warnings.push(
-      ...(await rollout.losses(apex, () => own.flatMap(({ id }) => typesOf(id)), isMade)),
+      ...(await rollout.losses(
+        apex,
+        () => zoneNames.flatMap(({ id }) => listSteeredTypes(id)),
+        isCommitted,
+      )),
     );
   }
-  return { ...made, warnings };
+  return { ...result, warnings };
 }
 
-/** Such a policy is served, but a map that has never had its database puts all clients into one region. */
+/**
+ * Warns of changed policies whose map has failed to compile. Such a policy is served, but a map
+ * that has never had its database puts all clients into one region.
+ */
 function warnOfFailedMaps({ loop }: Host, { resources, states: [, after] }: Checked): string[] {
-  const changed = (kind: string) =>
-    new Set(resources.filter((one) => one.kind === kind).map(({ id }) => id));
-  const [policies, maps] = [changed("policies"), changed("maps")];
+  const listChangedIds = (kind: string) =>
+    new Set(resources.filter((resource) => resource.kind === kind).map(({ id }) => id));
+  const [policies, maps] = [listChangedIds("policies"), listChangedIds("maps")];
 
   return [...policies].sort().flatMap((id) => {
     const map = resourceOf(after.policies, id)?.map;
@@ -214,7 +254,8 @@ function warnOfFailedMaps({ loop }: Host, { resources, states: [, after] }: Chec
   });
 }
 
-function stranded(
+/** Warns of ALIAS and CNAME records that point to steered names which the change removes. */
+function warnOfLostTargets(
   host: Host,
   { states: [before], steered: changed, resources }: Checked,
 ): string[] {
@@ -229,7 +270,8 @@ function stranded(
   ];
 }
 
-function formerResources({ merged }: Present, { resources }: Checked): FormerResource[] {
+/** Returns the values before the change, which the history keeps for an undo. */
+function listFormerResources({ merged }: Present, { resources }: Checked): FormerResource[] {
   return resources.map((after) => {
     const { kind, parent, id, value, note } = resourceIn(merged, after);
     const inFiles = valueIn(merged.files, after);
@@ -238,6 +280,9 @@ function formerResources({ merged }: Present, { resources }: Checked): FormerRes
   });
 }
 
+/**
+ * Runs the two comparisons of a dry run: the impact on traffic, and the answers that clients get.
+ */
 async function tryChange(
   { configuration, entries, services }: Host,
   { resources, warnings, states }: Checked,
@@ -246,7 +291,8 @@ async function tryChange(
 ): Promise<DryRun | Refused> {
   const job = trialJob(configuration.state.loaded.node, states);
   const predicting = services.get(impactService).predict({ states });
-  // Each of the two has a thread, with a copy of the maps.
+  // Each comparison has a thread with its own copy of the maps. If memory is tight, they run one
+  // after the other.
   if (isMemoryTight()) await predicting;
   const [predicted, report] = await Promise.all([
     predicting,
@@ -255,77 +301,94 @@ async function tryChange(
   if (report !== null && "error" in report) {
     return refused(503, `The dry run failed: ${report.error}.`);
   }
-  const rest = job?.leftOut ? [`${job.leftOut} more names were not compared`] : [];
+  const omittedWarnings = job?.leftOut ? [`${job.leftOut} more names were not compared`] : [];
   return {
     ...predicted,
     resources,
-    warnings: [...warnings, ...rest, ...predicted.warnings],
+    warnings: [...warnings, ...omittedWarnings, ...predicted.warnings],
     report,
   };
 }
 
 type Prepare = () => PreparedChange | Refused;
 
-async function commit(
+/**
+ * Commits a change and waits until it is served. The store calls `prepare` again after each
+ * conflict.
+ */
+async function commitChange(
   host: Host,
   prepare: Prepare,
   present: ChangesOptions["present"],
 ): Promise<Changed | Refused> {
   const { store, data } = host;
-  let last: PreparedChange | undefined;
-  let repeated: readonly Row[] = [];
+  let lastPrepared: PreparedChange | undefined;
+  // If the change writes nothing, these are the stored rows that it repeats. The reply reports
+  // whether they are served.
+  let unchangedRows: readonly Row[] = [];
+
   const result = await store.commit<Refused | null>(() => {
     const prepared = prepare();
     if ("refusal" in prepared) return { declined: prepared };
-    last = prepared;
+    lastPrepared = prepared;
+
     const { reads, revision } = prepared;
     const writes = withHistory(store.reader, `${data.node.name} steering`, prepared.writes);
     const scope = STEERING_SCOPE;
-    repeated =
+    unchangedRows =
       writes.length > 0
         ? []
         : prepared.keys.flatMap((key) => store.reader.get({ scope, key }) ?? []);
     if (writes.length > 0)
       return { transaction: { reads, writes, ...(revision !== undefined && { revision }) } };
     // Writing the rows again would make them newer than an export that has them.
-    const version = repeated.reduce((latest, row) => Math.max(latest, row.version), 0);
+    const version = unchangedRows.reduce((latest, row) => Math.max(latest, row.version), 0);
     return version === 0 ? { declined: null } : { repeats: { version, scopes: [scope] } };
   });
+
   if (result.kind === "unavailable") return refused(503, `The change failed: ${result.reason}.`);
   if (result.kind === "declined" && result.value !== null) return result.value;
-  const { resources, warnings } = last!;
+
+  const { resources, warnings } = lastPrepared!;
   const reported = result.kind === "done" ? result.unserved : [];
-  const unserved = repeated.length > 0 ? unservedOf(host, present(), repeated, reported) : reported;
+  const unserved =
+    unchangedRows.length > 0
+      ? listUnservedForRepeat(host, present(), unchangedRows, reported)
+      : reported;
   return { resources, warnings, unserved };
 }
 
 /**
- * Of rows that were stored earlier. Servers report only their latest failure, which may be that of other rows, so
- * this server judges what all have in common.
+ * Lists the servers that do not serve rows which were stored earlier. Servers report only their
+ * latest failure, which may belong to other rows. So this server checks the rows itself, for the
+ * failures that all servers share.
  */
-function unservedOf(
+function listUnservedForRepeat(
   { data, loop }: Host,
-  now: Present | null,
+  current: Present | null,
   rows: readonly Row[],
   reported: readonly Unserved[],
 ): readonly Unserved[] {
-  const failuresOf = (keys: Iterable<string>): readonly string[] =>
-    listFailures(now?.merged ?? null, new Set(keys), loop.serving);
-  const [reason] = failuresOf(rows.map(({ key }) => key));
+  const listRowFailures = (keys: Iterable<string>): readonly string[] =>
+    listFailures(current?.merged ?? null, new Set(keys), loop.serving);
+
+  const [reason] = listRowFailures(rows.map(({ key }) => key));
   if (reason !== undefined) return [{ name: data.node.name, reason, isAbsent: false }];
   if (reported.every(({ isAbsent }) => isAbsent)) return reported;
-  const ofOthers = new Set(failuresOf(now!.overrides.rows.keys()));
-  return reported.filter((one) => !ofOthers.has(one.reason));
+
+  const failuresOfOtherRows = new Set(listRowFailures(current!.overrides.rows.keys()));
+  return reported.filter((server) => !failuresOfOtherRows.has(server.reason));
 }
 
 /**
- * Secondaries that get steered names flattened transfer a zone only for a newer serial. It rises when
- * all servers have the new steering, so that none sends the old records with it.
+ * Raises the serial of each zone whose secondaries get steered names as plain records, since they
+ * transfer only for a newer serial. It runs once all servers have the new steering, so that none
+ * sends the old records with the new serial.
  */
 async function raiseSerials(
   { loop, transfer }: Host,
   states: Checked["states"],
-  made: Changed,
+  result: Changed,
 ): Promise<Changed> {
   const raise = async (apex: string): Promise<readonly string[]> => {
     const serialAbove = loop.signing.sourceSerial(apex);
@@ -338,13 +401,16 @@ async function raiseSerials(
     ];
   };
   const warnings = await Promise.all(reflattenedZones(...states).map(raise));
-  return { ...made, warnings: [...made.warnings, ...warnings.flat()] };
+  return { ...result, warnings: [...result.warnings, ...warnings.flat()] };
 }
 
-/** Of a change that conflicts with others each time. */
+/** How often a change is tried if it keeps conflicting with others. */
 const TRIES_MAX = 20;
 
-/** Deletes the records that are in the way in the same transaction, so the name never lacks an answer. */
+/**
+ * Commits a change whose steered names replace records. The records are deleted in the same
+ * transaction, so the name never lacks an answer.
+ */
 async function commitReplacing(
   host: Host,
   changes: readonly ResourceChange[],
@@ -355,16 +421,21 @@ async function commitReplacing(
     host.store.poll();
     const prepared = prepare();
     if ("refusal" in prepared) return prepared;
+
     const { base, reads, writes, resources, warnings } = prepared;
-    const zones = inTheWay(host, changes, prepared);
+    const zones = listReplacedRecords(host, changes, prepared);
     const covered = zones.filter(({ isCovered }) => isCovered).map(describeReplacement);
-    const [zone, other] = zones.filter(({ isCovered }) => !isCovered);
+    const [zone, secondZone] = zones.filter(({ isCovered }) => !isCovered);
     if (zone === undefined) {
-      const made = await commitAlone();
-      return "refusal" in made ? made : { ...made, warnings: [...made.warnings, ...covered] };
+      const result = await commitAlone();
+      return "refusal" in result
+        ? result
+        : { ...result, warnings: [...result.warnings, ...covered] };
     }
-    if (other !== undefined)
+
+    if (secondZone !== undefined)
       return replaceRefusal("One change can replace records of one zone only.");
+
     const { apex, steered, sets } = zone;
     const change = {
       steered,
@@ -375,6 +446,7 @@ async function commitReplacing(
       author: { by: "" },
       also: { base, reads, writes },
     };
+
     const { outcome, reason, isSaved, unserved = [] } = await host.transfer.change(apex, change);
     if (outcome === "done" || (isSaved && unserved.length > 0))
       return {
@@ -388,19 +460,22 @@ async function commitReplacing(
   return refused(503, "Too many concurrent changes: try again.");
 }
 
-/** For each zone with records that the steered names replace. On a secondary they are covered, and not deleted. */
-function inTheWay(
+/**
+ * Lists, for each zone, the RRsets that the steered names replace. On a secondary they are only
+ * covered (hidden), and not deleted.
+ */
+function listReplacedRecords(
   { memory, loop }: Host,
   changes: readonly ResourceChange[],
   prepared: PreparedChange,
 ) {
   const owners = new Set(changes.flatMap(({ kind, id }) => (kind === "names" ? id : [])));
   return [...prepared.steered].flatMap(([apex, steered]) => {
-    const own = [...owners].flatMap((owner) => namesAt(steered, owner));
-    const sets = setsInTheWay(memory, apex, own);
+    const steeredNames = [...owners].flatMap((owner) => namesAt(steered, owner));
+    const sets = setsInTheWay(memory, apex, steeredNames);
     const zone = zoneAt(loop.core.desired, apex);
     const isCovered = zone !== undefined && isSecondary(zone);
-    // Only a primary follows an ALIAS, so on a secondary it is in nobody's way.
+    // Only a primary resolves an ALIAS, so on a secondary it does not conflict with steering.
     const replaced = isCovered ? sets.filter(({ type }) => type !== Type.ALIAS) : sets;
     return replaced.length === 0 ? [] : { apex, steered, sets: replaced, isCovered };
   });

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a change would move, by the comparison of `azimuth what-if`. That compiles maps and asks for
- * thousands of clients, so it runs in a thread of its own, which gets only what the change concerns.
+ * Builds and runs the trial of a dry run: the comparison of `azimuth what-if`, which shows whose
+ * answers a change would alter. It compiles maps and answers queries for thousands of clients, so
+ * it runs in a separate thread. That thread gets only the part of the state that the change
+ * affects.
  */
 
 import { indexById } from "../../base/common/remembered.ts";
@@ -19,7 +21,10 @@ import type { TrialReport } from "./types.ts";
 
 type States = readonly [before: DesiredState, after: DesiredState];
 
-/** For workers/trial.ts. The states have no zones. */
+/**
+ * The input of workers/trial.ts. The states have no zones: `homes` has their apexes and DNSSEC
+ * settings.
+ */
 export interface TrialJob {
   readonly node: NodeConfig;
   readonly versions: readonly {
@@ -30,55 +35,74 @@ export interface TrialJob {
   readonly shownPolicy?: string | undefined;
 }
 
-/** Combinations of policies that are compared. Each takes a part of a second. */
+/**
+ * The most cases that are compared. A case is all names with the same policies before and after.
+ * Each takes a fraction of a second.
+ */
 const CASES_MAX = 20;
-/** Unchanged names of one zone and policy that the report lists. */
+/** The most unchanged names of one zone and policy that the report lists. */
 const ALIKE_MAX = 10_000;
-/** The thread gives way to all others, so a busy server makes it slow. Milliseconds. */
+/** The thread has the lowest priority, so it is slow on a busy server. */
 const DEADLINE_MS = 300_000;
 
-/** Null if no steered name is concerned. `leftOut`: the number of concerned names that it lacks. */
+/**
+ * Returns null if no steered name is affected. `leftOut` is the number of affected names that are
+ * not compared.
+ */
 export function trialJob(
   node: NodeConfig,
   states: States,
 ): (TrialJob & { leftOut: number }) | null {
-  const reaches = states.map(createReach);
+  // If POPs, maps or loads differ, any policy may be affected, and `changedPolicies` is null.
+  const extractors = states.map(createStateExtractor);
   const [old, next] = states.map(({ pops, maps, loads = [] }) => [pops, maps, loads]);
-  const changed = sameLargeValues(old!, next!) ? findChangedPolicies(...states) : null;
+  const changedPolicies = sameLargeValues(old!, next!) ? findChangedPolicies(...states) : null;
   const sample = sampleNames(states[0].zones, states[1].zones, ALIKE_MAX, (steering) =>
-    steering.some(({ policy }) => changed?.has(policy) ?? true),
+    steering.some(({ policy }) => changedPolicies?.has(policy) ?? true),
   );
+
   const byOwner = sample.names.map((names) => Map.groupBy(names, ({ owner }) => owner));
-  const namesOf = (owner: string) => byOwner.map((names) => names.get(owner) ?? []);
+  const listNameVersions = (owner: string) => byOwner.map((names) => names.get(owner) ?? []);
   const owners = [...new Set(byOwner.flatMap((names) => [...names.keys()]))];
   const cases = Map.groupBy(owners, (owner) =>
     JSON.stringify(
-      namesOf(owner).map((names) => names.map(({ policy, types }) => [policy, types])),
+      listNameVersions(owner).map((names) => names.map(({ policy, types }) => [policy, types])),
     ),
   );
-  const concerned = [...cases.values()].filter(([owner]) => {
-    const [before, after] = namesOf(owner!).map((names, i) => {
-      const { pops, loads = [], policies, maps, pools } = reaches[i]!(names);
+
+  // A case is affected if anything that its names depend on differs.
+  const affectedCases = [...cases.values()].filter(([owner]) => {
+    const [before, after] = listNameVersions(owner!).map((names, i) => {
+      const { pops, loads = [], policies, maps, pools } = extractors[i]!(names);
       return [names, pops, loads, policies, ...maps, ...pools];
     });
     return !sameLargeValues(before!, after!);
   });
-  if (concerned.length === 0) return null;
-  const compared = concerned.slice(0, CASES_MAX).flat();
-  const versions = byOwner.map((all, i) => {
-    const names = compared.flatMap((owner) => all.get(owner) ?? []);
+  if (affectedCases.length === 0) return null;
+
+  const compared = affectedCases.slice(0, CASES_MAX).flat();
+  const versions = byOwner.map((namesByOwner, i) => {
+    const names = compared.flatMap((owner) => namesByOwner.get(owner) ?? []);
     const homes = Array.from(states[i]!.zones, (zone) => ({ apex: zone.apex, ...dnssecOf(zone) }));
-    return { names, state: reaches[i]!(names), homes };
+    return { names, state: extractors[i]!(names), homes };
   });
-  const all = concerned.flat().reduce((sum, owner) => sum + 1 + (sample.more.get(owner) ?? 0), 0);
-  return { node, versions, leftOut: all - compared.length };
+
+  const affectedCount = affectedCases
+    .flat()
+    .reduce((sum, owner) => sum + 1 + (sample.more.get(owner) ?? 0), 0);
+  return { node, versions, leftOut: affectedCount - compared.length };
 }
 
-/** Gives the part of a state that answers for some names. */
-function createReach(state: DesiredState): (names: readonly SteeredName[]) => DesiredState {
+/**
+ * Returns a function that extracts from a state the resources that some steered names depend on.
+ */
+function createStateExtractor(
+  state: DesiredState,
+): (names: readonly SteeredName[]) => DesiredState {
   const byId = indexById(state.policies);
   const pick = <T extends { readonly id: string }>(list: readonly T[], ids: readonly string[]) =>
     [...new Set(ids)].sort().map((id) => resourceOf(list, id)!);
+
   return (names) => {
     const reaches = [...new Set(names.map(({ policy }) => policy))].map((id) =>
       reachOf(byId.get(id)!, byId),
@@ -89,6 +113,7 @@ function createReach(state: DesiredState): (names: readonly SteeredName[]) => De
       maps: reached.map(({ map }) => map),
       pools: reaches.flatMap(({ pools }) => [...pools]),
     };
+
     return {
       pops: state.pops,
       loads: state.loads ?? [],

@@ -1,5 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Turns the changes of a request into rows. Whether the result is valid is not checked here. */
+/**
+ * Turns the changes of an API request into rows for the store. A row (`Override`) holds the new value of one
+ * resource, and its base: the value that the configuration files had at that time. A pool has one row for its
+ * settings, and one for each endpoint.
+ *
+ * The changes are first applied to a draft of the served values, and the rows are derived from that. prepare.ts
+ * checks whether the result is valid.
+ */
 import { tagsIn } from "../../runtime/http/condition.ts";
 import type { Merged } from "../../state/merge/steering/merge.ts";
 import { settleRow } from "../../state/merge/steering/settle-row.ts";
@@ -37,13 +44,13 @@ import { keysIn, type Readable, tagOf } from "./read.ts";
 import { type Refused, type ResourceChange, refused } from "./types.ts";
 
 export interface EditInput extends Readable, Pick<Merged, "resting"> {
-  /** Of the files, in a cluster. */
+  /** The revision of the files, in a cluster. */
   readonly revision: number | undefined;
   /** The revision that is being rolled out. */
   readonly staged: {
     readonly revision: number;
     readonly files: View;
-    /** As they count beside it. */
+    /** The rows as they apply to that revision. */
     readonly overrides: Overrides;
   } | null;
 }
@@ -51,10 +58,14 @@ export interface EditInput extends Readable, Pick<Merged, "resting"> {
 export interface Edit {
   /** By key; null deletes a row. */
   readonly rows: ReadonlyMap<string, Override | null>;
-  /** The copies that are still served. */
+  /**
+   * The held resources that remain: copies that are served because a row needs a resource that the
+   * files have removed or changed.
+   */
   readonly held: ReadonlyMap<string, unknown>;
 }
 
+/** The served values, with the changes of the request applied so far. */
 interface Draft extends Values {
   sections: Sections;
   /** The steered names of this request. */
@@ -73,50 +84,76 @@ export function editResources(
     sections: view.sections,
     names: { get: (text) => (edited.has(text) ? edited : view.names).get(text) },
   };
-  const asked = new Map<string, ResourceChange>();
+
+  const requested = new Map<string, ResourceChange>();
   const isEndpoint = ({ kind }: ResourceKey): number => Number(kind === "endpoints");
-  // An endpoint may belong to a pool that the same request creates.
+  // Endpoints come last, because one may belong to a pool that the same request creates.
   for (const change of changes.toSorted((a, b) => isEndpoint(a) - isEndpoint(b))) {
-    const refusal = refuseKey(change, asked) ?? refuseCondition(change, valueIn(view, change));
-    const next = refusal ?? nextValue(input, draft, change);
+    const refusal = refuseKey(change, requested) ?? refuseCondition(change, valueIn(view, change));
+    const next = refusal ?? computeNextValue(input, draft, change);
     if ("refusal" in next) return next;
-    put(draft, change, next.value);
-    asked.set(keyText(change), change);
+    putIntoDraft(draft, change, next.value);
+    requested.set(keyText(change), change);
   }
+
+  return deriveRows(input, draft, changes, requested);
+}
+
+/** Builds the rows of all changed resources from the finished draft. `requested` has the changes by key. */
+function deriveRows(
+  input: EditInput,
+  draft: Draft,
+  changes: readonly ResourceChange[],
+  requested: ReadonlyMap<string, ResourceChange>,
+): Edit {
   const rows = new Map<string, Override | null>();
   const held = new Map(input.held);
   for (const text of new Set(changes.map((change) => keyText(wholeOf(change))))) {
     const key = keyOf(text);
-    const own = key.kind === "pools" ? poolValues(input, draft, key, asked) : null;
-    for (const [one, value] of own ?? [[key, completed(input, draft, key)] as const]) {
-      const change = asked.get(keyText(one));
-      const isReset = (change ?? asked.get(text))?.reset === true;
-      const isKept = !isReset && value !== undefined;
-      rows.set(keyText(one), isKept ? overrideOf(input, one, value, change) : null);
+    const poolValues = key.kind === "pools" ? listPoolValues(input, draft, key, requested) : null;
+    const values = poolValues ?? [[key, normalizeValue(input, draft, key)] as const];
+
+    for (const [rowKey, value] of values) {
+      const change = requested.get(keyText(rowKey));
+      const isReset = (change ?? requested.get(text))?.reset === true;
+      const needsRow = !isReset && value !== undefined;
+      rows.set(keyText(rowKey), needsRow ? createOverride(input, rowKey, value, change) : null);
     }
-    if (own !== null) forgetDeletion(input, key, rows);
+
+    if (poolValues !== null) forgetDeletion(input, key, rows);
     held.delete(text);
   }
   return { rows, held };
 }
 
-const rowIn = ({ rows, resting }: EditInput, key: ResourceKey): Override | undefined =>
+const findStoredRow = ({ rows, resting }: EditInput, key: ResourceKey): Override | undefined =>
   rows.get(keyText(key)) ?? resting.get(keyText(key));
 
-/** The API changes a pool that it had deleted and the files have added again. No rollback may repeat the deletion. */
+/**
+ * Handles a change of a pool that the API once deleted and the files have added again. The deletion
+ * is dropped from the rows' history (`taken`), so that no rollback repeats it.
+ */
 function forgetDeletion(
   input: EditInput,
   pool: ResourceKey,
   rows: Map<string, Override | null>,
 ): void {
   const forget = (key: ResourceKey): boolean => {
-    const row = rows.has(keyText(key)) ? rows.get(keyText(key)) : rowIn(input, key);
-    const last = row?.taken?.at(-1);
-    if (!row || row.value === null || isChange(row) || last?.value !== null || last.isAhead)
+    const row = rows.has(keyText(key)) ? rows.get(keyText(key)) : findStoredRow(input, key);
+    const lastTaken = row?.taken?.at(-1);
+    if (
+      !row ||
+      row.value === null ||
+      isChange(row) ||
+      lastTaken?.value !== null ||
+      lastTaken.isAhead
+    )
       return false;
+
     rows.set(keyText(key), { ...row, taken: row.taken!.slice(0, -1) });
     return true;
   };
+
   if (forget(pool)) for (const key of keysIn(input, "endpoints", pool.id)) forget(key);
 }
 
@@ -125,64 +162,74 @@ function fieldRefusal(status: 400 | 404, key: ResourceKey, detail: string, ...be
   return refused(status, detail, [{ field, detail }]);
 }
 
-function refuseKey(change: ResourceChange, asked: ReadonlyMap<string, unknown>): Refused | null {
+function refuseKey(
+  change: ResourceChange,
+  requested: ReadonlyMap<string, unknown>,
+): Refused | null {
   const { kind, id } = change;
   if (kind !== "names" && !ID_PATTERN.test(id)) {
     const detail = `${JSON.stringify(id)} is not an id: use letters, digits, dot, hyphen and underscore.`;
     return fieldRefusal(400, change, detail);
   }
-  if (!asked.has(keyText(change))) return null;
+  if (!requested.has(keyText(change))) return null;
   return fieldRefusal(400, change, `The ${resourceText(change)} appears twice in the request.`);
 }
 
+/** Checks If-Match and If-None-Match against the present value. */
 function refuseCondition(change: ResourceChange, value: unknown): Refused | null {
   const { ifMatch, ifNoneMatch } = change;
-  const what = `The ${resourceText(change)}`;
+  const subject = `The ${resourceText(change)}`;
   const tags = ifMatch === undefined || ifMatch.trim() === "*" ? [tagOf(value)] : tagsIn(ifMatch);
   if (tags === null) {
     const detail = 'If-Match must be an ETag, such as "7", or *.';
     return refused(400, detail, [{ field: "If-Match", detail }]);
   }
-  if (ifNoneMatch !== undefined && value !== null) return refused(412, `${what} exists already.`);
+
+  if (ifNoneMatch !== undefined && value !== null)
+    return refused(412, `${subject} exists already.`);
   if (ifMatch === undefined) return null;
-  if (value === null) return refused(412, `${what} does not exist.`);
+  if (value === null) return refused(412, `${subject} does not exist.`);
   if (tags.includes(tagOf(value))) return null;
-  return refused(412, `${what} has changed since you read it: its ETag is ${tagOf(value)} now.`);
+  return refused(412, `${subject} has changed since you read it: its ETag is ${tagOf(value)} now.`);
 }
 
-/** Ids that are compared with a mistyped one. */
+/** The most ids that are searched for a suggestion, if an id is mistyped. */
 const SUGGESTED_MAX = 5000;
 
 export function missing(merged: Readable, key: ResourceKey): Refused {
-  const known = keysIn(merged, key.kind, key.parent).filter((one) => one.id !== key.id);
-  const meant = suggestionText(key.id, new Set(known.take(SUGGESTED_MAX).map(({ id }) => id)));
+  const known = keysIn(merged, key.kind, key.parent).filter((other) => other.id !== key.id);
+  const suggestion = suggestionText(key.id, new Set(known.take(SUGGESTED_MAX).map(({ id }) => id)));
   return fieldRefusal(
     404,
     key,
-    `There is no ${resourceText(key)}${meant || (key.id.endsWith(".") ? "" : ".")}`,
+    `There is no ${resourceText(key)}${suggestion || (key.id.endsWith(".") ? "" : ".")}`,
   );
 }
 
-function nextValue(
+/** Returns the value of a resource after one change. Null deletes it. */
+function computeNextValue(
   input: EditInput,
   draft: Draft,
   change: ResourceChange,
 ): { readonly value: unknown } | Refused {
   const { kind, set, reset, ifExists = false } = change;
-  const now = valueIn(draft, change);
-  const value = set === undefined ? (change.value ?? null) : mergePatch(now, set);
+  const current = valueIn(draft, change);
+  const value = set === undefined ? (change.value ?? null) : mergePatch(current, set);
+
+  // A patch needs an existing value. A deletion or reset may also concern a row that is not served.
   const isStored = [input.rows, input.suspended].some((rows) => rows.has(keyText(change)));
-  const isKnown = now !== null || input.suspended.has(keyText(change)) || (reset && isStored);
-  if (set !== undefined ? now === null : value === null && !isKnown && !ifExists) {
-    return missing(input, change);
-  }
+  const isKnown = current !== null || input.suspended.has(keyText(change)) || (reset && isStored);
+  const isMissing = set !== undefined ? current === null : value === null && !isKnown && !ifExists;
+  if (isMissing) return missing(input, change);
+
   if (reset) return { value: valueIn(input.files, change) };
   if (value === null) return { value };
   if (valueIn(draft, wholeOf(change)) === null && kind === "endpoints") {
     return missing(input, wholeOf(change));
   }
+
   if (kind === "names") {
-    if (set === undefined || !Array.isArray(now)) return { value };
+    if (set === undefined || !Array.isArray(current)) return { value };
     return fieldRefusal(
       400,
       change,
@@ -192,20 +239,22 @@ function nextValue(
   return refuseShape(input.view, change, value) ?? { value };
 }
 
-/** What has to be right before a value is taken apart into rows. */
+/** Checks the structure that a value needs before it can be split into rows. */
 function refuseShape(view: View, key: ResourceKey, value: unknown): Refused | null {
   if (!isMapping(value))
     return fieldRefusal(400, key, `The ${resourceText(key)} must be a mapping.`);
   if (key.kind !== "pools") return null;
+
   const { endpoints = {}, load } = value;
   if (!isMapping(endpoints)) {
     return fieldRefusal(400, key, "The endpoints must be a mapping.", "endpoints");
   }
   for (const [id, endpoint] of Object.entries(endpoints)) {
-    const own = { kind: "endpoints", parent: key.id, id } as const;
-    const refusal = refuseKey(own, new Map()) ?? refuseShape(view, own, endpoint);
+    const endpointKey = { kind: "endpoints", parent: key.id, id } as const;
+    const refusal = refuseKey(endpointKey, new Map()) ?? refuseShape(view, endpointKey, endpoint);
     if (refusal !== null) return refusal;
   }
+
   if (!lacksLoad(view, value)) return null;
   return fieldRefusal(
     400,
@@ -215,7 +264,7 @@ function refuseShape(view: View, key: ResourceKey, value: unknown): Refused | nu
   );
 }
 
-function put(draft: Draft, key: ResourceKey, value: unknown): void {
+function putIntoDraft(draft: Draft, key: ResourceKey, value: unknown): void {
   const { kind, parent, id } = key;
   if (kind === "names") draft.edited.set(keyText(key), value);
   else if (kind !== "endpoints") draft.sections = withValues(draft.sections, [{ kind, id, value }]);
@@ -224,73 +273,93 @@ function put(draft: Draft, key: ResourceKey, value: unknown): void {
     if (!isMapping(pool)) return;
     const endpoints = endpointsOf(pool);
     putValue(endpoints, id, value);
-    put(draft, wholeOf(key), { ...pool, endpoints: Object.fromEntries(endpoints) });
+    putIntoDraft(draft, wholeOf(key), { ...pool, endpoints: Object.fromEntries(endpoints) });
   }
 }
 
-/** A name in the form in which those of the files are read, and a policy with its map. */
-function completed({ files }: EditInput, draft: Draft, key: ResourceKey): unknown {
+/**
+ * Returns the value to store: a steered name in the form that the files use, and a policy with its
+ * map filled in.
+ */
+function normalizeValue({ files }: EditInput, draft: Draft, key: ResourceKey): unknown {
   const value = valueIn(draft, key);
   if (key.kind === "names" && value !== null) return writtenName(decodeName(key, value)) ?? value;
   if (key.kind !== "policies" || !isMapping(value) || "map" in value) return value;
+
   const written = valueIn(files, key);
   if (written !== null && valueAt(written, ["map"]) === undefined) return value;
-  // It must not depend on the number of maps that come later.
-  const [sole] = [files, draft].flatMap(({ sections: { maps } }) =>
+  // If there is only one map, it is written into the policy, which must stay valid when more maps
+  // are added.
+  const [soleMap] = [files, draft].flatMap(({ sections: { maps } }) =>
     maps.size === 1 ? [...maps.keys()] : [],
   );
-  return sole === undefined ? value : { map: sole, ...value };
+  return soleMap === undefined ? value : { map: soleMap, ...value };
 }
 
-/** The settings and endpoints of a pool that need another row; undefined for those that need none. */
-function poolValues(
+/**
+ * Returns the values of those settings and endpoints of a pool whose row changes. A value of
+ * undefined means that no row is needed.
+ */
+function listPoolValues(
   input: EditInput,
   draft: Draft,
   key: ResourceKey,
-  asked: ReadonlyMap<string, ResourceChange>,
+  requested: ReadonlyMap<string, ResourceChange>,
 ): (readonly [ResourceKey, unknown])[] {
   const [before, pool] = [valueIn(input.view, key), valueIn(draft, key)];
   const staged = pool === null && input.staged ? valueIn(input.staged.files, key) : null;
   const ids = new Set([
     ...keysIn(input, "endpoints", key.id).map(({ id }) => id),
-    ...[pool, valueIn(input.files, key), staged].flatMap((one) => [...endpointsOf(one).keys()]),
+    ...[pool, valueIn(input.files, key), staged].flatMap((version) => [
+      ...endpointsOf(version).keys(),
+    ]),
   ]);
   const endpoints = [...ids].map((id) => ({ kind: "endpoints", parent: key.id, id }) as const);
+
   if (pool === null) {
-    // If an export takes the deletion up and the pool is added again, older files must not bring these back.
-    const isWritten = (one: ResourceKey): boolean =>
-      valueIn(input.files, one) !== null ||
-      endpointsOf(staged).has(one.id) ||
-      rowIn(input, one)?.taken !== undefined;
-    const rows = endpoints.map((one) => [one, isWritten(one) ? null : undefined] as const);
+    // Endpoints that any files have had get a deletion row. Otherwise older files would bring them
+    // back, if an export takes up the deletion and the pool is then added again.
+    const isWritten = (endpoint: ResourceKey): boolean =>
+      valueIn(input.files, endpoint) !== null ||
+      endpointsOf(staged).has(endpoint.id) ||
+      findStoredRow(input, endpoint)?.taken !== undefined;
+    const rows = endpoints.map(
+      (endpoint) => [endpoint, isWritten(endpoint) ? null : undefined] as const,
+    );
     return [[key, null], ...rows];
   }
-  const isWhole = before === null || input.held.has(keyText(key)) || asked.get(keyText(key))?.reset;
+
+  const rewritesAllRows =
+    before === null || input.held.has(keyText(key)) || requested.get(keyText(key))?.reset;
   const rows = [
     { key, old: settingsOf(before), value: settingsOf(pool) },
-    ...endpoints.map((one) => {
-      return { key: one, old: valueIn(input.view, one), value: valueIn(draft, one) };
+    ...endpoints.map((endpoint) => {
+      return { key: endpoint, old: valueIn(input.view, endpoint), value: valueIn(draft, endpoint) };
     }),
   ];
   return rows
-    .filter(({ key: one, old, value }) => {
-      const isOther = old !== value && canonicalText(old) !== canonicalText(value);
-      return isWhole || isOther || asked.has(keyText(one));
+    .filter(({ key: rowKey, old, value }) => {
+      const isChanged = old !== value && canonicalText(old) !== canonicalText(value);
+      return rewritesAllRows || isChanged || requested.has(keyText(rowKey));
     })
     .map((row) => [row.key, row.value]);
 }
 
-/** Null if the files say the same, and nothing else is to be kept. */
-function overrideOf(
+/**
+ * Builds the row for a value. Returns null if the files have the same value and there is nothing
+ * else to keep, and the old row if nothing changes.
+ */
+function createOverride(
   input: EditInput,
   key: ResourceKey,
   value: unknown,
   change: ResourceChange | undefined,
 ): Override | null {
   const { files, revision } = input;
-  const old = rowIn(input, key);
+  const old = findStoredRow(input, key);
   const note = change?.note;
-  const other = stagedPart(input, key, { old, value, set: change?.set });
+  const other = applyToStagedRevision(input, key, { old, value, set: change?.set });
+
   const row: Override = {
     value,
     base: baseOf(files, key, value),
@@ -298,13 +367,17 @@ function overrideOf(
     ...(revision && { revision }),
     ...(old?.taken && { taken: old.taken }),
   };
+
   if (other !== undefined) return { ...row, other };
   if (!isChange(row) && !row.taken && (note === undefined || value === null)) return null;
   return old?.base === row.base && isSame(old.value, value) && old.note === note ? old : row;
 }
 
-/** The same change on top of the revision that is being rolled out. It is made later, and so wins conflicts. */
-function stagedPart(
+/**
+ * Applies the same change to the revision that is being rolled out, and returns the result as
+ * `Override.other`. The change is newer than that revision, so it wins conflicts.
+ */
+function applyToStagedRevision(
   { files, view, staged }: EditInput,
   key: ResourceKey,
   {
@@ -314,27 +387,33 @@ function stagedPart(
   }: { readonly old: Override | undefined; readonly value: unknown; readonly set: unknown },
 ): Override["other"] {
   if (staged === null) return undefined;
+
   const base = baseOf(staged.files, key, value);
-  // An export that says the same as the files in force may have been edited to take a change back.
+  // An export that equals the files in force may have been edited to undo a change.
   const mayUndo =
     old !== undefined &&
     value !== null &&
     staged.files.state.exportNumber !== files.state.exportNumber;
   if (base === baseOf(files, key, value) && !mayUndo) return undefined;
+
   const stored = staged.overrides.rows.get(keyText(key));
   const row = stored && settleRow({ ...staged, key, fits: true }, stored).row;
-  const theirs = row === undefined ? rowValueIn(staged.files, key) : row.value;
-  const now = rowValueIn(view, key);
+  const stagedValue = row === undefined ? rowValueIn(staged.files, key) : row.value;
+  const valueInForce = rowValueIn(view, key);
   const began =
-    (old?.other?.from === staged.revision && old.other.began) || ([now, theirs] as const);
+    (old?.other?.from === staged.revision && old.other.began) ||
+    ([valueInForce, stagedValue] as const);
   const span = { from: staged.revision, until: staged.revision + 1, began };
+
   // An undo takes the change back in both versions.
-  if (set === undefined && isSame(value, began[0]) && !isSame(value, now))
+  if (set === undefined && isSame(value, began[0]) && !isSame(value, valueInForce))
     return { ...span, base: baseOf(staged.files, key, began[1]), value: began[1] };
-  const merged = mergeValues(now, value, theirs).value;
-  // A field that is named counts also if it is set to what the revision in force has.
+
+  const merged = mergeValues(valueInForce, value, stagedValue).value;
+  // A field that the patch names is set in the staged value too, even if the revision in force
+  // already has that value.
   const patch = key.kind === "pools" ? settingsOf(set) : set;
   const isPatched = set !== undefined && key.kind !== "names" && merged !== null;
-  const next = value === null ? null : isPatched ? mergePatch(merged, patch) : (merged ?? value);
-  return { ...span, base, value: next };
+  if (value === null) return { ...span, base, value: null };
+  return { ...span, base, value: isPatched ? mergePatch(merged, patch) : (merged ?? value) };
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds before a change what otherwise only the compilers would find, when it is stored already: steered
- * names that do not fit their zone, maps that cannot be built, and too many plans.
+ * Checks a steering change for errors that otherwise only the compilers would find, after the
+ * change is stored: steered names that conflict with their zone, maps that cannot be built, and too
+ * many plans or signatures.
  */
 
 import { type Fault, severityOf } from "../../base/common/faults.ts";
@@ -26,12 +27,19 @@ import { compileMap } from "../compile/map.ts";
 import { readZone } from "../compile/zone.ts";
 import type { CoreView } from "../core/state.ts";
 
-const isError = (one: Fault): boolean => severityOf(one) === "error";
+const isError = (finding: Fault): boolean => severityOf(finding) === "error";
 
-/** Records of the name itself, which a change may replace. */
-const IN_THE_WAY: readonly Fault["key"][] = ["ZONE_STEERED_STATIC", "ZONE_STEERED_CNAME"];
+/**
+ * The faults of records at the steered name itself. A change with `replacesRecords` deletes these
+ * records.
+ */
+const REPLACEABLE_FAULTS: readonly Fault["key"][] = ["ZONE_STEERED_STATIC", "ZONE_STEERED_CNAME"];
 
-/** Runs the checks of a zone on the nodes from its apex to the name, so its size does not count. */
+/**
+ * Returns the errors that a steered name newly causes in its zone. It runs the zone checks on a
+ * small zone, made of the nodes from the apex down to the name, so the size of the real zone does
+ * not matter.
+ */
 export function nameErrors(
   { table, control }: Pick<Memory, "table" | "control">,
   key: ResourceKey,
@@ -40,6 +48,7 @@ export function nameErrors(
 ): FieldError[] {
   const header = sourceZone(table, currentRoot(control), nameFromText(key.parent)!);
   if (header === null) return [];
+
   const rrsets: RRset[] = [];
   const owner = nameFromText(key.id)!;
   const dropsAlias =
@@ -50,51 +59,62 @@ export function nameErrors(
       !(name === owner && dropsAlias && type === Type.ALIAS);
     if (node !== null) rrsets.push(...node.rrsets.values().filter(isKept), ...node.signatures);
   }
-  // Most names of a large request have nothing but the apex above them.
-  const matters = ({ owner: { length }, type }: RRset): boolean =>
+
+  // A shortcut for large requests: most names have no records of their own, and none but the apex
+  // above them.
+  const mayConflict = ({ owner: { length }, type }: RRset): boolean =>
     length === owner.length ||
     length > header.apex.length ||
     type === Type.DNAME ||
     type === Type.RRSIG;
-  if (!rrsets.some(matters)) return [];
+  if (!rrsets.some(mayConflict)) return [];
+
   const octets = Buffer.from([...masterFile(zoneSoa(table, header), rrsets)].join(""));
   const [before, after] = states.map((state) => {
     const steered = namesAt(zoneAt(state, key.parent)?.steered ?? [], key.id);
     const { faults } = readZone({ apex: key.parent, file: "zone", octets, steered });
     return faults
-      .filter((one) => isError(one) && !(replacesRecords && IN_THE_WAY.includes(one.key)))
+      .filter(
+        (finding) =>
+          isError(finding) && !(replacesRecords && REPLACEABLE_FAULTS.includes(finding.key)),
+      )
       .map(({ detail }) => detail.replace(/( file)? at zone:\d+/, ""));
   });
+
   const field = pathText(pathOfKey(key));
   return after!.filter((detail) => !before!.includes(detail)).map((detail) => ({ field, detail }));
 }
 
-/** The RRsets that steered names of a zone replace, without their records. */
+/** Returns the RRsets that these steered names would replace, with empty RDATA. */
 export function setsInTheWay(
   { table, control }: Pick<Memory, "table" | "control">,
   apex: string,
   names: readonly SteeredName[],
 ): RRset[] {
   const header = sourceZone(table, currentRoot(control), nameFromText(apex)!);
-  return [...Map.groupBy(names, ({ owner }) => owner)].flatMap(([owner, own]) => {
-    const steered = own.flatMap(({ types }) => types.map(typeNumber));
+  return [...Map.groupBy(names, ({ owner }) => owner)].flatMap(([owner, ownerNames]) => {
+    const steered = ownerNames.flatMap(({ types }) => types.map(typeNumber));
     const node = header && zoneNode(table, header, nameFromText(owner)!);
     return [...(node?.rrsets.values() ?? [])]
       .filter(
-        ({ type }) => isSteeredAway(steered, type) || (type === Type.ALIAS && replacesAlias(own)),
+        ({ type }) =>
+          isSteeredAway(steered, type) || (type === Type.ALIAS && replacesAlias(ownerNames)),
       )
       .map((rrset) => ({ ...rrset, owner: rrset.owner.slice(), rdatas: [] }));
   });
 }
 
-/** An ALIAS stands for the addresses of both families. */
+/** An ALIAS gives the addresses of both families, so steering either of them replaces it. */
 const replacesAlias = (names: readonly SteeredName[]): boolean =>
   names.some(({ types }) => types.some((type) => ["A", "AAAA", "CNAME"].includes(type)));
 
-/** A country database has fewer. */
+/** An upper bound for the regions of a country database. */
 const COUNTRIES_MAX = 300;
 
-/** New maps are built from their rules alone: their databases are in use already. */
+/**
+ * Checks that changed maps compile, and that the number of plans stays within its limit. A map is
+ * compiled without its databases, because these are already in use.
+ */
 export function steeringErrors(
   core: Pick<CoreView, "maps">,
   before: DesiredState,
@@ -106,24 +126,33 @@ export function steeringErrors(
   const report = (field: string, faults: readonly Fault[]): void => {
     for (const { detail } of faults.filter(isError)) errors.push({ field, detail });
   };
-  const counts = new Map<string, number>();
+
+  const regionCounts = new Map<string, number>();
   for (const map of maps) {
     const compiled = core.maps.get(map.id)?.regions.length ?? 0;
-    counts.set(map.id, compiled);
+    regionCounts.set(map.id, compiled);
     if (map === resourceOf(before.maps, map.id)) continue;
+
     const { id, granularity, networks, defaultLocation } = map;
     const files = { cityFile: "", countryFile: "", asnFile: "" };
     const bare: GeoMap = { id, ...files, granularity, networks, asns: [], defaultLocation };
     const { faults, regions } = compileMap({ map: bare, pops, place: placeNowhere("")([]) });
     report(pathText(["maps", id]), faults);
     const providers = map.splitsProviders ? PROVIDERS_MAX : 0;
-    counts.set(id, regions.length + map.asns.length + providers + regionsOfDatabase(core, map));
+    regionCounts.set(
+      id,
+      regions.length + map.asns.length + providers + estimateDatabaseRegions(core, map),
+    );
   }
-  report("policies", checkPlanRows(policies, counts, placeNowhere("")));
+
+  report("policies", checkPlanRows(policies, regionCounts, placeNowhere("")));
   return errors;
 }
 
-/** A change that needs no more than before passes: it may be a step back below the limit. */
+/**
+ * Checks the budget of signatures. A change that needs no more than before passes, because it may
+ * be a step back towards the limit.
+ */
 export function budgetErrors(
   [before, after]: readonly [DesiredState, DesiredState],
   variantsMax: number,
@@ -134,8 +163,8 @@ export function budgetErrors(
   return [{ field: pathText(["policies", budget.largest!.policy]), detail }];
 }
 
-/** An estimate, by the maps that have the same database. */
-function regionsOfDatabase({ maps }: Pick<CoreView, "maps">, map: GeoMap): number {
+/** Estimates the regions that a database adds, from the compiled maps that use the same one. */
+function estimateDatabaseRegions({ maps }: Pick<CoreView, "maps">, map: GeoMap): number {
   if (map.isBuiltin) return (map.granularity === "country" ? 1 : 2) * COUNTRIES_MAX;
   if (map.cityFile === "") return map.countryFile === "" ? 0 : COUNTRIES_MAX;
   const alike = [...maps.values()].filter(({ source }) => source[0].cityFile === map.cityFile);

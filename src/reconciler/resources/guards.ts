@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What an API caller may not reach through a steering resource: files of the server, code, its
- * credentials, and the content of services in its network.
+ * Refuses steering changes through which an API caller could reach more than steering: files of the
+ * server, code, its credentials, or the content of services in its network.
  */
 import { probeChoiceOf } from "../../base/common/probe.ts";
 import { sameValue } from "../../base/common/same-value.ts";
@@ -28,11 +28,18 @@ const FILE_KEYS: Partial<Record<ResourceKind, readonly string[]>> = {
 };
 
 /** Values that name no file. */
-const INCLUDED: Readonly<Record<string, string>> = { country: "default", database: "builtin" };
+const BUILTIN_VALUES: Readonly<Record<string, string>> = {
+  country: "default",
+  database: "builtin",
+};
 
-/** For all roles: only the operator knows which files are on every server, and are meant for this. */
+/**
+ * Refuses command probes, and file names that the configuration does not use already. This holds
+ * for all roles, because only the operator knows which files exist on every server and are meant
+ * for this purpose.
+ */
 export function refuseFiles(
-  known: readonly View[],
+  views: readonly View[],
   rows: ReadonlyMap<string, Override | null>,
 ): Refused | null {
   for (const [text, row] of rows) {
@@ -41,13 +48,15 @@ export function refuseFiles(
       const detail = `The probe ${key.id} runs a command, so it can be defined and changed only in the files of the configuration.`;
       return refused(403, detail, [{ field: pathText([...pathOfKey(key), "command"]), detail }]);
     }
+
     for (const name of FILE_KEYS[key.kind] ?? []) {
       const file = valueAt(row?.value, [name]);
-      if (file === undefined || file === INCLUDED[name]) continue;
-      const others = known.flatMap((view) => [
+      if (file === undefined || file === BUILTIN_VALUES[name]) continue;
+      const resources = views.flatMap((view) => [
         ...view.sections[key.kind as WrittenSection].values(),
       ]);
-      if (others.some((other) => sameValue(valueAt(other, [name]), file))) continue;
+      if (resources.some((other) => sameValue(valueAt(other, [name]), file))) continue;
+
       const field = pathText([...pathOfKey(key), name]);
       const detail = `${field} names a file on the server. The API accepts only files that the configuration already uses as ${name}. Add a new one in the configuration files.`;
       return refused(403, detail, [{ field, detail }]);
@@ -62,23 +71,28 @@ function isCommand(probe: unknown): boolean {
 
 type Requests = Pick<DesiredState, "probes" | "pools" | "loads">;
 
-/** Requests that the server would send for the caller. */
+/**
+ * Refuses changes that make the server send new requests or secrets on behalf of the caller, unless
+ * the caller is an admin.
+ */
 export function refuseRequests(role: Role, before: Requests, after: Requests): Refused | null {
   if (includesRole(role, "admin")) return null;
-  const probes = new Set(before.probes.map((probe) => JSON.stringify(probe)));
-  const probe = after.probes.find((one) => !probes.has(JSON.stringify(one)));
+
+  const knownProbes = new Set(before.probes.map((probe) => JSON.stringify(probe)));
+  const probe = after.probes.find((candidate) => !knownProbes.has(JSON.stringify(candidate)));
   if (probe !== undefined) {
     const detail = `The role admin is needed for the probe ${probe.id}, because a probe can read from any service that the server reaches.`;
     return refused(403, detail, [{ field: pathText(["probes", probe.id]), detail }]);
   }
+
   return (
     refuseProbeUses(before, after) ?? refuseSourceUses(before, after) ?? refuseLoads(before, after)
   );
 }
 
 function refuseProbeUses(before: Requests, after: Requests): Refused | null {
-  const known = guardedUses(before);
-  for (const [text, { path, why }] of guardedUses(after)) {
+  const known = listGuardedProbeUses(before);
+  for (const [text, { path, why }] of listGuardedProbeUses(after)) {
     if (known.has(text)) continue;
     const field = pathText(path);
     const detail = `The role admin is needed for ${field}, because ${why}.`;
@@ -87,25 +101,32 @@ function refuseProbeUses(before: Requests, after: Requests): Refused | null {
   return null;
 }
 
-/** Where probes send a secret, or a request that an endpoint has changed; by destination and request. */
-function guardedUses({
+/**
+ * Lists the uses of probes that need the role admin: those that send a secret, and those that an
+ * endpoint overrides. The key identifies the destination and the request.
+ */
+function listGuardedProbeUses({
   probes,
   pools,
 }: Requests): ReadonlyMap<string, { path: Path; why: string }> {
   const byId = new Map(probes.map((probe) => [probe.id, probe]));
   const uses = new Map<string, { path: Path; why: string }>();
-  const sends = (id: string) => `the server would send the secrets of the probe ${id} there`;
-  const reads = "a changed probe can read from any service that the server reaches";
+  const describeSecretRisk = (id: string) =>
+    `the server would send the secrets of the probe ${id} there`;
+  const readRisk = "a changed probe can read from any service that the server reaches";
+
   for (const pool of pools) {
-    for (const id of pool.probes.filter((one) => byId.get(one)?.secrets !== undefined)) {
-      const use = { path: ["pools", pool.id, "discover"], why: sends(id) };
+    for (const id of pool.probes.filter((probeId) => byId.get(probeId)?.secrets !== undefined)) {
+      const use = { path: ["pools", pool.id, "discover"], why: describeSecretRisk(id) };
       for (const source of pool.discover ?? []) uses.set(JSON.stringify([id, source]), use);
     }
+
     for (const endpoint of pool.endpoints) {
       for (const id of probeChoiceOf(pool, endpoint).probes) {
         const probe = byId.get(id);
         const hasSecrets = probe?.secrets !== undefined && probeFor(probe, endpoint).secrets;
         if (!hasSecrets && endpoint.probe === undefined) continue;
+
         const { v4, v6, host, target, probeAddress, probePort } = endpoint;
         const text = JSON.stringify([
           id,
@@ -118,49 +139,57 @@ function guardedUses({
           endpoint.probe,
         ]);
         const path = ["pools", pool.id, "endpoints", endpoint.id];
-        uses.set(text, { path, why: hasSecrets ? sends(id) : reads });
+        uses.set(text, { path, why: hasSecrets ? describeSecretRisk(id) : readRisk });
       }
     }
   }
   return uses;
 }
 
-/** A source may list any address later, so it counts like an endpoint of its own. */
+/** A discovery source may list any address later, so it is guarded like a new endpoint. */
 function refuseSourceUses(before: Requests, after: Requests): Refused | null {
-  const usesOf = ({ pools, probes, loads = [] }: Requests) =>
-    pools.flatMap(({ id: pool, discover = [], probes: own, load }) => {
+  const listSecretUses = ({ pools, probes, loads = [] }: Requests) =>
+    pools.flatMap(({ id: pool, discover = [], probes: poolProbes, load }) => {
       if (discover.length === 0) return [];
       const secrets = [
         ...probes
-          .filter(({ id, secrets }) => own.includes(id) && secrets)
+          .filter(({ id, secrets }) => poolProbes.includes(id) && secrets)
           .map(({ id }) => `probe ${id}`),
         ...loads
           .filter(({ id, tokenFile, key }) => id === load && tokenFile + key !== "")
           .map(({ id }) => `load ${id}`),
       ];
       return discover.flatMap((source) =>
-        secrets.map((one) => ({
+        secrets.map((secretOwner) => ({
           pool,
-          why: `the secrets of the ${one} to the targets of the source ${source}`,
+          why: `the secrets of the ${secretOwner} to the targets of the source ${source}`,
         })),
       );
     });
-  const known = new Set(usesOf(before).map(({ why }) => why));
-  const use = usesOf(after).find(({ why }) => !known.has(why));
+
+  const known = new Set(listSecretUses(before).map(({ why }) => why));
+  const use = listSecretUses(after).find(({ why }) => !known.has(why));
   if (use === undefined) return null;
+
   const field = pathText(["pools", use.pool, "discover"]);
   const detail = `The role admin is needed for ${field}, because the server would send ${use.why}.`;
   return refused(403, detail, [{ field, detail }]);
 }
 
+/**
+ * Refuses endpoints that would make the server send the credentials of a `loads` entry to a new
+ * address.
+ */
 function refuseLoads(before: Requests, after: Requests): Refused | null {
   const hasSecret = after.loads?.some(({ tokenFile, key }) => tokenFile + key !== "");
   if (!hasSecret) return null;
+
   const [known, next] = [planLoads([before]).targets, planLoads([after])];
   for (const [id, use] of next.endpoints) {
     const target = next.targets.get(use.key ?? "");
     if (target === undefined || target.address === "" || known.has(target.key)) continue;
     if (!target.load?.tokenFile && !target.load?.key) continue;
+
     const [pool, endpoint] = id.split("/") as [string, string];
     const detail = `The role admin is needed for the endpoint ${id}, because the server would send the credentials of its load to ${target.address}, port ${target.port}.`;
     return refused(403, detail, [

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Which steering rows of a server that joins a cluster are taken over. A row is, if it merges with the files of the
- * cluster without a conflict.
- * Nothing that the cluster serves may break by it, and no name may lose its addresses.
+ * Decides which steering rows (changes made through the API) of a server are taken over when it
+ * joins a cluster. A row is taken if it merges with the cluster's files without a conflict, breaks
+ * nothing that the cluster serves, and makes no name lose its addresses.
  */
 
 import { type Merged, merge, wantedCopies } from "../../state/merge/steering/merge.ts";
@@ -22,10 +22,13 @@ import { lossesOf, type Present, steeredPart } from "./prepare.ts";
 type Cluster = Pick<Present, "merged" | "overrides" | "revision" | "context" | "core">;
 type Rows = readonly (readonly [string, Override])[];
 
-/** `isClosed`: the cluster has a later word on this key. `lost`: the keys of the rows that are left out. */
+/**
+ * `isClosed` is true for a key that the cluster has changed more recently. `lost` lists the keys of
+ * the rows that are left out.
+ */
 export function joinRows(
   cluster: Cluster,
-  own: Overrides["rows"],
+  joiningRows: Overrides["rows"],
   isClosed: (key: string) => boolean,
 ): { readonly writes: readonly Put[]; readonly lost: readonly string[] } {
   const { merged, overrides, revision } = cluster;
@@ -35,7 +38,8 @@ export function joinRows(
       base !== null && isChange({ value, base }) && canonicalText(served) !== canonicalText(value)
     );
   };
-  const wanted = [...own].filter(differs);
+
+  const wanted = [...joiningRows].filter(differs);
   const candidates = wanted
     .filter(([text]) => !overrides.rows.has(text) && !isClosed(text))
     .filter((row) => refuseFiles([merged.files, merged.view], new Map([row])) === null)
@@ -43,8 +47,10 @@ export function joinRows(
       ([text, { other: _, taken: _taken, ...row }]) =>
         [text, { ...row, revision: revision ?? 0 }] as const,
     );
+
+  // If the rows together do harm, only those that add new resources are tried.
   const additions = candidates.filter(([, { base }]) => base === "");
-  const next = withRows(cluster, candidates) ?? withRows(cluster, additions) ?? merged;
+  const next = tryMergingRows(cluster, candidates) ?? tryMergingRows(cluster, additions) ?? merged;
   const taken = new Map(candidates.filter(([text]) => next.rows.has(text)));
   return {
     writes: taken.size === 0 ? [] : steeringWrites(overrides, taken, wantedCopies(next)),
@@ -52,15 +58,19 @@ export function joinRows(
   };
 }
 
-/** With those of the rows that count. Null if they do harm. */
-function withRows(cluster: Cluster, rows: Rows): Merged | null {
+/**
+ * Merges those of the rows that apply without a conflict. Returns null if they break a resource or
+ * cost a name its addresses.
+ */
+function tryMergingRows(cluster: Cluster, rows: Rows): Merged | null {
   const { merged, overrides, revision, context, core } = cluster;
-  const all = { ...overrides, rows: RowMap.from(overrides.rows).with(rows) };
-  const next = merge(merged.files, all, revision, context);
-  const counting = rows.filter(([text]) => next.rows.has(text) && !next.conflicting.has(text));
-  if (counting.length < rows.length) return withRows(cluster, counting);
-  const isWhole =
+  const combinedOverrides = { ...overrides, rows: RowMap.from(overrides.rows).with(rows) };
+  const next = merge(merged.files, combinedOverrides, revision, context);
+  const applicable = rows.filter(([text]) => next.rows.has(text) && !next.conflicting.has(text));
+  if (applicable.length < rows.length) return tryMergingRows(cluster, applicable);
+
+  const breaksNothing =
     next.suspended.size <= merged.suspended.size && next.held.size <= merged.held.size;
-  const losses = isWhole && lossesOf(core, [steeredPart(merged), steeredPart(next)]);
+  const losses = breaksNothing && lossesOf(core, [steeredPart(merged), steeredPart(next)]);
   return losses && losses.length === 0 ? next : null;
 }

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Follows changes of steering resources from the store into the table, for `Service.storeLags`.
+ * Tracks each change of steering resources from the store until it is served, for
+ * `Service.storeLags`. A lag reports that the changes since some version of the store are not
+ * served yet. A lag with a reason reports that they have failed. Writers wait on these lags before
+ * they reply.
  *
  * Invariant
  *   own-failure   A change is reported as failed only if its own rows fail, or if no steering can be published.
- *                 A later change does not hide the failure from those who still wait. This holds for up to
- *                 OWN_FAILURES_MAX failures at a time.
+ *                 A later change does not hide the failure from callers that are still waiting. This holds for up
+ *                 to OWN_FAILURES_MAX failures at a time.
  *
  * Example: version 3 adds a policy that this server suspends, and version 4 adds a POP. Until the POP is published there
  * are two lags: the failure of version 3 alone, and one without a reason since version 4.
@@ -21,12 +24,15 @@ import { faultText } from "../desired/unserved-text.ts";
 
 export const NOT_COMBINED = "the server has no usable configuration or store, see `azimuth status`";
 
-/** A start reads all rows. Of further steered names only the zone is followed. */
+/** A start reads all rows. Beyond this many keys, steered names are tracked by their zone alone. */
 const KEYS_MAX = 20_000;
-const OWNER = /^(names \S+ ).*/;
+const OWNER_IN_KEY = /^(names \S+ ).*/;
 /** Each report goes to all servers, and has room for 50 lags of all kinds. */
 const OWN_FAILURES_MAX = 20;
-/** Of one key. If the key fails, these are too many for lags of their own, so one lag covers the dropped ones too. */
+/**
+ * The most versions that are tracked for one key. If the key fails, they are too many for separate
+ * lags, so one lag covers the dropped versions too.
+ */
 const VERSIONS_MAX = OWN_FAILURES_MAX + 1;
 
 /** Null if the overrides cannot be combined with the files at all. */
@@ -43,10 +49,12 @@ export class SteeringLags {
   readonly #now: () => number;
 
   /** By key: the versions that have changed the row, and are not known to be served. */
-  readonly #followed = new Map<string, number[]>();
-  /** The failed changes that shared one lag in the last report. They are still followed. */
+  readonly #pendingVersions = new Map<string, number[]>();
+  /**
+   * The failed changes that shared one lag in the last report. Their versions are still pending.
+   */
   #lastFailures: readonly FailedChange[] = [];
-  /** Failed changes that others have overtaken. They delay no later change. */
+  /** Failed changes that are followed by newer ones. They delay no later change. */
   #earlierFailures: (FailedChange & { readonly untilMs: number })[] = [];
 
   constructor(serving: ServingView, now: () => number) {
@@ -54,55 +62,58 @@ export class SteeringLags {
     this.#now = now;
   }
 
-  /** These rows have come. */
+  /** Starts to track rows that have arrived from the store. */
   note(rows: Iterable<Pick<Row, "key" | "version">>): void {
-    this.#setAside(this.#lastFailures);
+    this.#moveToEarlierFailures(this.#lastFailures);
     this.#lastFailures = [];
 
     for (const { key, version } of rows) {
-      const followedKey = this.#followed.size < KEYS_MAX ? key : key.replace(OWNER, "$1");
-      const versions = this.#followed.get(followedKey) ?? [];
+      const trackedKey =
+        this.#pendingVersions.size < KEYS_MAX ? key : key.replace(OWNER_IN_KEY, "$1");
+      const versions = this.#pendingVersions.get(trackedKey) ?? [];
       if (versions.at(-1) !== version) versions.push(version);
       if (versions.length > VERSIONS_MAX)
         versions.splice(0, 2, Math.min(versions[0]!, versions[1]!));
-      this.#followed.set(followedKey, versions);
+      this.#pendingVersions.set(trackedKey, versions);
     }
   }
 
   list(readMerged: () => MergedRows): readonly Lag[] {
-    if (this.#followed.size + this.#earlierFailures.length === 0) return [];
+    if (this.#pendingVersions.size + this.#earlierFailures.length === 0) return [];
 
     const merged = readMerged();
     this.#reviewEarlierFailures(merged);
-    const latest = this.#listFollowed(merged);
+    const latest = this.#listPendingLags(merged);
 
     const sharedReason = this.#lastFailures[0]?.reason;
     const differing = this.#lastFailures.filter(({ reason }) => reason !== sharedReason);
-    const own = [...differing, ...this.#earlierFailures]
+    const separateFailures = [...differing, ...this.#earlierFailures]
       .slice(-OWN_FAILURES_MAX)
       .map(({ version, reason }) => failureOfOneChange(STEERING_SCOPE, version, reason));
-    return [...own, ...latest];
+    return [...separateFailures, ...latest];
   }
 
-  #listFollowed(merged: MergedRows): Lag[] {
-    const verdict = judgeRows(merged, this.#followed, this.#serving);
-    const failed = findFailedChanges(this.#followed, verdict);
-    const sound = new Map<string, number>();
-    let [firstSound, lastSound] = [Number.POSITIVE_INFINITY, 0];
-    for (const [key, versions] of this.#followed) {
+  #listPendingLags(merged: MergedRows): Lag[] {
+    const verdict = judgeRows(merged, this.#pendingVersions, this.#serving);
+    const failed = findFailedChanges(this.#pendingVersions, verdict);
+    const unfailed = new Map<string, number>();
+    let [firstUnfailed, lastUnfailed] = [Number.POSITIVE_INFINITY, 0];
+    for (const [key, versions] of this.#pendingVersions) {
       for (const version of versions) {
         if (failed.has(version)) continue;
-        sound.set(key, version);
-        firstSound = Math.min(firstSound, version);
-        lastSound = Math.max(lastSound, version);
+        unfailed.set(key, version);
+        firstUnfailed = Math.min(firstUnfailed, version);
+        lastUnfailed = Math.max(lastUnfailed, version);
       }
     }
 
-    // The latest failures share one lag without an end. That fits any number of them, and 0.4.0 knows no other kind.
-    // With too many failures, that lag begins with the first: a false failure is better than a false success.
+    // The latest failures share one open-ended lag. That fits any number of them, and release 0.4.0
+    // knows no other kind. With too many failures, that lag begins at the first one, because a
+    // false failure is better than a false success.
     const ordered = [...failed.values()].sort((a, b) => a.version - b.version);
-    const overtakenCount = ordered.findLastIndex(({ version }) => version < lastSound) + 1;
-    if (ordered.length <= OWN_FAILURES_MAX) this.#setAside(ordered.splice(0, overtakenCount));
+    const overtakenCount = ordered.findLastIndex(({ version }) => version < lastUnfailed) + 1;
+    if (ordered.length <= OWN_FAILURES_MAX)
+      this.#moveToEarlierFailures(ordered.splice(0, overtakenCount));
     this.#lastFailures = ordered;
 
     const [first] = this.#lastFailures;
@@ -110,20 +121,21 @@ export class SteeringLags {
     if (first) lags.push({ scope: STEERING_SCOPE, since: first.version, reason: first.reason });
 
     const isLate =
-      sound.size > 0 &&
-      (failed.size === 0 ? verdict : judgeRows(merged, sound, this.#serving)).isLate;
-    if (isLate) lags.push({ scope: STEERING_SCOPE, since: firstSound });
-    else this.#stopFollowing((version) => !failed.has(version));
+      unfailed.size > 0 &&
+      (failed.size === 0 ? verdict : judgeRows(merged, unfailed, this.#serving)).isLate;
+    if (isLate) lags.push({ scope: STEERING_SCOPE, since: firstUnfailed });
+    else this.#stopTracking((version) => !failed.has(version));
 
-    // The lowest version comes last: `narrowed` of src/cluster/publish/follower-progress.ts goes by the last lag.
+    // The lowest version comes last, because `narrowed` of src/cluster/publish/follower-progress.ts
+    // uses the last lag.
     return lags.sort((a, b) => b.since - a.since);
   }
 
-  #setAside(changes: readonly FailedChange[]): void {
+  #moveToEarlierFailures(changes: readonly FailedChange[]): void {
     if (changes.length === 0) return;
 
     const versions = new Set(changes.map(({ version }) => version));
-    this.#stopFollowing((version) => versions.has(version));
+    this.#stopTracking((version) => versions.has(version));
 
     const untilMs = this.#now() + STEERING_WAIT_MS;
     const added = changes.slice(-OWN_FAILURES_MAX).map((change) => ({ ...change, untilMs }));
@@ -131,15 +143,18 @@ export class SteeringLags {
     this.#earlierFailures = [...kept, ...added].slice(-OWN_FAILURES_MAX);
   }
 
-  #stopFollowing(isEnded: (version: number) => boolean): void {
-    for (const [key, versions] of this.#followed) {
-      const left = versions.filter((version) => !isEnded(version));
-      if (left.length === 0) this.#followed.delete(key);
-      else this.#followed.set(key, left);
+  #stopTracking(isEnded: (version: number) => boolean): void {
+    for (const [key, versions] of this.#pendingVersions) {
+      const remaining = versions.filter((version) => !isEnded(version));
+      if (remaining.length === 0) this.#pendingVersions.delete(key);
+      else this.#pendingVersions.set(key, remaining);
     }
   }
 
-  /** A failure ends when its rows are served after all, since a client that repeats the change waits for the same version. */
+  /**
+   * Drops the failures that have expired, or whose rows are served after all. The latter matters
+   * because a client that repeats the change waits for the same version.
+   */
   #reviewEarlierFailures(merged: MergedRows): void {
     this.#earlierFailures = this.#earlierFailures.filter((change) => {
       if (this.#now() >= change.untilMs) return false;
@@ -152,7 +167,7 @@ export class SteeringLags {
   }
 }
 
-/** By version. */
+/** Returns the failed changes, by version. */
 function findFailedChanges(
   followed: ReadonlyMap<string, readonly number[]>,
   { reasons, reasonForAll }: Verdict,
@@ -171,7 +186,7 @@ function findFailedChanges(
   return failed;
 }
 
-/** Why the rows with these keys will not be served. */
+/** Returns the reasons why the rows with these keys will not be served. */
 export function listFailures(
   merged: MergedRows,
   keys: ReadonlySet<string>,
@@ -206,16 +221,18 @@ function judgeRows(
 
   for (const key of rows.keys()) {
     const { kind, parent, id } = keyOf(key);
-    let own: Serving | null = null;
-    if (kind === "maps") own = serving.ofMap(id);
-    if (kind === "names") own = serving.ofSteeredName(parent, id, steering);
+    let rowServing: Serving | null = null;
+    if (kind === "maps") rowServing = serving.ofMap(id);
+    if (kind === "names") rowServing = serving.ofSteeredName(parent, id, steering);
 
-    if (own === steering) own = null;
+    if (rowServing === steering) rowServing = null;
 
-    isLate ||= own?.kind === "pending";
+    isLate ||= rowServing?.kind === "pending";
     const reason =
       merged.suspended.get(key)?.reason ??
-      (kind === "maps" ? readMapFailure(own) : readReason(own, `the zone ${parent} has no data`));
+      (kind === "maps"
+        ? readMapFailure(rowServing)
+        : readReason(rowServing, `the zone ${parent} has no data`));
     if (reason !== null) reasons.set(key, reason);
   }
 
@@ -223,12 +240,15 @@ function judgeRows(
   return { reasons, reasonForAll, isLate };
 }
 
-/** Null unless the map has failed. With the file, since a map can have several. */
+/**
+ * Returns the fault of a failed map, or else null. The text names the file, because a map can have
+ * several.
+ */
 export function readMapFailure(serving: Serving | null): string | null {
   return serving?.kind === "failed" ? faultText(serving.faults[0]!) : null;
 }
 
-/** Null unless it has failed. */
-function readReason(serving: Serving | null, withoutFaults: string): string | null {
-  return serving?.kind === "failed" ? (serving.faults[0]?.detail ?? withoutFaults) : null;
+/** Returns the reason of a failure, or null if there is none. */
+function readReason(serving: Serving | null, defaultReason: string): string | null {
+  return serving?.kind === "failed" ? (serving.faults[0]?.detail ?? defaultReason) : null;
 }

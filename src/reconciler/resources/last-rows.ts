@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A copy of the steering rows beside the store, for a start while that cannot be read. The files alone would
- * send clients to endpoints that were removed by API, and the saved table alone would not fail over.
+ * Keeps a copy of the steering rows in resources.json, for a start at which the store cannot be
+ * read. The configuration files alone would send clients to endpoints that were removed through the
+ * API, and the saved table alone would not fail over.
  */
 
 import type { PackedMap } from "../../base/common/packed-map.ts";
@@ -20,43 +21,51 @@ const rowsFile = stateFile<Overrides>("resources.json", {
   parse(document) {
     const { rows, copies } = document as Record<keyof Overrides, [string, never][]>;
     const { names = [] } = document as { names?: [string, PackedMap<Override>][] };
-    const all = new RowMap(new SortedMap<Override>(), SortedMap.from(names)).with(rows);
-    return { value: { rows: all, copies: new Map(copies) }, problem: null };
+    const allRows = new RowMap(new SortedMap<Override>(), SortedMap.from(names)).with(rows);
+    return { value: { rows: allRows, copies: new Map(copies) }, problem: null };
   },
 });
 
 export const readLastRows = (stateFolder: string): Overrides =>
   rowsFile.read(stateFolder).value ?? NO_OVERRIDES;
 
-/** Between two writes, and after a failure. Milliseconds. */
+/** The pause after a write, whether or not it has succeeded. */
 const PAUSE_MS = 500;
 
-/** `present` gives null while the store cannot be read. */
-export function createLastRows(stateFolder: string, present: () => Overrides | null) {
+/**
+ * Saves the rows whenever they have changed. `getRows` returns null while the store cannot be read.
+ */
+export function createLastRows(stateFolder: string, getRows: () => Overrides | null) {
   let saved: Overrides | null = null;
   let running: Promise<void> | null = null;
-  let nextAt = 0;
+  let nextSaveAtMs = 0;
+
   const save = async (): Promise<void> => {
-    const next = present();
+    const next = getRows();
     if (next === null || next === saved) return;
+
+    // Few names are saved as plain rows, which earlier releases can read. Many are saved in packed
+    // form, which is faster.
     const { others, names, size } = RowMap.from(next.rows);
     const rows =
       size > RELEASED_NAMES_MAX
         ? { rows: [...others], names: [...names] }
         : { rows: [...next.rows] };
     const document = { ...rows, copies: [...next.copies] };
+
     try {
       if (next.rows.size === 0) rowsFile.remove(stateFolder);
       else await rowsFile.writeInBackground(stateFolder, document);
       saved = next;
     } catch {
-      // The saver of the table reports the state of the disk.
+      // The code that saves the table reports disk errors.
     }
-    nextAt = performance.now() + PAUSE_MS;
+    nextSaveAtMs = performance.now() + PAUSE_MS;
   };
+
   return {
     tick(): void {
-      if (performance.now() < nextAt || present() === saved) return;
+      if (performance.now() < nextSaveAtMs || getRows() === saved) return;
       running ??= save().finally(() => {
         running = null;
       });

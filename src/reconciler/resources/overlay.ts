@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Adds the overrides to each desired state of a running server. The result is kept while only zones
- * without steered names come and go, and a server without overrides computes nothing.
+ * Merges the overrides (steering resources that were changed through the API) into each desired
+ * state of a running server. The merge is cached, and stays valid while only zones without steered
+ * names are added or removed. A server without overrides computes nothing.
  */
 
 import { remembered } from "../../base/common/remembered.ts";
@@ -20,57 +21,64 @@ import { viewOfFiles } from "../../steering/resource/overlay/view.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 
 export interface Overlay {
-  /** `state`: what the files and the zones of the API say. `revision`: that of the files in a cluster. */
+  /**
+   * `state` comes from the files and the zones of the API. `revision` is that of the files, in a
+   * cluster.
+   */
   merged(state: DesiredState, overrides: Overrides, revision: number | undefined): Merged;
-  /** The same object for the same arguments. */
+  /** Returns the state with the overrides applied. The same arguments give the same object. */
   extend(state: DesiredState, overrides: Overrides, revision: number | undefined): DesiredState;
 }
 
 export function createOverlay(context: CombineContext): Overlay {
-  const steeredIn = createFilter<Zone>(apexOf, ({ steered }) => steered.length > 0);
+  const filterSteeredZones = createFilter<Zone>(apexOf, ({ steered }) => steered.length > 0);
   const listSteeredZones = remembered((zones: DesiredState["zones"]) =>
-    [...steeredIn(zones).values()].sort((a, b) => byCode(a.apex, b.apex)),
+    [...filterSteeredZones(zones).values()].sort((a, b) => byCode(a.apex, b.apex)),
   );
+
   let last: {
     readonly overrides: Overrides;
     readonly revision: number | undefined;
-    /** Of the zones that overrides name. */
+    /** The keys are the apexes of the zones in which overrides have steered names. */
     readonly apexes: ReadonlyMap<string, unknown>;
     readonly merged: Merged;
   } | null = null;
   let earlier: (Earlier & { readonly merged: Merged }) | undefined;
+
   const merged: Overlay["merged"] = (state, overrides, revision) => {
     if (last?.overrides === overrides && last.revision === revision) {
       const { files, view } = last.merged;
       if (files.state === state) return last.merged;
-      if (isAlike(files.state, state, last.apexes)) {
-        const moved = { ...last.merged, files: { ...files, state }, view: { ...view, state } };
-        last = { ...last, merged: moved };
-        return moved;
+      if (hasSameSteeringInput(files.state, state, last.apexes)) {
+        const reused = { ...last.merged, files: { ...files, state }, view: { ...view, state } };
+        last = { ...last, merged: reused };
+        return reused;
       }
     }
+
     const zones = listSteeredZones(state.zones);
     const apexes = RowMap.from(overrides.rows).names;
-    const found = merge(viewOfFiles(state, zones), overrides, revision, context);
-    last = { overrides, revision, apexes, merged: found };
-    return found;
+    const result = merge(viewOfFiles(state, zones), overrides, revision, context);
+    last = { overrides, revision, apexes, merged: result };
+    return result;
   };
+
   return {
     merged,
     extend(state, overrides, revision) {
       if (overrides.rows.size === 0 || state.written === undefined) return state;
-      const found = merged(state, overrides, revision);
-      if (earlier?.merged !== found) {
-        const result = withCombined(state, found, earlier);
-        earlier = { state, names: found.names, merged: found, result };
+      const current = merged(state, overrides, revision);
+      if (earlier?.merged !== current) {
+        const result = withCombined(state, current, earlier);
+        earlier = { state, names: current.names, merged: current, result };
       }
       return earlier.result;
     },
   };
 }
 
-/** They differ only in zones that have nothing to do with steering. */
-function isAlike(
+/** Whether two states differ only in zones that have nothing to do with steering. */
+function hasSameSteeringInput(
   before: DesiredState,
   state: DesiredState,
   apexes: ReadonlyMap<string, unknown>,
@@ -88,8 +96,9 @@ function isAlike(
     "policies",
   ] as const;
   if (parts.some((part) => before[part] !== state[part])) return false;
+
   const { removed, put } = zoneChanges(before, state);
   const isSteered = (apex: string): boolean =>
-    apexes.has(apex) || [before, state].some((one) => zoneAt(one, apex)?.steered.length);
+    apexes.has(apex) || [before, state].some((version) => zoneAt(version, apex)?.steered.length);
   return ![...removed, ...put.map(apexOf)].some(isSteered);
 }

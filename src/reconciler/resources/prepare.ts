@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks a change of steering resources as a whole, and gives its transaction. */
+/**
+ * Validates a change of steering resources, and builds its transaction for the store. The change is
+ * merged with the files and the stored rows. The result is then checked for permissions, errors,
+ * room in the table, and harm to clients. Nothing is written here.
+ */
 
 import { listText } from "../../base/common/list-text.ts";
 import { Type } from "../../dns/protocol/iana.ts";
@@ -53,7 +57,7 @@ import {
   refused,
 } from "./types.ts";
 
-/** What a change is prepared against. */
+/** The present state of the server, against which a change is checked. */
 export interface Present extends Pick<EditInput, "revision" | "staged"> {
   readonly merged: Merged;
   readonly overrides: Overrides;
@@ -63,12 +67,16 @@ export interface Present extends Pick<EditInput, "revision" | "staged"> {
   readonly image: TableImage;
   /** `node.signing.variantsMax`. */
   readonly variantsMax: number;
-  /** Adds the endpoints from outside; not given: there are none. */
+  /**
+   * Adds the endpoints that come from outside, such as discovered ones. Without it there are none.
+   */
   readonly expand?: (state: DesiredState) => DesiredState;
 }
 
 export interface Checked extends Omit<PreparedChange, "base" | "revision"> {
-  /** Of their zones they have only those with steered names. */
+  /**
+   * The steering before and after the change. The states have only the zones with steered names.
+   */
   readonly states: readonly [before: DesiredState, after: DesiredState];
 }
 
@@ -84,54 +92,38 @@ export function prepareChange(
   const files = withNewZones(merged.files, options.newZones ?? []);
   const edit = editResources({ ...present, ...merged, files }, changes);
   if ("refusal" in edit) return edit;
+
   const next =
     refuseFiles([files, merged.view], edit.rows) ?? mergeEdit(present, files, edit, changes);
   if ("refusal" in next) return next;
+
   const written = [steeredPart(merged), steeredPart(next)] as const;
   const forbidden = refuseRequests(options.role ?? "operate", ...written);
   if (forbidden !== null) return forbidden;
+
   const { expand = (state) => state } = present;
   const states = [expand(written[0]), expand(written[1])] as const;
   const names = changes.filter(({ kind }) => kind === "names");
-  const errors = [
-    ...names.flatMap((key) => nameErrors(present.memory, key, states, !!options.replacesRecords)),
-    ...steeringErrors(core, ...states),
-    ...budgetErrors(states, present.variantsMax),
-  ];
-  if (errors.length > 0) return refused(422, NOT_VALID, errors);
-  const shortages = findRoomErrors(core, present.image, states);
-  if (shortages.length > 0) return refused(422, NO_ROOM, shortages);
+  const unfit = refuseUncompilable(present, states, names, options);
+  if (unfit !== null) return unfit;
+
   const served = servedNames(present.memory);
   const apexes = [...new Set(names.map(({ parent }) => parent))];
-  const harms = harmsOf(
-    files,
-    states,
-    apexes.filter((one) => !options.newZones?.includes(one)),
-    served,
-    core.desired,
-  );
+  const existingApexes = apexes.filter((apex) => !options.newZones?.includes(apex));
+  const harms = listZoneHarms(files, states, existingApexes, served, core.desired);
   const lost = lossesOf(core, states, served.hasAddress);
   if (names.length > 0 && !options.setsRecords) {
-    const all = followedLosses(core, states, served, !!options.replacesRecords);
-    harms.push(...all.filter((one) => !lost.includes(one)));
+    const indirect = listIndirectLosses(core, states, served, !!options.replacesRecords);
+    harms.push(...indirect.filter((loss) => !lost.includes(loss)));
   }
-  const losses = options.refusesHarm ? [...lost, ...harms] : lost;
-  if (losses.length > 0 && !options.force) {
-    const detail =
-      lost.length > 0
-        ? "Names would lose addresses. If this is intended, use --force, or force=true in the API."
-        : `${NEEDS_FORCE}.`;
-    return refused(
-      422,
-      detail,
-      losses.map((text) => ({ field: "force", detail: text })),
-    );
-  }
+  const unforced = refuseWithoutForce(lost, harms, options);
+  if (unforced !== null) return unforced;
+
   const rows = new Map([...merged.updates, ...edit.rows]);
   // A zone that is deleted at the same time must not keep its names.
   const zones = apexes.map((key): Range => ({ scope: "zones", key }));
   const writes = steeringWrites(overrides, rows, wantedCopies(next));
-  const known = new Set(merged.warnings.map(({ detail }) => detail));
+  const oldWarnings = new Set(merged.warnings.map(({ detail }) => detail));
   return {
     states,
     reads: [{ scope: STEERING_SCOPE, prefix: "" }, ...zones],
@@ -143,14 +135,55 @@ export function prepareChange(
       ...lost,
       ...harms,
       ...warnOfForcedStates(written, core.forced),
-      ...lostToRollout(present, changes, next, rows),
-      ...next.warnings.map(({ detail }) => detail).filter((one) => !known.has(one)),
+      ...warnOfRolloutLosses(present, changes, next, rows),
+      ...next.warnings.map(({ detail }) => detail).filter((detail) => !oldWarnings.has(detail)),
     ],
   };
 }
 
-/** Tries the promotion, and warns of each change that would not outlast it. `rows`: those that are written. */
-function lostToRollout(
+/** Refuses a change that the compilers would reject, or for which the table has no room. */
+function refuseUncompilable(
+  present: Present,
+  states: Checked["states"],
+  names: readonly ResourceChange[],
+  options: ChangeOptions,
+): Refused | null {
+  const errors = [
+    ...names.flatMap((key) => nameErrors(present.memory, key, states, !!options.replacesRecords)),
+    ...steeringErrors(present.core, ...states),
+    ...budgetErrors(states, present.variantsMax),
+  ];
+  if (errors.length > 0) return refused(422, NOT_VALID, errors);
+
+  const shortages = findRoomErrors(present.core, present.image, states);
+  return shortages.length > 0 ? refused(422, NO_ROOM, shortages) : null;
+}
+
+/** Lost addresses always need `force`. Other harms need it only with `refusesHarm`. */
+function refuseWithoutForce(
+  lost: readonly string[],
+  harms: readonly string[],
+  options: ChangeOptions,
+): Refused | null {
+  const reasons = options.refusesHarm ? [...lost, ...harms] : lost;
+  if (reasons.length === 0 || options.force) return null;
+
+  const detail =
+    lost.length > 0
+      ? "Names would lose addresses. If this is intended, use --force, or force=true in the API."
+      : `${NEEDS_FORCE}.`;
+  return refused(
+    422,
+    detail,
+    reasons.map((text) => ({ field: "force", detail: text })),
+  );
+}
+
+/**
+ * Merges the rows with the staged revision, and warns of each change that would be lost once that
+ * revision is in force. `rows` are the rows to be written.
+ */
+function warnOfRolloutLosses(
   { staged, context, overrides }: Present,
   changes: readonly ResourceChange[],
   next: Merged,
@@ -158,7 +191,8 @@ function lostToRollout(
 ): string[] {
   if (staged === null) return [];
 
-  // The zones of the API are not among these files. src/reconciler/live-review/rollout.ts judges the zone of a name.
+  // The staged files lack the zones of the API. src/reconciler/live-review/rollout.ts checks the
+  // names in those.
   const isKnown = ({ kind, parent }: ResourceChange): boolean =>
     kind !== "names" || zoneAt(staged.files.state, parent) !== undefined;
   const keys = changes.filter((key) => isKnown(key) && !key.reset);
@@ -172,60 +206,71 @@ function lostToRollout(
   });
 
   return keys.flatMap((key) => {
-    const what = `the ${resourceText(key)}`;
+    const subject = `the ${resourceText(key)}`;
     const willExist = valueIn(after.view, key) !== null;
     if (valueIn(next.view, key) === null)
-      return willExist ? lostToRolloutText(`restores ${what}`) : [];
-    if (!willExist) return lostToRolloutText(`removes ${what}`);
+      return willExist ? lostToRolloutText(`restores ${subject}`) : [];
+    if (!willExist) return lostToRolloutText(`removes ${subject}`);
 
     const isLost = after.conflicting.has(keyText(key)) || after.suspended.has(keyText(key));
-    return isLost ? lostToRolloutText(`replaces ${what}`) : [];
+    return isLost ? lostToRolloutText(`replaces ${subject}`) : [];
   });
 }
 
-/** By steering that is removed, or takes the place of a CNAME, ALIAS or wildcard. They need `force` only as other harms do. */
-function followedLosses(
+/**
+ * Lists the names that lose addresses because their steering is removed, or replaces a CNAME, ALIAS
+ * or wildcard. These count as ordinary harms, which need `force` only with `refusesHarm`.
+ */
+function listIndirectLosses(
   core: CoreView,
-  [was, is]: Checked["states"],
+  [oldState, newState]: Checked["states"],
   served: ServedNames,
   replacesRecords: boolean,
 ): string[] {
   const isReplaced = (owner: string): boolean => {
     const records = (replacesRecords && served.recordTypes(owner)) || [];
     if (!records.includes(Type.ALIAS)) return records.includes(Type.CNAME);
-    return steeredTypes(zoneAbove(is, owner), owner).some(givesAddress);
+    return steeredTypes(zoneAbove(newState, owner), owner).some(givesAddress);
   };
   // A zone that has lost its last steered name is in the first state only.
-  const steeringOf = (apex: string) => zoneAt(is, apex) ?? (zoneAt(was, apex) && { steered: [] });
+  const findNewSteering = (apex: string) =>
+    zoneAt(newState, apex) ?? (zoneAt(oldState, apex) && { steered: [] });
+
   const before = {
-    state: was,
+    state: oldState,
     recordTypes: (owner: string) =>
       "unknown" in served.endOf(owner) ? null : served.recordTypes(owner),
     endOf: served.endOf,
   };
   const after = {
-    state: is,
+    state: newState,
     recordTypes: served.recordTypes,
-    endOf: (owner: string) => (isReplaced(owner) ? { types: [] } : served.endOf(owner, steeringOf)),
+    endOf: (owner: string) =>
+      isReplaced(owner) ? { types: [] } : served.endOf(owner, findNewSteering),
   };
   return reviewAddresses(before, after, presentHealth(core), Date.now());
 }
 
-/** A zone that a state lacks has no steered names there. */
-function harmsOf(
+/**
+ * Reviews the zones whose steered names change. A zone that a state lacks has no steered names in
+ * it, and is taken from the files.
+ */
+function listZoneHarms(
   files: View,
   states: Checked["states"],
   apexes: readonly string[],
   served: ServedNames,
-  all: DesiredState,
+  desired: DesiredState,
 ): string[] {
   const [zones, put] = states.map((state) =>
     apexes.toSorted().flatMap((apex) => zoneAt(state, apex) ?? zoneAt(files.state, apex) ?? []),
   );
-  return reviewZones({ zones: zones! }, { removed: [], put: put! }, served, all);
+  return reviewZones({ zones: zones! }, { removed: [], put: put! }, served, desired);
 }
 
-/** Steering needs no more of a zone than its name. */
+/**
+ * Adds placeholders for zones that the same transaction creates. Steering needs only their apex.
+ */
 function withNewZones(files: View, apexes: readonly string[]): View {
   const put = apexes
     .filter((apex) => zoneAt(files.state, apex) === undefined)
@@ -233,7 +278,10 @@ function withNewZones(files: View, apexes: readonly string[]): View {
   return { ...files, state: withZones(files.state, put) };
 }
 
-/** What will be served. Unlike after an edit of the files, nothing is held or suspended for it. */
+/**
+ * Merges the edited rows into what will be served. An edit of the files can make resources held or
+ * suspended; a change by API that would need this is refused.
+ */
 function mergeEdit(
   present: Present,
   files: View,
@@ -244,37 +292,41 @@ function mergeEdit(
   const rows = merged.rows.with([...edited].map(([text, row]) => [text, row ?? undefined]));
   const suspended = new Map(merged.suspended);
   for (const text of edited.keys()) suspended.delete(text);
+
   const combined = combine(files, withOverrides(files, rows, held), context, [...edited.keys()]);
   if (combined.errors.length > 0) {
     const status = combined.errors.some(({ isShape }) => isShape) ? 400 : 422;
     const errors = combined.errors.map(({ path, detail }) => ({ field: pathText(path), detail }));
     const paths = combined.errors.map(({ path }) => path);
-    const inUse = status === 422 ? refuseUsed(changes, combined.view, paths) : null;
+    const inUse = status === 422 ? refuseDeletionInUse(changes, combined.view, paths) : null;
     return inUse ?? refused(status, NOT_VALID, errors);
   }
+
   const next: Merged = { ...merged, ...combined, files, rows, held, suspended };
   if (held.size + suspended.size === 0) return next;
+
   // The change may end a conflict with the files.
   const writes = steeringWrites(
     overrides,
     new Map([...merged.updates, ...edited]),
     wantedCopies(next),
   );
-  const again = merge(files, withRows(overrides, writes), revision, context);
-  const errors = [...again.suspended]
+  const remerged = merge(files, withRows(overrides, writes), revision, context);
+  const errors = [...remerged.suspended]
     .filter(([text]) => !suspended.has(text))
     .map(([text, { reason }]) => ({ field: pathText(pathOfKey(keyOf(text))), detail: reason }));
-  return errors.length === 0 ? again : refused(422, NOT_VALID, errors);
+  return errors.length === 0 ? remerged : refused(422, NOT_VALID, errors);
 }
 
-/** Users that a refusal names. */
+/** The most users of a resource that a refusal lists. */
 const NAMED_MAX = 5;
 
 /**
- * If the request only deletes one resource, each error is at a reference to it. The check words these as in a
- * file, such as `there is no POP "sin"`, which sounds as if the deletion had the wrong id.
+ * Explains the errors of a request that only deletes one resource: each is at a reference to it.
+ * The general check would word them as for a file, such as `there is no POP "sin"`, which sounds as
+ * if the deletion had the wrong id.
  */
-function refuseUsed(
+function refuseDeletionInUse(
   changes: readonly ResourceChange[],
   after: View,
   errorPaths: readonly Path[],
@@ -298,12 +350,18 @@ function refuseUsed(
   return refused(422, detail, errors);
 }
 
-/** A server may have a hundred thousand other zones. */
+/**
+ * Returns the merged state with only the zones that have steered names. A server may have a hundred
+ * thousand others.
+ */
 export function steeredPart({ files, parts, steeredZones }: Merged): DesiredState {
   return { ...files.state, ...parts, zones: steeredZones };
 }
 
-/** A name or type that the request itself removes is no accident. */
+/**
+ * Lists the steered names that lose addresses. A name or type that the request itself removes is
+ * not listed, because that is intended.
+ */
 export function lossesOf(
   core: CoreView,
   states: Checked["states"],

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a revision would do to the steering resources that were changed by API. */
+/**
+ * Previews what a new revision of the cluster's files, as by `apply`, would do to the steering
+ * resources that were changed through the API: which changes it overrides, and which no longer fit.
+ */
 
 import { listText } from "../../base/common/list-text.ts";
 import { conflictLines, type Merged, merge } from "../../state/merge/steering/merge.ts";
@@ -18,41 +21,49 @@ import { writtenRows } from "../../steering/resource/written.ts";
 import type { NextRevision, RevisionEffects } from "../service-host/service.ts";
 import { type Present, steeredPart } from "./prepare.ts";
 
-/** Not the next number, which a withdrawn rollout may have had: rows win against that revision alone. */
+/**
+ * Stands for the new revision. The next free number would not do: a withdrawn rollout may have had
+ * it, and rows that were written during that rollout win against it.
+ */
 const NEW_REVISION = Number.MAX_SAFE_INTEGER;
 const NAMED_MAX = 5;
 
-/** `loaded`: what the files in force say, without the zones of the API and of catalogs. */
+/** `loaded` is the state of the files in force, without the zones of the API and of catalogs. */
 export function previewRevision(
   { merged, overrides, context }: Omit<Present, "core" | "memory" | "staged">,
   loaded: DesiredState,
   next: NextRevision,
 ): RevisionEffects {
-  const put = [...merged.names.keys()]
+  const zonesOutsideFiles = [...merged.names.keys()]
     .filter((apex) => [loaded, next.state].every((state) => zoneAt(state, apex) === undefined))
     .flatMap((apex) => zoneAt(merged.files.state, apex) ?? []);
   const files = { ...next.state, written: writtenRows(next.raw) };
-  const state = withZones(files, put);
+  const state = withZones(files, zonesOutsideFiles);
+
   const after = merge(viewOfFiles(state), overrides, state.revision ?? NEW_REVISION, {
     ...context,
     cache: new CombineCache(),
   });
-  const known = new Set(conflictLines(merged));
+
+  const oldConflicts = new Set(conflictLines(merged));
   return {
     overridden: after.overridden,
-    broken: conflictLines(after).filter((line) => !known.has(line)),
-    warnings: isRollback(state) ? keptChanges(overrides, after) : [],
+    broken: conflictLines(after).filter((line) => !oldConflicts.has(line)),
+    warnings: isRollback(state) ? warnOfKeptChanges(overrides, after) : [],
     steering: [steeredPart(merged), steeredPart(after)],
   };
 }
 
-/** Taking a copy out of the files again gives the files of a rollback, and its author may expect a removal. */
-function keptChanges({ rows }: Overrides, { files, updates }: Merged): string[] {
+/**
+ * Warns of changes by API that a rollback leaves in force. Removing an exported change from the
+ * files again gives the same files as a rollback, and the author may expect the change to be gone.
+ */
+function warnOfKeptChanges({ rows }: Overrides, { files, updates }: Merged): string[] {
   const kept = [...updates].flatMap(([text, row]) => {
-    const isBack = rows
+    const isBackInForce = rows
       .get(text)
-      ?.taken?.some((one) => !one.isAhead && isRolledPast(one, files.state));
-    return isBack && row !== null && row.base !== null && isChange(row)
+      ?.taken?.some((taken) => !taken.isAhead && isRolledPast(taken, files.state));
+    return isBackInForce && row !== null && row.base !== null && isChange(row)
       ? resourceText(keyOf(text))
       : [];
   });

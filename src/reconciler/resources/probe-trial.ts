@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends the probes that a change would begin, once, so that its preview shows a wrong path or a closed port.
+ * For a dry run, sends each probe that the change would start, once. The preview then shows a wrong
+ * path or a closed port.
  *
  * Invariants
  *   same-targets   The targets are those that the prober would get, from a change that has passed all guards.
- *   admin-only     A dry run is not in the audit log, and its reply tells what a service has answered. So
+ *   admin-only     A dry run is not in the audit log, and its reply reveals what a service has answered. So
  *                  nothing is sent for a caller who may not set probes.
  */
 import { hasTls, isOutside } from "../../base/common/probe.ts";
@@ -26,15 +27,18 @@ import type { ProbeResult, ProbeRunner } from "../../steering/plugins/probe.ts";
 import type { Pool } from "../../steering/resource/types.ts";
 import { listChangedPools, type States } from "../review/changed-endpoints.ts";
 
-/** As many as one request may have addresses. They are sent at the same time. */
+/**
+ * The most probes of one trial, as many as one request may have addresses. They are sent
+ * concurrently.
+ */
 const TRIED_MAX = 64;
-/** With a longer time limit, a person would wait too long for a second attempt. Milliseconds. */
+/** A probe with a longer timeout is not retried, because the operator would wait too long. */
 const RETRIED_TIMEOUT_MS_MAX = 5000;
 
-interface Use {
+interface ProbeUse {
   readonly endpoint: string;
   readonly target: ProbeTarget;
-  /** All of the endpoint. */
+  /** All probe targets of the endpoint. */
   readonly targets: EndpointTargets;
 }
 
@@ -59,8 +63,11 @@ export async function tryProbes(states: States, role: Role): Promise<ProbeTrial>
   return { probes, failing: judgeFailures(uses.filter((_, i) => probes[i]!.outcome === "failed")) };
 }
 
-/** The other probes of these endpoints count as passing, so `upMin` and probes that only observe have their effect. */
-function judgeFailures(failed: readonly Use[]): ProbeTrial["failing"] {
+/**
+ * Computes the verdicts of the endpoints with a failed probe. Their other probes count as passing,
+ * so that `upMin` and probes that only observe work as usual.
+ */
+function judgeFailures(failed: readonly ProbeUse[]): ProbeTrial["failing"] {
   const failedKeys = new Set(failed.map(({ target }) => target.key));
   const createTrack = (key: string): Track => {
     return { ...newTrack(0), status: failedKeys.has(key) ? "down" : "up" };
@@ -74,13 +81,17 @@ function judgeFailures(failed: readonly Use[]): ProbeTrial["failing"] {
   );
 }
 
-function describeUse({ endpoint, target }: Use, outcome: TriedProbe["outcome"], reason: string) {
+function describeUse(
+  { endpoint, target }: ProbeUse,
+  outcome: TriedProbe["outcome"],
+  reason: string,
+) {
   const [probe, address] = [probeIdOf(target.probe), addressWithPort(target)];
   return { endpoint, probe, address, outcome, reason };
 }
 
-/** What endpoints are asked afterwards, and were not asked before. */
-function listNewUses(states: States): Use[] {
+/** Lists the probe targets that each endpoint has after the change, and did not have before. */
+function listNewUses(states: States): ProbeUse[] {
   const [before, after] = states;
   const hasOtherProbes = !sameValue(before.probes, after.probes);
   const pools = listChangedPools(
@@ -89,7 +100,9 @@ function listNewUses(states: States): Use[] {
     (old, next) => hasOtherProbes || !sameValue(old.probes, next.probes),
   );
   const plan = planTargets({ pools, probes: after.probes });
-  const targets = new Map([...plan.targets, ...plan.observed].map((own) => [own.key, own]));
+  const targets = new Map(
+    [...plan.targets, ...plan.observed].map((target) => [target.key, target]),
+  );
 
   const keepPlanned = (pool: Pool): Pool => ({
     ...pool,
@@ -97,11 +110,11 @@ function listNewUses(states: States): Use[] {
   });
   const oldPlan = planTargets({ pools: before.pools.map(keepPlanned), probes: before.probes });
 
-  return [...plan.endpoints].flatMap(([endpoint, own]) => {
+  return [...plan.endpoints].flatMap(([endpoint, endpointTargets]) => {
     const oldKeys = listKeys(oldPlan.endpoints.get(endpoint));
-    return listKeys(own)
+    return listKeys(endpointTargets)
       .filter((key) => !oldKeys.includes(key))
-      .map((key) => ({ endpoint, target: targets.get(key)!, targets: own }))
+      .map((key) => ({ endpoint, target: targets.get(key)!, targets: endpointTargets }))
       .filter(({ target }) => !isOutside(target.probe.kind));
   });
 }
@@ -123,14 +136,17 @@ async function sendProbes(targets: ReadonlySet<ProbeTarget>) {
   });
   // No connection is kept.
   runner.retain(new Set());
-  // Reading authorities can take longer than an attempt may.
+  // Certificate authorities are loaded first, because that can take longer than the timeout of a
+  // probe.
   for (const { probe } of targets) if (hasTls(probe.kind)) secureContext(probe.ca);
 
-  const sent = [...targets].map(async (target) => [target, await send(runner, target)] as const);
+  const sent = [...targets].map(
+    async (target) => [target, await sendWithRetry(runner, target)] as const,
+  );
   return new Map(await Promise.all(sent));
 }
 
-async function send(runner: ProbeRunner, target: ProbeTarget): Promise<ProbeResult> {
+async function sendWithRetry(runner: ProbeRunner, target: ProbeTarget): Promise<ProbeResult> {
   const first = await runner.run(target);
   const { retries, timeoutMs } = target.probe;
   const isRetried = !first.passed && retries > 0 && timeoutMs <= RETRIED_TIMEOUT_MS_MAX;

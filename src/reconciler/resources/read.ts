@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads steering resources: their values as they are served, and where each comes from. */
+/**
+ * Reads steering resources for the API: their served values, and whether each comes from the files
+ * or from a change by API.
+ */
 
 import { entriesOf, type PackedMap } from "../../base/common/packed-map.ts";
 import { digestTag } from "../../runtime/http/condition.ts";
@@ -25,63 +28,81 @@ export type Readable = Pick<Merged, "files" | "view" | "rows" | "held" | "suspen
 
 export const tagOf = (value: unknown): string => digestTag(canonicalText(value));
 
-/** Its value is null if it does not exist. */
+/** Returns a resource as the API shows it. Its value is null if it does not exist. */
 export function resourceIn(merged: Readable, { kind, parent, id }: ResourceKey): Resource {
   const key = { kind, parent, id };
   const value = valueIn(merged.view, key);
   const { note } = merged.rows.get(keyText(key)) ?? {};
   const { reason: problem } = merged.suspended.get(keyText(key)) ?? {};
-  const resource: Resource = { ...key, value, source: sourceOf(merged, key), etag: tagOf(value) };
+  const resource: Resource = {
+    ...key,
+    value,
+    source: determineSource(merged, key),
+    etag: tagOf(value),
+  };
   return { ...resource, ...(note !== undefined && { note }), ...(problem && { problem }) };
 }
 
 export function differsFromFiles(merged: Readable, key: ResourceKey): boolean {
-  return sourceOf(merged, key) !== "file" || merged.suspended.has(keyText(key));
+  return determineSource(merged, key) !== "file" || merged.suspended.has(keyText(key));
 }
 
-function sourceOf({ files, view, rows, held }: Readable, key: ResourceKey): Resource["source"] {
+function determineSource(
+  { files, view, rows, held }: Readable,
+  key: ResourceKey,
+): Resource["source"] {
   if (held.has(keyText(wholeOf(key)))) return "held";
-  const hasOwnEndpoints = key.kind === "pools" && !isSame(valueIn(view, key), valueIn(files, key));
+  const isChangedPool = key.kind === "pools" && !isSame(valueIn(view, key), valueIn(files, key));
   const row = rows.get(keyText(key));
-  return (row !== undefined && isChange(row)) || hasOwnEndpoints ? "api" : "file";
+  return (row !== undefined && isChange(row)) || isChangedPool ? "api" : "file";
 }
 
-/** Sorted. With those that were deleted by API, and those whose change is not served. */
+/**
+ * Yields the keys of one kind in sorted order. They include resources that were deleted through the
+ * API, and those whose change is not served.
+ */
 export function* keysIn(
   merged: Readable,
   kind: ResourceKind,
   parent?: string,
 ): Generator<ResourceKey> {
   if (kind === "names") {
-    for (const zone of namesByZone(merged, false, parent)) yield* zone("");
+    for (const listZoneKeys of namesByZone(merged, false, parent)) yield* listZoneKeys("");
     return;
   }
+
   const stored = [...merged.rows.others.keys(), ...merged.suspended.keys()].filter((text) =>
     text.startsWith(parent === undefined ? `${kind} ` : `${kind} ${parent} `),
   );
-  const all = new Set([...servedKeys(merged, kind, parent).map(keyText), ...stored]);
-  yield* [...all].sort(byCode).map(keyOf);
+  const keyTexts = new Set([...listServedKeys(merged, kind, parent).map(keyText), ...stored]);
+  yield* [...keyTexts].sort(byCode).map(keyOf);
 }
 
-/** Gives the steered names of one zone in order, from an owner on. */
+/** Lists the steered names of one zone in order, starting at the owner `from`. */
 export type ZoneKeys = (from: string) => Iterable<ResourceKey>;
 
-/** As `keysIn`. `isStored`: only those that were changed by API. */
-export function namesByZone(merged: Readable, isStored: boolean, only?: string): ZoneKeys[] {
+/**
+ * Like `keysIn` for steered names, with one function for each zone. `isStored` limits them to those
+ * changed through the API.
+ */
+export function namesByZone(merged: Readable, isStored: boolean, onlyApex?: string): ZoneKeys[] {
   const { view, rows } = merged;
   const suspended = RowMap.from(merged.suspended).names;
-  const steering = isStored ? [] : view.steeredZones.map(({ apex }) => apex);
+  const steeredApexes = isStored ? [] : view.steeredZones.map(({ apex }) => apex);
   const apexes =
-    only === undefined ? [...steering, ...rows.names.keys(), ...suspended.keys()] : [only];
+    onlyApex === undefined
+      ? [...steeredApexes, ...rows.names.keys(), ...suspended.keys()]
+      : [onlyApex];
+
   return [...new Set(apexes)].sort(byCode).map((parent) => (from) => {
     const files = isStored ? [] : packedNames(zoneAt(view.state, parent)?.steered ?? []);
     const maps = [files, rows.names.get(parent) ?? [], suspended.get(parent) ?? []];
-    return keysOfAll(maps, from).map((id) => ({ kind: "names", parent, id }) as const);
+    return mergeSortedKeys(maps, from).map((id) => ({ kind: "names", parent, id }) as const);
   });
 }
 
-/** In order, each once. */
-function* keysOfAll(maps: readonly PackedMap<unknown>[], from: string): Generator<string> {
+/** Merges the keys of sorted maps: in order, and each key once. */
+function* mergeSortedKeys(maps: readonly PackedMap<unknown>[], from: string): Generator<string> {
   const lists = maps.map((map) => entriesOf(map, from));
   const next = (i: number): string | undefined => lists[i]!.next().value?.[0];
   const heads = lists.map((_, i) => next(i));
@@ -94,16 +115,16 @@ function* keysOfAll(maps: readonly PackedMap<unknown>[], from: string): Generato
   }
 }
 
-function servedKeys(
+function listServedKeys(
   { view }: Readable,
   kind: Exclude<ResourceKind, "names">,
-  only?: string,
+  onlyPool?: string,
 ): ResourceKey[] {
   if (kind !== "endpoints") {
     return [...view.sections[kind].keys()].map((id) => ({ kind, parent: "", id }));
   }
   const { pools } = view.sections;
-  return (only === undefined ? [...pools.keys()] : [only]).flatMap((parent) =>
+  return (onlyPool === undefined ? [...pools.keys()] : [onlyPool]).flatMap((parent) =>
     [...endpointsOf(pools.get(parent)).keys()].map((id) => ({ kind, parent, id })),
   );
 }

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Steering resources in the control thread: adds those of the store to the desired state, reads and changes them. */
+/**
+ * The service of the control thread for steering resources: POPs, probes, maps, pools, endpoints,
+ * policies and steered names. It merges those of the store into the desired state, and lets
+ * features read and change them.
+ */
 
 import type { ServiceKey } from "../../runtime/http/view.ts";
 import { warned } from "../../state/documents/symptom.ts";
@@ -19,16 +23,25 @@ import type { Resource } from "./types.ts";
 import { createUpkeep } from "./upkeep.ts";
 
 export interface Resources extends Service, Changes, Pick<Host, "store"> {
-  /** All that is served, or null while that is not known. */
+  /** Returns all served resources, or null while they are unknown. */
   served(): Readable | null;
-  /** Those that exist. `parent`: only the endpoints of a pool, or the names of a zone. */
+  /**
+   * Lists the resources that exist. `parent` limits them to the endpoints of a pool, or the names
+   * of a zone.
+   */
   list(kind: ResourceKind, parent?: string): Promise<readonly Resource[]>;
   read(key: ResourceKey): Promise<Resource | null>;
   /** Whether a command has forced a state for `pool/endpoint`, which need not exist any more. */
   isForced(endpoint: string): boolean;
-  /** Also those from sources and host names, as `pool/endpoint`. */
+  /**
+   * Returns the endpoints with this address as `pool/endpoint`, including those from discovery and
+   * host names.
+   */
   findEndpointsAt(address: string): readonly string[];
-  /** A staged revision with the overrides; null if there is none any more. */
+  /**
+   * Sets the staged revision, and returns it with the overrides applied. Null means that there is
+   * none.
+   */
   stage(staged: Staged | null): Staged | null;
 }
 
@@ -40,34 +53,42 @@ export function createResourceService(host: Host): Resources {
   const upkeep = createUpkeep(host, stored);
   const lastRows = createLastRows(host.stateFolder, stored.rows);
   const stop = new AbortController();
-  let arrival = Promise.withResolvers<void>();
+
+  let nextArrival = Promise.withResolvers<void>();
   let changes: Promise<Changes> | undefined;
-  const own = (): Promise<Changes> => {
-    const options = { present: stored.present, nextRows: () => arrival.promise, stop: stop.signal };
+  const loadChanges = (): Promise<Changes> => {
+    const options = {
+      present: stored.present,
+      nextRows: () => nextArrival.promise,
+      stop: stop.signal,
+    };
     changes ??= import("./changes.ts").then(({ createChanges }) => createChanges(host, options));
     return changes;
   };
+
   const served = (): Readable | null => stored.present()?.merged ?? null;
-  const existing = (merged: Readable, keys: readonly ResourceKey[]): Resource[] =>
+  const readExisting = (merged: Readable, keys: readonly ResourceKey[]): Resource[] =>
     keys.map((key) => resourceIn(merged, key)).filter(({ value }) => value !== null);
-  let hasNews = false;
-  const read = (rows: StoreChanges): boolean => (hasNews = stored.take(rows));
+
+  let hasNewRows = false;
+  const takeRows = (rows: StoreChanges): boolean => (hasNewRows = stored.take(rows));
   const onStore = (): void => {
-    if (!hasNews) return;
-    hasNews = false;
-    arrival.resolve();
-    arrival = Promise.withResolvers();
+    if (!hasNewRows) return;
+    hasNewRows = false;
+    nextArrival.resolve();
+    nextArrival = Promise.withResolvers();
     // A drain changes plans alone, which would wait for the next tick.
     if (configuration.state.isConfigured && !loop.serving.hasNewSteering())
       loop.feed({ kind: "tick", now: host.now() });
   };
-  host.composer.use("steering of the API", { extend: stored.extend, read });
+
+  host.composer.use("steering of the API", { extend: stored.extend, read: takeRows });
   return {
     store: host.store,
     stage: stored.stage,
     configured: upkeep.changed,
     tick() {
-      if (stored.trouble() !== null && read(null)) configuration.apply();
+      if (stored.trouble() !== null && takeRows(null)) configuration.apply();
       onStore();
       upkeep.tick();
       lastRows.tick();
@@ -83,9 +104,13 @@ export function createResourceService(host: Host): Resources {
       const mayHaveRows = stored.hasRows() || next.state.exportPoint !== undefined;
       const present = mayHaveRows ? stored.present() : null;
       if (present === null) return { overridden: [], broken: [] };
-      const beside = createOverridesAfterExport(() => host.store.reader);
+
+      const adjustOverrides = createOverridesAfterExport(() => host.store.reader);
       const state = host.storedZones.preview(next.state).state;
-      const overrides = beside(present.overrides, { ...state, written: writtenRows(next.raw) });
+      const overrides = adjustOverrides(present.overrides, {
+        ...state,
+        written: writtenRows(next.raw),
+      });
       const loaded = configuration.state.loaded.state;
       return previewRevision({ ...present, overrides }, loaded, { ...next, state });
     },
@@ -96,14 +121,14 @@ export function createResourceService(host: Host): Resources {
     findEndpointsAt: (address) => findEndpointsAt(loop.core.desired, address),
     async list(kind, parent) {
       const merged = served();
-      return merged === null ? [] : existing(merged, [...keysIn(merged, kind, parent)]);
+      return merged === null ? [] : readExisting(merged, [...keysIn(merged, kind, parent)]);
     },
     async read(key) {
       const merged = served();
-      return merged === null ? null : (existing(merged, [key])[0] ?? null);
+      return merged === null ? null : (readExisting(merged, [key])[0] ?? null);
     },
-    prepare: async (...request) => (await own()).prepare(...request),
-    change: async (...request) => (await own()).change(...request),
-    dryRun: async (...request) => (await own()).dryRun(...request),
+    prepare: async (...request) => (await loadChanges()).prepare(...request),
+    change: async (...request) => (await loadChanges()).change(...request),
+    dryRun: async (...request) => (await loadChanges()).dryRun(...request),
   };
 }

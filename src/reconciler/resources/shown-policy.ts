@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Who goes where under one policy of a dry run: by region for a map, and by continent for a table. */
+/**
+ * For a dry run, shows which POPs the clients of one policy would get: by region, for drawing a
+ * map, and by continent, for a table.
+ */
 
 import { continents } from "../../base/common/countries.ts";
 import type { ContinentRow } from "../../state/documents/schema-steered-name.ts";
@@ -17,31 +20,44 @@ export interface ShownPolicy {
 }
 
 export function showPolicy(core: SteeringCore, policy: string): ShownPolicy | null {
-  const found = groupRegions(core, policy);
-  if (found === null) return null;
+  const regionGroups = groupRegions(core, policy);
+  if (regionGroups === null) return null;
+
   const rows = [...continents]
     .filter(([code]) => code !== "AN")
-    .map(([code, { name }]) => ({ continent: name, pops: partsIn(found, code) }));
+    .map(([code, { name }]) => ({
+      continent: name,
+      pops: computeContinentShares(regionGroups, code),
+    }));
   return {
-    destinations: withTraffic(found, null),
+    destinations: withTraffic(regionGroups, null),
     continents: rows.filter(({ pops }) => pops.length > 0),
   };
 }
 
-/** Regions count by their addresses. Parts that round to nothing are left out. */
-function partsIn({ regions, groups }: RegionGroups, continent: string): ContinentRow["pops"] {
+/**
+ * Returns the fraction of a continent's clients that each POP gets. Regions are weighted by their
+ * number of addresses. Fractions that round to 0 are left out.
+ */
+function computeContinentShares(
+  { regions, groups }: RegionGroups,
+  continent: string,
+): ContinentRow["pops"] {
   const sized = groups.map(({ of, pops }) => {
-    const own = of
+    const continentRegions = of
       .map((i) => regions[i]!)
       .filter(({ name, parent }) => (parent ?? name).split("/")[0] === continent);
-    return { pops, size: own.reduce((sum, { addresses = 1 }) => sum + addresses, 0) };
+    return { pops, size: continentRegions.reduce((sum, { addresses = 1 }) => sum + addresses, 0) };
   });
   const total = sized.reduce((sum, { size }) => sum + size, 0);
-  const isApart = sized.some(({ pops, size }) => size > 0 && pops.some(({ family }) => family));
-  return (isApart ? (["IPv4", "IPv6"] as const) : [null]).flatMap((family) => {
+  const differsByFamily = sized.some(
+    ({ pops, size }) => size > 0 && pops.some(({ family }) => family),
+  );
+
+  return (differsByFamily ? (["IPv4", "IPv6"] as const) : [null]).flatMap((family) => {
     const parts = new Map<string, number>();
     for (const { pops, size } of sized) {
-      for (const { pop, part } of pops.filter((one) => (one.family ?? family) === family))
+      for (const { pop, part } of pops.filter((entry) => (entry.family ?? family) === family))
         parts.set(pop, (parts.get(pop) ?? 0) + (part * size) / total);
     }
     return [...parts]

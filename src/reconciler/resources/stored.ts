@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The steering rows of the store in a running server, and their combination with the configuration.
+ * Holds the steering rows of the store (the changes made through the API) in the memory of a
+ * running server, and merges them with the configuration.
  *
  * Invariant
- *   V1  The rows are read before the first configuration is applied, so the values of the files alone
- *       are not served after a start. If the store cannot be read, the last rows count (last-rows.ts).
+ *   V1  The rows are read before the first configuration is applied, so a start never serves the
+ *       values of the files alone. If the store cannot be read, the last saved copy is used
+ *       (last-rows.ts).
  */
 
 import { reasonOf } from "../../base/common/reason.ts";
@@ -28,24 +30,34 @@ import { createOverlay } from "./overlay.ts";
 import type { Present } from "./prepare.ts";
 
 export interface Stored {
-  /** False if nothing of steering has changed. */
+  /**
+   * Takes in changed rows, or reads all rows if `changes` is null. Returns true if the steering
+   * rows have changed.
+   */
   take(changes: StoreChanges): boolean;
   /** Why the rows could not be read; null if they could. */
   trouble(): string | null;
   hasRows(): boolean;
-  /** Null while they cannot be read. */
+  /** Returns null while the rows cannot be read. */
   rows(): Overrides | null;
   lags(): readonly Lag[];
+  /** Returns the state with the rows applied. */
   extend(state: DesiredState): DesiredState;
   stage(staged: Staged | null): Staged | null;
   /** Null while the rows or the written form of the files are not known. */
   present(): Present | null;
-  /** Overridden rows stop counting for good, before the store has been written. */
+  /**
+   * Ends the rows that the files have overridden, in memory. This takes effect at once, before the
+   * store is written.
+   */
   end(updates: Merged["updates"]): void;
 }
 
-/** The same object if there is nothing new. `isWhole`: there are no other rows. */
-function withNews(
+/**
+ * Applies rows to `before`, and notes them in `lags`. Returns `before` itself if there is nothing
+ * new. `isWhole` means that `rows` are all rows of the store.
+ */
+function applyNewRows(
   before: Overrides,
   rows: Iterable<Row>,
   isWhole: boolean,
@@ -58,29 +70,40 @@ function withNews(
     return row;
   });
   const next = withRows(isWhole ? NO_OVERRIDES : before, noted);
-  const gone = isWhole ? before.rows.size : 0;
-  if (gone > 0) lags.note(before.rows.keys().map((key) => ({ key, version: 1 })));
-  return count + gone === 0 ? before : next;
+
+  const replacedCount = isWhole ? before.rows.size : 0;
+  if (replacedCount > 0) lags.note(before.rows.keys().map((key) => ({ key, version: 1 })));
+  return count + replacedCount === 0 ? before : next;
 }
 
 export function createStored({ configuration, data, store, loop, memory, now }: Host): Stored {
-  const contextOf = () => combineContext(data.configFile, () => configuration.state.loaded.node);
-  const context = contextOf();
-  const [overlay, stagedOverlay] = [createOverlay(context), createOverlay(contextOf())];
-  const afterExport = () => createOverridesAfterExport(() => store.reader);
-  const [beside, besideStaged] = [afterExport(), afterExport()];
+  const createContext = () =>
+    combineContext(data.configFile, () => configuration.state.loaded.node);
+  const context = createContext();
+  const [overlay, stagedOverlay] = [createOverlay(context), createOverlay(createContext())];
+  const createAdjuster = () => createOverridesAfterExport(() => store.reader);
+  // These adapt the rows to files that were written by an export.
+  const [adjustToFiles, adjustToStaged] = [createAdjuster(), createAdjuster()];
   const lags = new SteeringLags(loop.serving, now);
+
   let overrides = NO_OVERRIDES;
   let trouble: string | null = null;
   let files: DesiredState | undefined;
   let staged: Staged | null = null;
+
   const stored: Stored = {
     take(changes) {
       const isWhole = changes === null || trouble !== null;
       try {
-        const own = changes?.filter(({ scope }) => scope === STEERING_SCOPE) ?? [];
-        if (!isWhole && own.length === 0) return false;
-        const next = withNews(overrides, isWhole ? steeringRows(store.reader) : own, isWhole, lags);
+        const steeringChanges = changes?.filter(({ scope }) => scope === STEERING_SCOPE) ?? [];
+        if (!isWhole && steeringChanges.length === 0) return false;
+
+        const next = applyNewRows(
+          overrides,
+          isWhole ? steeringRows(store.reader) : steeringChanges,
+          isWhole,
+          lags,
+        );
         trouble = null;
         if (next === overrides) return false;
         overrides = next;
@@ -93,32 +116,38 @@ export function createStored({ configuration, data, store, loop, memory, now }: 
     trouble: () => trouble,
     rows: () => (trouble === null ? overrides : null),
     hasRows: () =>
-      (files ? beside(overrides, files) : overrides).rows.size + overrides.copies.size > 0,
+      (files ? adjustToFiles(overrides, files) : overrides).rows.size + overrides.copies.size > 0,
     lags() {
       if (trouble !== null) return [{ scope: STEERING_SCOPE, since: 1, reason: trouble }];
       return lags.list(() => stored.present()?.merged ?? null);
     },
     extend(state) {
       files = state;
-      return overlay.extend(state, beside(overrides, state), configuration.state.loaded.revision);
+      return overlay.extend(
+        state,
+        adjustToFiles(overrides, state),
+        configuration.state.loaded.revision,
+      );
     },
     stage(next) {
       staged = next;
       if (next === null) return null;
-      const rows = besideStaged(overrides, next.state);
+      const rows = adjustToStaged(overrides, next.state);
       return { ...next, state: stagedOverlay.extend(next.state, rows, next.revision) };
     },
     present() {
-      // It calls `extend`, whose last argument may have been a configuration that was refused.
+      // This calls `extend` and so updates `files`, which may hold a configuration that was
+      // refused.
       configuration.desired();
       const { isConfigured, loaded } = configuration.state;
       if (files?.written === undefined || !isConfigured || trouble !== null) return null;
+
       const { revision } = loaded;
-      const merged = overlay.merged(files, beside(overrides, files), revision);
+      const merged = overlay.merged(files, adjustToFiles(overrides, files), revision);
       const next = staged && {
         revision: staged.revision,
         files: viewOfFiles(staged.state, []),
-        overrides: besideStaged(overrides, staged.state),
+        overrides: adjustToStaged(overrides, staged.state),
       };
       const { variantsMax } = signingOf(loaded.node);
       const served = { core: loop.core, image: loop.publisher.image, memory };
@@ -134,6 +163,7 @@ export function createStored({ configuration, data, store, loop, memory, now }: 
       overrides = { ...overrides, rows };
     },
   };
+
   stored.take(null);
   if (trouble !== null) overrides = readLastRows(data.node.stateFolder);
   return stored;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds before a change whether the table has room for its maps, policies and endpoints. */
+/**
+ * Estimates, before a steering change is stored, whether the table has room for its maps, policies
+ * and endpoints.
+ */
 
 import { remembered } from "../../base/common/remembered.ts";
 import { sameValue } from "../../base/common/same-value.ts";
@@ -11,9 +14,11 @@ import { resourceOf } from "../../steering/resource/changes.ts";
 import type { DesiredState, Endpoint, GeoMap } from "../../steering/resource/types.ts";
 import type { CoreView } from "../core/state.ts";
 
-/** Measured with the databases that come with the program, for a map that is like none in the table. */
+/**
+ * The assumed size of a map if the table has no similar one. Measured with the bundled databases.
+ */
 const USUAL_MAP_MIB = { builtin: 14.5, other: 12 };
-/** A prefix cuts a network of the database into several. */
+/** Octets for each prefix in `networks`. A prefix splits a network of the database into several. */
 const PREFIX_SIZE = 100;
 
 export function findRoomErrors(
@@ -33,7 +38,8 @@ export function findRoomErrors(
   const growth = written - freed;
   if (growth <= 0 && changed.length === 0) return [];
 
-  // Records and new maps leave the whole reserve, so policies and endpoints can still be added when those are refused.
+  // Records and new maps must leave the whole reserve free, other steering only half of it. So
+  // policies and endpoints can still be added when the former are refused.
   const addsMap = after.maps.length > before.maps.length;
   const need = { growth, copies: freed, reserveShare: addsMap ? 1 : 0.5 };
   const detail = describeShortage(measureRoom(image), need);
@@ -44,7 +50,10 @@ function sum<T>(list: readonly T[], measure: (item: T) => number): number {
   return list.reduce((total, item) => total + measure(item), 0);
 }
 
-/** Compiling it would take seconds. So it is as large as a map in the table with the same database, but for its networks. */
+/**
+ * Estimates the size of a map, because compiling it would take seconds. It takes the size of a map
+ * in the table with the same database, and corrects for the networks.
+ */
 function estimateMap(
   { maps }: Pick<CoreView, "maps">,
   sizes: ReadonlyMap<string, number>,
@@ -69,17 +78,17 @@ function estimateMap(
   return sizes.get(model.id)! + measureNetworks(map) - measureNetworks(model);
 }
 
-/** The one segment that has all policies and endpoints, with their names. */
+/** Estimates the size of the segment that holds all policies and endpoints, with their names. */
 function estimateSteering({ policies, pools }: DesiredState): number {
   const measureData = ({ target, records = [] }: Endpoint): number =>
     (target?.length ?? 0) + sum(records, ({ data }) => sum(data, ({ length }) => length));
-  const ofPools = sum(pools, ({ id, endpoints }) =>
+  const poolsSize = sum(pools, ({ id, endpoints }) =>
     sum(
       endpoints,
       (endpoint) => ENDPOINT_SIZE + id.length + endpoint.id.length + measureData(endpoint),
     ),
   );
-  return ofPools + measurePolicies(policies);
+  return poolsSize + measurePolicies(policies);
 }
 
 const measurePolicies = remembered((policies: DesiredState["policies"]) =>

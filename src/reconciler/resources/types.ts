@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Steering resources and their changes, as the service takes and gives them. */
+/**
+ * The types in the interface of the resource service: steering resources, requested changes, and
+ * their results and refusals.
+ */
 
 import type { FieldError } from "../../runtime/http/problem.ts";
 import type { WhatIfReport } from "../../state/documents/databases.ts";
@@ -17,7 +20,10 @@ import type { ShownPolicy } from "./shown-policy.ts";
 export interface Resource extends ResourceKey {
   /** As in azimuth.yaml; a pool has its endpoints. Null if it is not served. */
   readonly value: unknown;
-  /** `held`: the files have removed or changed it, and a change by API needs it as it was. */
+  /**
+   * `held` means that the files have removed or changed it, but its old value is served because a
+   * change by API needs it.
+   */
   readonly source: "file" | "api" | "held";
   readonly etag: string;
   readonly note?: string;
@@ -31,30 +37,35 @@ export interface ResourceChange extends ResourceKey {
   readonly value?: unknown;
   /** Changes some fields: a JSON merge patch. */
   readonly set?: Written;
-  /** Returns to what the files say. */
+  /** Returns the resource to its value in the files. */
   readonly reset?: true;
   /** Kept until the next change of the resource. */
   readonly note?: string;
-  /** To delete what does not exist is no error. */
+  /** Deleting a resource that does not exist is not an error. */
   readonly ifExists?: boolean;
-  /** As the headers of these names. */
+  /** The HTTP headers If-Match and If-None-Match. */
   readonly ifMatch?: string | undefined;
   readonly ifNoneMatch?: string | undefined;
 }
 
 export interface ChangeOptions {
-  /** Names may lose their addresses. */
+  /** Accepts the change even if names lose their addresses. */
   readonly force?: boolean;
   /** Other harms need `force` too. */
   readonly refusesHarm?: boolean;
   readonly author?: Author;
-  /** Of the caller; `operate` unless given. */
+  /** The role of the caller. The default is `operate`. */
   readonly role?: Role;
   /** Apexes of zones that the same transaction creates. */
   readonly newZones?: readonly string[];
-  /** Records may be in the way of steered names: `change` deletes them, and a caller of `prepare` has to. */
+  /**
+   * Steered names may replace conflicting records. `change` deletes these; a caller of `prepare`
+   * must do so itself.
+   */
   readonly replacesRecords?: boolean;
-  /** The same transaction changes records, whose review tells what the names are left with. */
+  /**
+   * The same transaction changes records. Their review then reports which addresses the names lose.
+   */
   readonly setsRecords?: boolean;
   /** Also deletes the policies, pools, probes and POPs that lose their last user. */
   readonly prunes?: boolean;
@@ -73,7 +84,7 @@ export interface Refused {
   readonly refusal: Refusal;
 }
 
-/** What a change leads to. */
+/** The result of a change. */
 export interface Effects {
   /** The changed resources afterwards, in the order of the changes; then those that were pruned. */
   readonly resources: readonly Resource[];
@@ -82,9 +93,9 @@ export interface Effects {
 
 /** A change that was checked. It has no writes if nothing changes. */
 export interface PreparedChange extends Transaction, Effects {
-  /** By apex, of zones whose names it changes: all their steered names afterwards. */
+  /** All steered names after the change, by apex, for the zones whose names it changes. */
   readonly steered: ReadonlyMap<string, SteeredNames>;
-  /** Of the rows that it is about, also of those that stay as they are. */
+  /** The keys of the rows that the change concerns, including those that stay the same. */
   readonly keys: readonly string[];
 }
 

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What follows an edit of the files: the log names what it overrides and what does not fit, and a
- * transaction removes overridden rows and renews the copies. Any server of a cluster may be the first.
+ * Cleans up the steering rows after an edit of the configuration files. It logs the rows that the
+ * edit overrides or conflicts with. A transaction then removes the overridden rows, and renews the
+ * stored copies of the resources that rows depend on. In a cluster, whichever server is first does
+ * this.
  */
 
 import { conflictLines, type Merged, wantedCopies } from "../../state/merge/steering/merge.ts";
@@ -10,13 +12,13 @@ import type { Host } from "../service-host/service.ts";
 import type { Stored } from "./stored.ts";
 
 export interface Upkeep {
-  /** Files or rows have changed. */
+  /** Call it when the files or the rows have changed. */
   changed(): void;
   tick(): void;
   warnings(): readonly string[];
 }
 
-/** After a failure, as on a follower or without a majority. Milliseconds. */
+/** The delay after a failed commit, as on a follower or without a majority. */
 const RETRY_MS = 5000;
 
 export function createUpkeep(
@@ -26,19 +28,22 @@ export function createUpkeep(
   const present = () => (stored.hasRows() ? stored.present() : null);
   let logged = new Set<string>();
   let conflicts: readonly string[] = [];
-  let dueAt = Number.POSITIVE_INFINITY;
+  let dueAtMs = Number.POSITIVE_INFINITY;
   let isRunning = false;
-  const writesNow = () => {
-    const found = present();
-    if (found === null || found.merged.early.length > 0) return [];
-    return steeringWrites(found.overrides, found.merged.updates, wantedCopies(found.merged));
+
+  const computeWrites = () => {
+    const current = present();
+    if (current === null || current.merged.early.length > 0) return [];
+    return steeringWrites(current.overrides, current.merged.updates, wantedCopies(current.merged));
   };
-  const run = async (): Promise<void> => {
-    dueAt = Number.POSITIVE_INFINITY;
-    if (writesNow().length === 0) return;
+
+  const commitUpkeep = async (): Promise<void> => {
+    dueAtMs = Number.POSITIVE_INFINITY;
+    if (computeWrites().length === 0) return;
+
     isRunning = true;
     const result = await store.commit(() => {
-      const writes = writesNow();
+      const writes = computeWrites();
       if (writes.length === 0) return { declined: null };
       const revision = data.node.cluster && { revision: configuration.state.loaded.revision ?? 0 };
       return {
@@ -46,29 +51,35 @@ export function createUpkeep(
       };
     });
     isRunning = false;
-    if (result.kind === "unavailable") dueAt = Math.min(dueAt, now() + RETRY_MS);
+    if (result.kind === "unavailable") dueAtMs = Math.min(dueAtMs, now() + RETRY_MS);
   };
+
   const tick = (): void => {
-    // The last good configuration may be older than the rows.
-    if (!isRunning && now() >= dueAt && !configuration.state.isRefused) void run();
+    // While the files are refused, the last good configuration is served. It may be older than the
+    // rows, so it must not remove any.
+    if (!isRunning && now() >= dueAtMs && !configuration.state.isRefused) void commitUpkeep();
   };
-  let seen: Merged["rows"] | undefined;
+
+  let lastRows: Merged["rows"] | undefined;
   return {
     changed() {
       const merged = present()?.merged;
-      if (merged?.rows === seen) return;
-      seen = merged?.rows;
+      if (merged?.rows === lastRows) return;
+      lastRows = merged?.rows;
+
       conflicts = merged === undefined ? [] : conflictLines(merged);
       const lines = [...(merged?.overridden ?? []), ...conflicts];
-      for (const line of lines.filter((one) => !logged.has(one))) {
-        // A zone that is deleted goes a moment before its steered names.
+      for (const line of lines.filter((candidate) => !logged.has(candidate))) {
+        // A deleted zone disappears a moment before its steered names, so a conflict is logged only
+        // if it persists.
         if (conflicts.includes(line)) queueMicrotask(() => logged.has(line) && log.warn(line));
         else log.warn(line);
       }
       logged = new Set(lines);
-      dueAt = 0;
+
+      dueAtMs = 0;
       if (merged === undefined || merged.updates.size === 0) return;
-      // An edit that is taken back must not bring an overridden row back.
+      // Undoing the edit must not bring an overridden row back.
       if (!data.node.cluster && !configuration.state.isRefused) stored.end(merged.updates);
       setImmediate(tick);
     },
