@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The names that lose addresses by their policies or those of their targets, or because they begin or cease to be steered. */
+/**
+ * Finds the names that lose their addresses in a change of steering: through their own policies,
+ * through those of their CNAME or ALIAS targets, or because they begin or cease to be steered. The
+ * callers supply the records of both versions, and show the resulting lines as warnings.
+ */
 
 import type { AliasEffects } from "../../base/common/alias-id.ts";
 import type { ChainEnd, Repointed } from "../../base/common/chain-end.ts";
@@ -25,21 +29,32 @@ import { givesAddress, isPointer } from "./records.ts";
 /** The types of the records of a name; null if they are not known. */
 export type RecordTypes = (owner: string) => readonly number[] | null;
 
+/** One version of what the server answers: its steering, and access to its records. */
 export interface Answering {
   readonly state: DesiredState;
   readonly recordTypes: RecordTypes;
-  /** Without an end, any CNAME or ALIAS counts as addresses of both families. */
+  /**
+   * Returns where the name's chain of CNAME and ALIAS records ends. Without this, any such record
+   * counts as addresses of both families.
+   */
   endOf?(owner: string): ChainEnd | undefined;
 }
 
-/** The names whose records `reviewAddresses` may ask for. */
+/**
+ * Lists the names whose records `reviewAddresses` may look up, so that a caller can fetch them in
+ * advance.
+ */
 export function ownersToKnow(before: DesiredState, after: DesiredState): string[] {
-  const owners = [...unevenlySteered(before, after), ...mayLoseWildcard(before, after)];
-  return [...new Set(owners.flatMap((one) => [one, wildcardOf(one)]))];
+  const owners = [...unevenlySteered(before, after), ...listNamesLosingWildcard(before, after)];
+  return [...new Set(owners.flatMap((owner) => [owner, wildcardOf(owner)]))];
 }
 
-/** The names at and above a newly steered one for which no policy gives addresses. It makes them exist. */
-function mayLoseWildcard(before: DesiredState, after: DesiredState): Set<string> {
+/**
+ * Lists the names that may no longer match a wildcard. A newly steered name makes itself and its
+ * ancestors exist (RFC 4592 §2.2.2). Those of them for which no policy gives addresses are
+ * returned.
+ */
+function listNamesLosingWildcard(before: DesiredState, after: DesiredState): Set<string> {
   const names = new Set<string>();
   for (const zone of zoneChanges(before, after).put) {
     const old = zoneAt(before, zone.apex);
@@ -54,8 +69,9 @@ function mayLoseWildcard(before: DesiredState, after: DesiredState): Set<string>
 }
 
 /**
- * Where records are not known, nothing counts as lost. `nowMs` is UNIX time. `isPlainOnly` leaves out the losses that
- * show only when names are followed.
+ * Returns a line for each loss of addresses. Where records are unknown, nothing counts as lost.
+ * `nowMs` is UNIX time. `isPlainOnly` leaves out the losses that show only when CNAME and ALIAS
+ * records are followed.
  */
 export function reviewAddresses(
   before: Answering,
@@ -64,31 +80,40 @@ export function reviewAddresses(
   nowMs: number,
   isPlainOnly = false,
 ): string[] {
-  const versionOf = ({ state, recordTypes, endOf }: Answering, assumed: boolean): Version => ({
+  const createVersion = (
+    { state, recordTypes, endOf }: Answering,
+    answerIfUnknown: boolean,
+  ): Version => ({
     state: applyPeriods(state, nowMs).state,
     answerOf(owner, family) {
-      if (recordTypes(owner) === null) return assumed;
-      const types = answeringTypes(owner, recordTypes, (name) => zoneAbove(state, name));
-      const seems = types.some((type) => type === Type[family] || isPointer(type));
-      if (isPlainOnly && seems === assumed) return assumed;
-      return answerAt(state, endOf?.(owner), family) ?? seems;
+      if (recordTypes(owner) === null) return answerIfUnknown;
+
+      const types = listAnsweringTypes(owner, recordTypes, (name) => zoneAbove(state, name));
+      const seemsAnswered = types.some((type) => type === Type[family] || isPointer(type));
+      if (isPlainOnly && seemsAnswered === answerIfUnknown) return answerIfUnknown;
+      return findAnswerAtEnd(state, endOf?.(owner), family) ?? seemsAnswered;
     },
   });
-  const [old, next] = [versionOf(before, false), versionOf(after, true)];
+  const [old, next] = [createVersion(before, false), createVersion(after, true)];
+
   const isEmpty = (name: string): boolean =>
     [before, after].every(({ recordTypes }) => recordTypes(name)?.length === 0);
   const emptied = new Set(
     isPlainOnly || !before.endOf
       ? []
-      : mayLoseWildcard(before.state, after.state).values().filter(isEmpty),
+      : listNamesLosingWildcard(before.state, after.state).values().filter(isEmpty),
   );
+
   const answerOf: Version["answerOf"] = (owner, family) =>
     mayUncoverRecords(before.state, after.state, owner) ||
     (!emptied.has(owner) && next.answerOf(owner, family));
   return lostAddresses(old, { ...next, answerOf }, health, emptied).map(({ text }) => text);
 }
 
-/** The table lacks the records of a primary that steering covers, so it cannot tell what returns when that ends. */
+/**
+ * Whether a name in a secondary zone stops being steered. The table lacks the primary's records
+ * that steering covers, so it is unknown which of them return.
+ */
 function mayUncoverRecords(before: DesiredState, after: DesiredState, owner: string): boolean {
   const zone = zoneAbove(before, owner);
   if (zone === undefined || !isSecondary(zone)) return false;
@@ -97,7 +122,7 @@ function mayUncoverRecords(before: DesiredState, after: DesiredState, owner: str
   return isSteered(zone) && !isSteered(zoneAt(after, zone.apex));
 }
 
-/** The same for names whose records now lead elsewhere. */
+/** Like `reviewAddresses`, for names whose CNAME or ALIAS target has changed. */
 export function reviewRepointed(
   repointed: readonly Repointed[],
   [before, after]: readonly [DesiredState, DesiredState],
@@ -108,13 +133,16 @@ export function reviewRepointed(
   const states = [applyPeriods(before, nowMs).state, applyPeriods(after, nowMs).state] as const;
   const sorted = repointed.toSorted((a, b) => (a.owners[0]! < b.owners[0]! ? -1 : 1));
   return lostAnswers(states, health(), sorted, ({ ends }, family) => [
-    answerAt(before, ends[0], family) ?? false,
-    answerAt(after, ends[1], family) ?? true,
+    findAnswerAtEnd(before, ends[0], family) ?? false,
+    findAnswerAtEnd(after, ends[1], family) ?? true,
   ]).map(({ text }) => text);
 }
 
-/** Null if it is not known. */
-function answerAt(
+/**
+ * Returns what the end of a chain answers in one family: the id of a policy, or whether it has
+ * addresses. Null means unknown.
+ */
+function findAnswerAtEnd(
   state: DesiredState,
   end: ChainEnd | undefined,
   family: AddressType,
@@ -122,44 +150,50 @@ function answerAt(
   if (end === undefined || "unknown" in end) return null;
   const { types, steered } = end;
   if (steered === undefined) return types.includes(Type[family]);
+
   const rows = namesAt(zoneAt(state, steered.apex)?.steered ?? [], steered.owner);
-  // The table and the state may be a change apart.
+  // The table and the state may be one change apart.
   if (rows.length === 0) return null;
   return rows.find((row) => row.types.includes(family))?.policy ?? types.includes(Type[family]);
 }
 
 export interface LostTargets {
-  /** The names whose records `effects` asks for. */
+  /** The names whose records `effects` looks up. */
   readonly owners: readonly string[];
   effects(recordTypes: RecordTypes): AliasEffects;
 }
 
-/** Of the `targets` of ALIAS records: those that lose their zone, or their steering without getting records. */
+/**
+ * Finds those of the ALIAS `targets` that lose their zone, or lose their steering without getting
+ * records.
+ */
 export function lostTargets(
   before: Pick<DesiredState, "zones">,
   { removed, put }: ListChanges<Zone>,
   targets: () => Iterable<string>,
 ): LostTargets {
-  const gone = new Set(removed);
+  const removedApexes = new Set(removed);
   const resteered = new Map<string, Zone>();
   for (const zone of put) {
     const { steered = [] } = zoneAt(before, zone.apex) ?? {};
     if (steered.length > 0 && steered !== zone.steered) resteered.set(zone.apex, zone);
   }
+
   const [unserved, unsteered] = [new Set<string>(), new Map<string, Zone>()];
-  for (const target of gone.size + resteered.size === 0 ? [] : targets()) {
+  for (const target of removedApexes.size + resteered.size === 0 ? [] : targets()) {
     const old = zoneAbove(before, target);
-    if (old !== undefined && gone.has(old.apex)) unserved.add(target);
+    if (old !== undefined && removedApexes.has(old.apex)) unserved.add(target);
     const next = old && resteered.get(old.apex);
     const isSteered = (zone?: Zone): boolean => steeredTypes(zone, target).some(givesAddress);
     if (next && isSteered(old) && !isSteered(next)) unsteered.set(target, next);
   }
+
   return {
-    owners: [...unsteered.keys()].flatMap((one) => [one, wildcardOf(one)]),
+    owners: [...unsteered.keys()].flatMap((target) => [target, wildcardOf(target)]),
     effects(recordTypes) {
       const effects = { ...noEffects(), unserved };
       for (const [target, zone] of unsteered) {
-        if (!answeringTypes(target, recordTypes, () => zone).some(givesAddress))
+        if (!listAnsweringTypes(target, recordTypes, () => zone).some(givesAddress))
           effects.ended.add(target);
       }
       return effects;
@@ -167,8 +201,10 @@ export function lostTargets(
   };
 }
 
-/** Of the records and policies of a name, or else of its wildcard. */
-function answeringTypes(
+/**
+ * Returns the types of the records and policies of a name, or those of its wildcard if it has none.
+ */
+function listAnsweringTypes(
   name: string,
   recordTypes: RecordTypes,
   zoneOf: (owner: string) => Zone | undefined,
@@ -177,8 +213,8 @@ function answeringTypes(
     ...(recordTypes(owner) ?? []),
     ...steeredTypes(zoneOf(owner), owner),
   ];
-  const own = typesOf(name);
-  return own.length > 0 ? own : typesOf(wildcardOf(name));
+  const ownTypes = typesOf(name);
+  return ownTypes.length > 0 ? ownTypes : typesOf(wildcardOf(name));
 }
 
 export function steeredTypes(zone: Pick<Zone, "steered"> | undefined, owner: string): number[] {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * ALIAS records that a change leaves without addresses. They may be in any zone, so the review of one zone only
- * collects its `AliasEffects`. The lines are warnings and refuse nothing: the end of the target is the harm.
+ * Finds the ALIAS records that a change leaves without addresses. They may be in any zone, so the
+ * review of one zone only collects its `AliasEffects`, which are evaluated here. The resulting
+ * lines are warnings and never refuse a change, because the loss of the target is already reported
+ * as a harm.
  */
 import { type AliasEffects, aliasOf } from "../../base/common/alias-id.ts";
 import { type Fault, fault } from "../../base/common/faults.ts";
@@ -16,7 +18,7 @@ import { sourceZone } from "../../serving/table/zone-records.ts";
 import type { ZoneStatus } from "../../state/documents/documents.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 
-/** Owners in one line. */
+/** The most owner names that one line lists. */
 const NAMED_MAX = 5;
 
 interface Table {
@@ -28,22 +30,24 @@ export const noEffects = (): AliasEffects => {
   return { ended: new Set(), unserved: new Set(), targets: new Map() };
 };
 
-export function addEffects(all: AliasEffects, { ended, unserved, targets }: AliasEffects): void {
-  for (const name of unserved) all.unserved.add(name);
-  for (const name of ended) all.ended.add(name);
-  for (const [owner, target] of targets) all.targets.set(owner, target);
+export function addEffects(total: AliasEffects, { ended, unserved, targets }: AliasEffects): void {
+  for (const name of unserved) total.unserved.add(name);
+  for (const name of ended) total.ended.add(name);
+  for (const [owner, target] of targets) total.targets.set(owner, target);
 }
 
 /**
- * Those whose target ends, or is one of them. Only the zones that `zonesOf` gives for these targets are read, from the
- * table before or after the change.
+ * Warns of ALIAS records whose target is lost, directly or through other ALIAS records. It reads
+ * only the zones that `zonesOf` returns for these targets. The table may be that from before or
+ * after the change.
  */
 export function strandedAliases(
   { views, root }: Table,
   zonesOf: (targets: ReadonlySet<string>) => Iterable<string>,
   { ended, unserved, targets }: AliasEffects,
 ): string[] {
-  const owners = new Map<string, Set<string>>();
+  const ownersByTarget = new Map<string, Set<string>>();
+  // The owners that one round finds are the lost targets of the next.
   for (let lost = new Set([...ended, ...unserved]); lost.size > 0; ) {
     const next = new Set<string>();
     for (const apex of zonesOf(lost)) {
@@ -52,14 +56,15 @@ export function strandedAliases(
       for (const { owner, policy } of aliasOwners(views, zone, zone.aliases)) {
         const { target } = aliasOf(policy)!;
         if (!lost.has(target) || targets.has(owner)) continue;
-        owners.set(target, (owners.get(target) ?? new Set<string>()).add(owner));
-        // A zone that leaves may be served elsewhere.
+        ownersByTarget.set(target, (ownersByTarget.get(target) ?? new Set<string>()).add(owner));
+        // A removed zone may be served elsewhere, so the loss does not propagate.
         if (!unserved.has(target)) next.add(owner);
       }
     }
-    lost = new Set(next.values().filter((name) => !owners.has(name)));
+    lost = new Set(next.values().filter((name) => !ownersByTarget.has(name)));
   }
-  return Array.from(owners, ([target, names]) => {
+
+  return Array.from(ownersByTarget, ([target, names]) => {
     const harm = unserved.has(target)
       ? `the ALIAS target ${target} is in a zone that is no longer served`
       : `all clients get no address, because the ALIAS target ${target} has none left`;
@@ -67,7 +72,10 @@ export function strandedAliases(
   }).sort();
 }
 
-/** The targets of these zones, where no server runs that has an index of them. */
+/**
+ * Yields the ALIAS targets of these zones. It is for callers without a running server, which would
+ * have an index of them.
+ */
 export function* targetsIn({ views, root }: Table, apexes: Iterable<string>): Generator<string> {
   for (const apex of apexes)
     for (const id of sourceZone(views, root, nameFromText(apex)!)?.aliases ?? []) {
@@ -86,12 +94,15 @@ export function listAliasTargets(sets: readonly RRset[]): AliasTargets {
     .map(({ owner, rdatas }) => [nameToText(owner), nameToText(lowerName(rdatas[0]!))]);
 }
 
-/** As `check` reports the ALIAS records of a zone that are answered with SERVFAIL. */
+/**
+ * Returns the faults that `azimuth check` reports for ALIAS records that are answered with
+ * SERVFAIL.
+ */
 export function findBrokenAliases(
   { apex, file }: Pick<Zone, "apex" | "file">,
-  known: ZoneStatus["aliases"] = [],
+  statuses: ZoneStatus["aliases"] = [],
 ): Fault[] {
-  const details = known
+  const details = statuses
     .filter(({ kind }) => kind === "broken")
     .map(({ target, notes }) => `ALIAS ${target} in ${apex}: ${notes[0]}`);
   return [...new Set(details)].map((detail) =>
@@ -99,19 +110,24 @@ export function findBrokenAliases(
   );
 }
 
-/** Those whose new target gives nothing. `known`: of their zone, which is served only after the first lookups. */
+/**
+ * Warns of ALIAS records whose new target gives no address. `statuses` are those of their zone,
+ * which is served only after the first lookups have ended.
+ */
 export function failingAliases(
   targets: Iterable<readonly [owner: string, target: string | null]>,
-  known: ZoneStatus["aliases"] = [],
+  statuses: ZoneStatus["aliases"] = [],
 ): string[] {
-  const byTarget = Map.groupBy(known, ({ target }) => target);
+  const byTarget = Map.groupBy(statuses, ({ target }) => target);
   return [...targets].flatMap(([owner, target]) => {
     const families = byTarget.get(target ?? "") ?? [];
     const isAnswered = families.some(
       ({ policy, regions }) =>
         policy !== null || regions.some(({ addresses }) => addresses.length > 0),
     );
-    const [why] = families.flatMap(({ notes }) => notes);
-    return isAnswered || why === undefined ? [] : `${owner}: all clients get no address: ${why}`;
+    const [reason] = families.flatMap(({ notes }) => notes);
+    return isAnswered || reason === undefined
+      ? []
+      : `${owner}: all clients get no address: ${reason}`;
   });
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The endpoints that a change adds or alters, and the forced states that it leads them into. */
+/**
+ * Finds the endpoints that a change adds or alters, and warns if a forced state, such as an earlier
+ * drain, affects them unexpectedly.
+ */
 
 import { isHidden } from "../../base/common/alias-id.ts";
 import { firstLines } from "../../base/common/list-text.ts";
@@ -14,7 +17,10 @@ export type States = readonly [before: DesiredState, after: DesiredState];
 
 const WARNINGS_MAX = 10;
 
-/** The pools afterwards, each with only those of its endpoints that `isChanged`. */
+/**
+ * Returns the changed pools, each with only its new and changed endpoints. A new or wholly changed
+ * pool keeps all of them.
+ */
 export function listChangedPools(
   [before, after]: States,
   isChanged: (old: Endpoint, next: Endpoint) => boolean,
@@ -38,8 +44,8 @@ export function listChangedPools(
 }
 
 /**
- * A forced state belongs to an id, and outlives its endpoint. So a new machine under an old id would get no
- * clients, and a drained machine would get some under a new id.
+ * A forced state belongs to an id, and outlives its endpoint. This warns of both consequences: a
+ * new machine under an old id gets no clients, and a drained machine gets clients under a new id.
  */
 export function warnOfForcedStates(states: States, forced: readonly ForcedState[]): string[] {
   if (forced.length === 0) return [];
@@ -55,11 +61,11 @@ export function warnOfForcedStates(states: States, forced: readonly ForcedState[
       if (subject !== undefined) {
         const { state } = byName.get(subject)!;
         const verb = state === "draining" ? "undrain" : "force auto";
-        const what = state === "draining" ? "drained" : `forced ${state}`;
-        return `the endpoint ${id} is ${what} by an earlier command; \`azimuth ${verb} ${subject}\` ends that`;
+        const stateText = state === "draining" ? "drained" : `forced ${state}`;
+        return `the endpoint ${id} is ${stateText} by an earlier command; \`azimuth ${verb} ${subject}\` ends that`;
       }
 
-      const address = listAddresses(endpoint).find((own) => outOfService.has(own));
+      const address = listAddresses(endpoint).find((candidate) => outOfService.has(candidate));
       if (address === undefined) return [];
       return `${address} is out of service as ${outOfService.get(address)}, but gets clients as ${id}; to take it out of service in all pools, run \`azimuth drain ${address}\``;
     }),
@@ -68,8 +74,13 @@ export function warnOfForcedStates(states: States, forced: readonly ForcedState[
 }
 
 function isOtherMachine(old: Endpoint, next: Endpoint): boolean {
-  const [was, is] = [old, next].map(({ v4, v6, host, target }) => [v4, v6, host, target]);
-  return !sameValue(was, is);
+  const [oldAddresses, newAddresses] = [old, next].map(({ v4, v6, host, target }) => [
+    v4,
+    v6,
+    host,
+    target,
+  ]);
+  return !sameValue(oldAddresses, newAddresses);
 }
 
 /** For each address, one of its endpoints that a command has drained or forced down. */
@@ -77,13 +88,13 @@ function findAddressesOutOfService(
   { pools }: DesiredState,
   byName: ReadonlyMap<string, ForcedState>,
 ): ReadonlyMap<string, string> {
-  const found = new Map<string, string>();
+  const endpointByAddress = new Map<string, string>();
   for (const pool of pools) {
     for (const endpoint of pool.endpoints) {
       const id = `${pool.id}/${endpoint.id}`;
       if ((byName.get(id)?.state ?? "up") === "up") continue;
-      for (const address of listAddresses(endpoint)) found.set(address, id);
+      for (const address of listAddresses(endpoint)) endpointByAddress.set(address, id);
     }
   }
-  return found;
+  return endpointByAddress;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the review of a zone needs to know of the zones below it on this server. */
+/**
+ * Gives the review of a zone what it needs to know about the child zones on this server: which
+ * names they cover, and whether a DS record matches their keys.
+ */
 import { sameOctets } from "../../base/common/octets.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { parentName } from "../../dns/protocol/names.ts";
@@ -16,19 +19,19 @@ import { findZoneHeader } from "../../serving/table/find-zone.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
 import { servedZone, zoneNode } from "../../serving/table/zone-records.ts";
 
-/** RFC 4034 §3.1 */
+/** The offset of the key tag in RRSIG RDATA (RFC 4034 §3.1). */
 const RRSIG_TAG_AT = 16;
 
 export interface Children {
   /** Whether this server has a zone of this name. */
   isZone(name: Uint8Array): boolean;
-  /** One of them answers for the name, whatever the parent has. */
+  /** Whether a child zone answers for this name, regardless of the parent's records. */
   has(owner: Uint8Array): boolean;
   /** Whether validators reject the zone of this name if its parent has these DS records. */
   isBogus(child: Uint8Array, ds: readonly Uint8Array[]): boolean;
 }
 
-/** `root` gives that of the table in force, 0 for none. */
+/** `root` returns the root of the table in force, or 0 if there is none. */
 export function childrenOf(
   views: TableViews,
   root: () => number,
@@ -42,26 +45,28 @@ export function childrenOf(
     has: (owner) => isInChild(owner, apex, isZone),
     isBogus(child, ds) {
       // Validators ignore the digests that they do not know (RFC 6840 §5.2).
-      const known = ds.filter((one) => one[3]! in DS_HASHES);
-      const zone = known.length > 0 && isZone(child) ? servedZone(views, root(), child) : null;
-      const top = zone && zoneNode(views, zone, child);
-      if (!top?.rrsets.has(Type.SOA)) return false;
-      const fits = (one: Uint8Array, key: Uint8Array): boolean =>
-        sameOctets(one, dsRdata(child, key, one[3] as DigestType, digest));
-      const signatures = top.signatures.filter((set) => coveredBy(set) === Type.DNSKEY);
+      const usableDs = ds.filter((rdata) => rdata[3]! in DS_HASHES);
+      const zone = usableDs.length > 0 && isZone(child) ? servedZone(views, root(), child) : null;
+      const apexNode = zone && zoneNode(views, zone, child);
+      if (!apexNode?.rrsets.has(Type.SOA)) return false;
+
+      const matchesKey = (rdata: Uint8Array, key: Uint8Array): boolean =>
+        sameOctets(rdata, dsRdata(child, key, rdata[3] as DigestType, digest));
+      const signatures = apexNode.signatures.filter((set) => coveredBy(set) === Type.DNSKEY);
       const tags = signatures.flatMap(({ rdatas }) =>
-        rdatas.map((one) => get16(one, RRSIG_TAG_AT)),
+        rdatas.map((rdata) => get16(rdata, RRSIG_TAG_AT)),
       );
-      // The DS of another key, such as a ZSK, is of no use.
-      const keys = (top.rrsets.get(Type.DNSKEY)?.rdatas ?? []).filter((key) =>
+      // Only a key that signs the DNSKEY RRset counts. A DS for another key, such as a ZSK, is
+      // useless.
+      const keys = (apexNode.rrsets.get(Type.DNSKEY)?.rdatas ?? []).filter((key) =>
         tags.includes(keyTag(key)),
       );
-      return !known.some((one) => keys.some((key) => fits(one, key)));
+      return !usableDs.some((rdata) => keys.some((key) => matchesKey(rdata, key)));
     },
   };
 }
 
-/** Without the zones that fail `isShown`. */
+/** Returns a view without the zones for which `isShown` is false. */
 export function filterChildren(
   children: Children,
   apex: Uint8Array,

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * CNAME records whose target a change removes. The table has no index of their targets, so they are searched, and
- * the search is bounded. The lines are warnings and refuse nothing.
+ * Finds the CNAME records whose target a change removes. The table has no index of CNAME targets,
+ * so the zones are searched, up to a limit. The resulting lines are warnings and never refuse a
+ * change.
  */
 import { listText } from "../../base/common/list-text.ts";
 import { getOrCompute } from "../../base/common/remembered.ts";
@@ -11,9 +12,12 @@ import { nodesWithType } from "../../serving/table/flattened.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
 import { sourceZone } from "../../serving/table/zone-records.ts";
 
-/** Owners in one line. */
+/** The most owner names that one line lists. */
 const NAMED_MAX = 5;
-/** Zones, shards and CNAME records that one search reads. The control thread does nothing else meanwhile. */
+/**
+ * The most zones, shards and CNAME records that one search reads. The search blocks the control
+ * thread.
+ */
 const STEPS_MAX = 20_000;
 
 /** `apexes`: the zones to search, the likeliest first. `describeHarm` gives the text for a target. */
@@ -37,7 +41,10 @@ export function findDanglingCnames(
   ).sort();
 }
 
-/** Gives null for each zone and shard, so that those without a CNAME count as steps too. */
+/**
+ * Yields the CNAME records. It also yields null for each zone and shard, so that those without a
+ * CNAME count as steps too.
+ */
 function* listCnames(views: TableViews, root: number, apexes: Iterable<string>) {
   for (const apex of apexes) {
     yield null;

@@ -1,27 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Names that a change adds to a zone in vain, because a zone below it answers for them. */
+/**
+ * Finds names that a change adds to a zone but that will not be served, because a child zone on
+ * this server answers for them.
+ */
 import { listText } from "../../base/common/list-text.ts";
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { parentOf } from "../../steering/resource/changes.ts";
 import { isDelegated, type TypesAt } from "./records.ts";
 
-/** After the change. */
+/** Whether a zone with this apex exists after the change. */
 export type IsZone = (name: string) => boolean;
 
-/** Names in one line. */
+/** The most names that one line lists. */
 const NAMED_MAX = 5;
 
 export function createHiddenNames(apex: string, isZone: IsZone) {
   const byChild = new Map<string, Set<string>>();
   const add = (owner: string, isLost = (): boolean => true): void => {
-    let top = owner;
-    while (top.length > apex.length && !isZone(top)) top = parentOf(top);
-    if (top.length > apex.length && isLost())
-      byChild.set(top, (byChild.get(top) ?? new Set<string>()).add(owner));
+    let child = owner;
+    while (child.length > apex.length && !isZone(child)) child = parentOf(child);
+    if (child.length > apex.length && isLost())
+      byChild.set(child, (byChild.get(child) ?? new Set<string>()).add(owner));
   };
+
   return {
     addSteered: (owner: string): void => add(owner),
-    /** Below a delegation they are glue, or a finding of the check. */
+    /**
+     * Records below a delegation are not reported here. They are glue, or the zone check reports
+     * them.
+     */
     addRecords(owner: Uint8Array, before: TypesAt, after: TypesAt): void {
       add(
         nameToText(owner),
@@ -39,7 +46,10 @@ export function createHiddenNames(apex: string, isZone: IsZone) {
   };
 }
 
-/** Whether this is such a harm, and its child zone is gone. A watcher may see one half of an edit first. */
+/**
+ * Whether `harm` is a line of this file whose child zone no longer exists. That happens if the file
+ * watcher loads one half of an edit first.
+ */
 export function isNoLongerHidden(harm: string, isZone: IsZone): boolean {
   const child = /: hidden in \S+ by the zone (\S+)$/.exec(harm)?.[1];
   return child !== undefined && !isZone(child);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Follows a name through the zones of this server, to tell where its addresses come from. Unlike alias/follow.ts it
- * needs no compiled zones, so it works on files and changes that are not served yet.
+ * Follows the CNAME, ALIAS, DNAME and wildcard records of a name through the zones of this server,
+ * to find where its addresses come from. Unlike alias/follow.ts it needs no compiled zones, so it
+ * also works on files and changes that are not served yet.
  */
 import type { ChainEnd } from "../../base/common/chain-end.ts";
 import { NAME_SIZE_MAX } from "../../base/layout/limits.ts";
@@ -10,21 +11,28 @@ import { equalName, lowerName, nameToText, parentName } from "../../dns/protocol
 import { isAliasTarget } from "../../dns/zone/exclusion.ts";
 
 export interface NameRecords {
-  /** The types of its records, with ALIAS. */
+  /** The types of the name's records, including ALIAS. */
   readonly records: readonly number[];
+  /** The types that a policy answers. */
   readonly steered: readonly number[];
-  /** Of its CNAME or ALIAS. */
+  /** The target of its CNAME or ALIAS. */
   readonly target: Uint8Array | null;
   readonly dname: Uint8Array | null;
-  /** At or below a zone cut. */
+  /** Whether the name is at or below a zone cut. */
   readonly isDelegated: boolean;
-  /** For a name without records or policies. It may read the whole zone. */
+  /**
+   * Whether a name without records or policies is an empty non-terminal. It may read the whole
+   * zone.
+   */
   hasNamesBelow(): boolean;
 }
 
 export type RecordsAt = (owner: Uint8Array) => NameRecords;
 
-/** Undefined if there is no such zone, null if its records are not known. */
+/**
+ * Looks up a zone by its apex. Returns undefined if there is no such zone, and null if its records
+ * are unknown.
+ */
 export type Zones = (apex: Uint8Array) => RecordsAt | null | undefined;
 
 const FAMILIES: readonly number[] = [Type.A, Type.AAAA];
@@ -32,63 +40,77 @@ const CHAIN_MAX = 16;
 const ASTERISK = 0x2a;
 const NO_ADDRESS: ChainEnd = { types: [] };
 
+/** Returns `zones` with one zone replaced or added. */
 export const withZone =
   (zones: Zones, apex: Uint8Array, recordsAt: RecordsAt): Zones =>
   (name) =>
     equalName(name, apex) ? recordsAt : zones(name);
 
-/** Without the zones that fail `isShown`. */
+/** Returns `zones` without those for which `isShown` is false. */
 export const filterZones =
   (zones: Zones, isShown: (apex: Uint8Array) => boolean): Zones =>
   (name) => {
-    const found = zones(name);
-    return found !== undefined && isShown(name) ? found : undefined;
+    const recordsAt = zones(name);
+    return recordsAt !== undefined && isShown(name) ? recordsAt : undefined;
   };
 
+/**
+ * Follows a name to the end of its chain. A chain longer than CHAIN_MAX, such as a loop, gives no
+ * address.
+ */
 export function chainEnd(owner: Uint8Array, zones: Zones): ChainEnd {
   let name = owner;
   for (let i = 0; i <= CHAIN_MAX; i += 1) {
-    const step = stepFrom(name, zones) ?? { unknown: nameToText(name) };
+    const step = resolveStep(name, zones) ?? { unknown: nameToText(name) };
     if (!(step instanceof Uint8Array)) return step;
     name = lowerName(step);
   }
   return NO_ADDRESS;
 }
 
-/** The end, the next name, or null if neither is known. */
+/** The end of the chain, the next name in it, or null if neither is known. */
 type Step = ChainEnd | Uint8Array | null;
 
-function stepFrom(name: Uint8Array, zones: Zones): Step {
+/** Takes one step from a name, in the closest enclosing zone. */
+function resolveStep(name: Uint8Array, zones: Zones): Step {
   for (let apex: Uint8Array | null = name; apex !== null; apex = parentName(apex)) {
     const recordsAt = zones(apex);
-    if (recordsAt !== undefined) return recordsAt && stepIn(name, apex, recordsAt);
+    if (recordsAt !== undefined) return recordsAt && resolveInZone(name, apex, recordsAt);
   }
   return null;
 }
 
-/** RFC 4592 §3.3.1; RFC 6672 §3.2. */
-function stepIn(name: Uint8Array, apex: Uint8Array, recordsAt: RecordsAt): Step {
-  let found = recordsAt(name);
-  if (!isEmpty(found)) return stepAt(name, apex, found);
-  for (let above = name; above.length > apex.length && isEmpty(found); ) {
-    const below = found;
-    above = parentName(above)!;
-    found = recordsAt(above);
-    if (found.isDelegated) return null;
-    if (found.dname !== null) {
-      const next = Uint8Array.of(...name.subarray(0, -above.length), ...found.dname);
+/**
+ * Takes one step within a zone. A name without records may match a DNAME (RFC 6672 §3.2) or a
+ * wildcard (RFC 4592 §3.3.1) above it.
+ */
+function resolveInZone(name: Uint8Array, apex: Uint8Array, recordsAt: RecordsAt): Step {
+  let node = recordsAt(name);
+  if (!isEmpty(node)) return resolveAtNode(name, apex, node);
+
+  for (let ancestor = name; ancestor.length > apex.length && isEmpty(node); ) {
+    const nextCloser = node;
+    ancestor = parentName(ancestor)!;
+    node = recordsAt(ancestor);
+    if (node.isDelegated) return null;
+    if (node.dname !== null) {
+      const next = Uint8Array.of(...name.subarray(0, -ancestor.length), ...node.dname);
       return next.length <= NAME_SIZE_MAX ? next : NO_ADDRESS;
     }
-    const wildcard = recordsAt(wildcardBelow(above));
+
+    const wildcard = recordsAt(wildcardBelow(ancestor));
     if (!isEmpty(wildcard))
-      return below.hasNamesBelow() ? NO_ADDRESS : stepAt(wildcardBelow(above), apex, wildcard);
+      return nextCloser.hasNamesBelow()
+        ? NO_ADDRESS
+        : resolveAtNode(wildcardBelow(ancestor), apex, wildcard);
   }
   return NO_ADDRESS;
 }
 
-function stepAt(owner: Uint8Array, apex: Uint8Array, found: NameRecords): Step {
-  const { records, steered, target } = found;
-  if (found.isDelegated || steered.includes(Type.CNAME)) return null;
+function resolveAtNode(owner: Uint8Array, apex: Uint8Array, node: NameRecords): Step {
+  const { records, steered, target } = node;
+  if (node.isDelegated || steered.includes(Type.CNAME)) return null;
+
   const types = FAMILIES.filter((type) => records.includes(type));
   if (FAMILIES.some((type) => steered.includes(type)))
     return { types, steered: { apex: nameToText(apex), owner: nameToText(owner) } };

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the harms of a change of records: names, address families and chains of trust that end. `RecordReview` has the
- * rules. `reviewRecords` applies them to a change by API or UPDATE, and versions.ts to an edited file.
+ * Finds the harms of a change of records: names that disappear, address families that are lost, and
+ * DNSSEC chains of trust that break. Each harm is a line of warning for the operator.
+ * `RecordReview` has the rules. `reviewRecords` applies them to a change by API or UPDATE, and
+ * versions.ts to an edited file.
  */
 
 import type { AliasEffects } from "../../base/common/alias-id.ts";
@@ -21,7 +23,7 @@ import { noEffects } from "./aliases.ts";
 import type { Children } from "./children.ts";
 import { chainEnd, type NameRecords, wildcardBelow, type Zones } from "./pointers.ts";
 
-/** Names in one line. */
+/** The most names that one line lists. */
 const NAMED_MAX = 3;
 const UNDERSCORE = 0x5f;
 
@@ -35,14 +37,17 @@ const HIDDEN = "hidden by a new delegation";
 export const DANGLING = "all clients get no address, because the new target does not exist";
 
 export interface RecordHarms {
-  /** They do not depend on the order in which the names were reviewed. */
+  /** Sorted, so they do not depend on the order in which the names were reviewed. */
   readonly harms: readonly string[];
   readonly aliases: AliasEffects;
-  /** Names with another target whose harm the records alone do not decide, for `reviewRepointed`. */
+  /**
+   * The names with a new target whose harm cannot be decided from the records alone.
+   * `reviewRepointed` decides it.
+   */
   readonly repointed: readonly Repointed[];
 }
 
-/** The first names that share a harm, in the order of the alphabet, and how many there are in all. */
+/** The alphabetically first names that share a harm, and the number of all such names. */
 interface NameTally {
   readonly owners: readonly string[];
   readonly count: number;
@@ -53,10 +58,13 @@ const addName = (tally: NameTally | undefined, owner: Uint8Array) => ({
   count: (tally?.count ?? 0) + 1,
 });
 
-/** Names such as `_acme-challenge` come and go all the time, so their end is no harm. */
+/** Names such as `_acme-challenge` come and go all the time, so their removal is no harm. */
 const isServiceName = (owner: Uint8Array): boolean => owner[1] === UNDERSCORE;
 
-/** Is told how each name of one zone has changed, and collects the harms. A child zone answers for its own names. */
+/**
+ * Collects the harms in one zone. The caller reports how each name has changed. Names that a child
+ * zone answers are left out.
+ */
 export class RecordReview {
   readonly #apex: Uint8Array;
   readonly #typesAfter: TypesAt;
@@ -78,7 +86,7 @@ export class RecordReview {
     [this.#before, this.#after] = versions;
   }
 
-  /** A new delegation hides the records of the name. */
+  /** Notes that a new delegation hides the records of the name. */
   noteHidden(owner: Uint8Array): void {
     if (!this.#children.has(owner)) this.#addHarm(owner, HIDDEN);
   }
@@ -88,19 +96,26 @@ export class RecordReview {
       this.#addHarm(owner, "validators reject the zone, because no DS matches its keys");
   }
 
-  /** The name has lost `types`. `left`: the types of its records and policies afterwards. */
-  noteRemovedTypes(owner: Uint8Array, types: readonly number[], left: readonly number[]): void {
-    const gone = this.#children.has(owner) ? types.filter((type) => !isAnswer(type)) : types;
-    if (gone.includes(Type.ALIAS)) this.#aliases.targets.set(nameToText(owner), null);
-    if (gone.some(givesAddress) && this.#hasNoAddress(owner, left))
+  /**
+   * Notes that the name has lost `types`. `remaining` are the types of its records and policies
+   * afterwards.
+   */
+  noteRemovedTypes(
+    owner: Uint8Array,
+    types: readonly number[],
+    remaining: readonly number[],
+  ): void {
+    const removed = this.#children.has(owner) ? types.filter((type) => !isAnswer(type)) : types;
+    if (removed.includes(Type.ALIAS)) this.#aliases.targets.set(nameToText(owner), null);
+    if (removed.some(givesAddress) && this.#hasNoAddress(owner, remaining))
       this.#aliases.ended.add(nameToText(owner));
-    if (isServiceName(owner) && !gone.includes(Type.DS)) return;
+    if (isServiceName(owner) && !removed.includes(Type.DS)) return;
 
-    for (const harm of new Set(gone.flatMap((type) => describeRemoval(type, left) ?? [])))
+    for (const harm of new Set(removed.flatMap((type) => describeRemoval(type, remaining) ?? [])))
       this.#addHarm(owner, harm);
   }
 
-  /** The name had an address, and is now a CNAME or ALIAS with another target. */
+  /** Notes that a name which had an address has become a CNAME or ALIAS with a new target. */
   noteNewTarget(owner: Uint8Array, type: number, target: Uint8Array): void {
     if (this.#children.has(owner) || !isAliasTarget(target)) return;
 
@@ -112,7 +127,11 @@ export class RecordReview {
     }
   }
 
-  /** A CNAME, ALIAS or policy of the name has come, gone or changed, or it is new and a wildcard may have answered it. */
+  /**
+   * Compares the chain of a name before and after the change. Call it if a CNAME, ALIAS or policy
+   * of the name was added, removed or changed, or if the name is new, since a wildcard may have
+   * answered it.
+   */
   follow(owner: Uint8Array): void {
     const before = this.#before(this.#apex)!(owner);
     const after = this.#after(this.#apex)!(owner);
@@ -146,9 +165,9 @@ export class RecordReview {
   }
 
   /** A wildcard may still answer for a name without records. */
-  #hasNoAddress(owner: Uint8Array, left: readonly number[]): boolean {
-    if (left.length === 0) return isMissing(owner, this.#apex, this.#typesAfter);
-    return !left.some(givesAddress);
+  #hasNoAddress(owner: Uint8Array, remaining: readonly number[]): boolean {
+    if (remaining.length === 0) return isMissing(owner, this.#apex, this.#typesAfter);
+    return !remaining.some(givesAddress);
   }
 
   #isDangling(target: Uint8Array): boolean {
@@ -159,7 +178,10 @@ export class RecordReview {
     );
   }
 
-  /** Compares where the name gets its addresses before and after. `isSilent`: only note the effect on ALIAS records. */
+  /**
+   * Compares where the name gets its addresses before and after. With `isSilent`, it notes only the
+   * effect on ALIAS records.
+   */
   #compareEnds(owner: Uint8Array, isSilent: boolean): void {
     const before = chainEnd(owner, this.#before);
     if ("unknown" in before || isDeadEnd(before)) return;
@@ -181,8 +203,8 @@ export class RecordReview {
   }
 
   /**
-   * The names without records above a new name, each only once. Example: adding `a.b` makes `b` exist, so the wildcard
-   * `*` no longer answers for `b` either (RFC 4592 §2.2.2).
+   * Yields the empty non-terminals above a new name, each only once. For example, adding `a.b`
+   * makes `b` exist, so the wildcard `*` no longer answers for `b` either (RFC 4592 §2.2.2).
    */
   *#listEmptyParents(owner: Uint8Array): Generator<Uint8Array> {
     const apex = this.#apex;
@@ -217,11 +239,14 @@ export interface ChangedZone {
   /** All zones, including this one. */
   readonly versions: readonly [before: Zones, after: Zones];
   readonly children: Children;
-  /** The names below one that becomes a delegation; null if they are in another zone already. */
+  /** Lists the names below a new zone cut. Returns null if they already belong to another zone. */
   below(cut: Uint8Array): Iterable<Uint8Array> | null;
 }
 
-/** The harms of a change of some RRsets. `resteered`: the names whose steering changes with the records. */
+/**
+ * Returns the harms of a change of some RRsets. `resteered` are the names whose steering changes
+ * along with the records.
+ */
 export function reviewRecords(
   { removed, added }: ZoneDiff,
   resteered: readonly string[],
@@ -266,15 +291,15 @@ export function reviewRecords(
   return review.result();
 }
 
-const WITH_ADDRESS: readonly number[] = [Type.A, Type.AAAA, Type.CNAME, Type.ALIAS];
-const OF_DELEGATION: readonly number[] = [Type.NS, Type.DS, Type.NSEC, Type.RRSIG];
+const ADDRESS_TYPES: readonly number[] = [Type.A, Type.AAAA, Type.CNAME, Type.ALIAS];
+const DELEGATION_TYPES: readonly number[] = [Type.NS, Type.DS, Type.NSEC, Type.RRSIG];
 
-export const givesAddress = (type: number): boolean => WITH_ADDRESS.includes(type);
+export const givesAddress = (type: number): boolean => ADDRESS_TYPES.includes(type);
 
 /** False for the types that belong to a delegation, and that the parent zone still serves at a zone cut. */
-export const isAnswer = (type: number): boolean => !OF_DELEGATION.includes(type);
+export const isAnswer = (type: number): boolean => !DELEGATION_TYPES.includes(type);
 
-/** At or below a zone cut. */
+/** Whether a name is at or below a zone cut. */
 export function isDelegated(owner: Uint8Array, apex: Uint8Array, typesAt: TypesAt): boolean {
   for (let name = owner; name.length > apex.length; name = parentName(name)!)
     if (typesAt(name).includes(Type.NS)) return true;
@@ -298,20 +323,23 @@ function isMissing(target: Uint8Array, apex: Uint8Array, typesAt: TypesAt): bool
 const describeLostFamily = (family: number): string =>
   `all clients get no ${family === Type.A ? "IPv4" : "IPv6"} address`;
 
-/** The harm of removing a type from a name that keeps the types `left`; null if there is none. */
-function describeRemoval(gone: number, left: readonly number[]): string | null {
-  if (left.length === 0) return "no records are left";
-  if (left.includes(gone)) return null;
-  if (gone === Type.DS) return "the zone stops validating without its DS";
-  if (gone === Type.DNSKEY) return "validators reject the zone while its parent has a DS";
+/**
+ * Returns the harm of removing a type from a name that keeps the types `remaining`, or null if
+ * there is none.
+ */
+function describeRemoval(removed: number, remaining: readonly number[]): string | null {
+  if (remaining.length === 0) return "no records are left";
+  if (remaining.includes(removed)) return null;
+  if (removed === Type.DS) return "the zone stops validating without its DS";
+  if (removed === Type.DNSKEY) return "validators reject the zone while its parent has a DS";
 
   // `follow` reviews the target of a CNAME or ALIAS that replaces it.
-  if (left.some(isPointer)) return null;
-  if (gone === Type.A || gone === Type.AAAA) return describeLostFamily(gone);
-  const hasAddress = left.includes(Type.A) || left.includes(Type.AAAA);
-  return isPointer(gone) && !hasAddress ? "all clients get no address" : null;
+  if (remaining.some(isPointer)) return null;
+  if (removed === Type.A || removed === Type.AAAA) return describeLostFamily(removed);
+  const hasAddress = remaining.includes(Type.A) || remaining.includes(Type.AAAA);
+  return isPointer(removed) && !hasAddress ? "all clients get no address" : null;
 }
 
-/** For the refusal of a change with harms, under `node.requireForce`. */
+/** The text with which a harmful change is refused under `node.requireForce`. */
 export const NEEDS_FORCE =
   "The change would remove or break something that is served now. If this is intended, use --force (API: force=true)";

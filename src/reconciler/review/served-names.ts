@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a review reads from the table. */
+/**
+ * Lets the review of a change look up names in the served table: their record types, the ends of
+ * their CNAME chains, and the signing state of their zones.
+ */
 import type { ChainEnd } from "../../base/common/chain-end.ts";
 import { Type } from "../../dns/protocol/iana.ts";
 import { isSubdomain, nameFromText, nameToText, parentName } from "../../dns/protocol/names.ts";
@@ -20,15 +23,22 @@ import { chainEnd, type RecordsAt, type Zones } from "./pointers.ts";
 import { typesInTable } from "./versions.ts";
 
 export interface ServedNames {
-  /** What another zone answers at or below this name, and a zone of this name would hide; null for nothing. */
+  /**
+   * Returns the RRsets of another zone that a new zone at `apex` would hide, or null if there are
+   * none.
+   */
   hiddenBy(apex: string): { readonly parent: string; readonly sets: readonly Target[] } | null;
-  /** By records of its own, not by a policy, CNAME or ALIAS. */
+  /** Whether the name has an A or AAAA record. Policies, CNAME and ALIAS do not count. */
   hasAddress(owner: string, family: "A" | "AAAA"): boolean;
   readonly recordTypes: RecordTypes;
+  /** Follows a name to the end of its chain. `steeringOf` replaces the steered names of zones. */
   endOf(owner: string, steeringOf?: SteeringOf): ChainEnd;
-  /** Of a name that is to become a zone: its types in the signed zone above it; null without one. */
+  /**
+   * For the apex of a future zone: its record types in the signed parent zone, or null without such
+   * a parent.
+   */
   inSignedParent(apex: string): readonly number[] | null;
-  /** With keys of Azimuth. */
+  /** Whether Azimuth signs the zone with its own keys. */
   isSigned(apex: string): boolean;
 }
 
@@ -37,12 +47,14 @@ interface Table {
   readonly control: Parameters<typeof currentRoot>[0];
 }
 
-/** For this turn only. */
+/** Reads the table in force. The result is valid only in this turn of the event loop. */
 export function servedNames({ table, control }: Table): ServedNames {
   return namesAtRoot(table, currentRoot(control));
 }
 
-/** For as long as the table of `root` stays. */
+/**
+ * Gives access to the zones of a table. The result is valid as long as the table of `root` is kept.
+ */
 export function zonesInTable(table: TableViews, root: number): Zones {
   const opened = new Map<number, RecordsAt | null>();
   return (apex) => {
@@ -55,9 +67,10 @@ export function zonesInTable(table: TableViews, root: number): Zones {
   };
 }
 
-/** The steered names that a zone is to have; undefined if it keeps its own. */
+/** Returns the steered names that a zone is to have, or undefined if they do not change. */
 export type SteeringOf = (apex: string) => Pick<Zone, "steered"> | undefined;
 
+/** Returns `zones` with the steered names that `steeringOf` gives. */
 export function resteered(zones: Zones, steeringOf: SteeringOf): Zones {
   return (apex) => {
     const recordsAt = zones(apex);
@@ -69,39 +82,45 @@ export function resteered(zones: Zones, steeringOf: SteeringOf): Zones {
 
 export function namesAtRoot(table: TableViews, root: number): ServedNames {
   const zones = zonesInTable(table, root);
-  const zoneOf = (name: Uint8Array | null): ZonePlace | null => {
+  const findEnclosingZone = (name: Uint8Array | null): ZonePlace | null => {
     if (name === null || root === 0) return null;
     const isApex = findZoneHeader(table, root, name) !== 0;
-    return isApex ? sourceZone(table, root, name) : zoneOf(parentName(name));
+    return isApex ? sourceZone(table, root, name) : findEnclosingZone(parentName(name));
   };
+
   return {
     hiddenBy(apex) {
-      const top = nameFromText(apex)!;
-      const parent = zoneOf(top);
-      if (parent === null || parent.apex.length === top.length) return null;
-      // Empty non-terminals are nodes, so without one there is nothing below either.
-      if (zoneNode(table, parent, top) === null || isDelegated(table, parent, top)) return null;
-      return { parent: nameToText(parent.apex), sets: [...setsFrom(table, parent, top)] };
+      const apexName = nameFromText(apex)!;
+      const parent = findEnclosingZone(apexName);
+      if (parent === null || parent.apex.length === apexName.length) return null;
+
+      // Empty non-terminals have nodes too, so if the name has no node, nothing exists below it.
+      if (zoneNode(table, parent, apexName) === null || isDelegated(table, parent, apexName))
+        return null;
+      return {
+        parent: nameToText(parent.apex),
+        sets: [...listRRsetsAtOrBelow(table, parent, apexName)],
+      };
     },
     hasAddress(text, family) {
       const owner = nameFromText(text)!;
-      const zone = zoneOf(owner);
+      const zone = findEnclosingZone(owner);
       const node = zone && zoneNode(table, zone, owner);
       return node?.rrsets.has(Type[family]) === true;
     },
     recordTypes(text) {
       const owner = nameFromText(text);
-      const zone = zoneOf(owner);
+      const zone = findEnclosingZone(owner);
       if (owner === null || zone === null) return null;
       return typesInTable(table, zone, owner).records;
     },
     endOf: (text, steeringOf) =>
       chainEnd(nameFromText(text)!, steeringOf ? resteered(zones, steeringOf) : zones),
     inSignedParent(apex) {
-      const top = nameFromText(apex)!;
-      const parent = zoneOf(parentName(top));
+      const apexName = nameFromText(apex)!;
+      const parent = findEnclosingZone(parentName(apexName));
       if (parent === null || !servedZone(table, root, parent.apex)?.signed) return null;
-      const { records, isDelegated } = typesInTable(table, parent, top);
+      const { records, isDelegated } = typesInTable(table, parent, apexName);
       return isDelegated && !records.includes(Type.NS) ? null : records;
     },
     isSigned(apex) {
@@ -117,12 +136,16 @@ function isDelegated(table: TableViews, zone: ZonePlace, name: Uint8Array): bool
   return false;
 }
 
-function* setsFrom(table: TableViews, zone: ZonePlace, top: Uint8Array): Generator<Target> {
-  const ending = top.subarray(0, top.length - zone.apex.length);
+function* listRRsetsAtOrBelow(
+  table: TableViews,
+  zone: ZonePlace,
+  top: Uint8Array,
+): Generator<Target> {
+  const suffix = top.subarray(0, top.length - zone.apex.length);
   for (const ref of zone.shardRefs) {
     for (const labels of readNames(table, ref)) {
-      const at = labels.length - ending.length;
-      if (!ending.every((octet, i) => labels[at + i] === octet)) continue;
+      const suffixOffset = labels.length - suffix.length;
+      if (!suffix.every((octet, i) => labels[suffixOffset + i] === octet)) continue;
       const owner = new Uint8Array([...labels, ...zone.apex]);
       const node = isSubdomain(owner, top) ? zoneNode(table, zone, owner) : null;
       for (const { type } of node ? [...node.rrsets.values(), ...node.steered] : [])

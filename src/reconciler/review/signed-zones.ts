@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which signed zones a change concerns, and what their check (signing.ts) needs of the configuration. */
+/**
+ * Finds the signed zones that must be checked again after a change, and collects what that check
+ * (signing.ts) needs from the configuration.
+ */
 import { sameValue } from "../../base/common/same-value.ts";
 import type { ListChanges } from "../../base/common/sorted-list.ts";
 import { Type } from "../../dns/protocol/iana.ts";
@@ -28,16 +31,19 @@ const CHECKED_TYPES: ReadonlySet<number> = new Set([
   Type.REFLECT,
 ]);
 
-/** Whether a change of such records may bring a finding about signing. An ALIAS makes the target of a hint steered. */
+/**
+ * Whether a change of records of this type may cause a finding about signing. ALIAS counts, because
+ * it makes the target of an address hint steered.
+ */
 export const concernsSigning = ({ type }: { readonly type: number }): boolean =>
   CHECKED_TYPES.has(type);
 
 export function withChildren(state: Zones, zone: Zone, childZones: ChildZones): SignedZone {
-  // No resolver asks for a catalog.
-  const asked = childZones(state, zone.apex).filter(
+  // Resolvers do not query a catalog zone, so it needs no delegation.
+  const queried = childZones(state, zone.apex).filter(
     ({ transfer }) => !transfer.catalog && !transfer.isProduced,
   );
-  return { zone, children: asked.map(({ apex }) => apex) };
+  return { zone, children: queried.map(({ apex }) => apex) };
 }
 
 /** The apexes of the zones that are or were signed, and whose findings may differ after these changes. */
@@ -46,22 +52,27 @@ export function concernedZones(
   after: Zones,
   { removed, put }: ListChanges<Zone>,
 ): string[] {
-  const signedAbove = (apex: string): string[] => {
+  const findSignedParent = (apex: string): string[] => {
     const parent = zoneAbove(after, parentOf(apex));
     return isSigned(parent) ? [parent.apex] : [];
   };
-  const concerned = (apex: string, zone?: Zone): string[] => {
+
+  const listAffected = (apex: string, zone?: Zone): string[] => {
     const old = zoneAt(before, apex);
-    const isOwn = (isSigned(old) || isSigned(zone)) && !(old && zone && isCheckedAlike(old, zone));
-    return [...(isOwn ? [apex] : []), ...(old && zone ? [] : signedAbove(apex))];
+    const isItselfAffected =
+      (isSigned(old) || isSigned(zone)) && !(old && zone && hasSameCheckInput(old, zone));
+    // A zone that is added or removed also affects its signed parent, which needs a delegation for
+    // it.
+    return [...(isItselfAffected ? [apex] : []), ...(old && zone ? [] : findSignedParent(apex))];
   };
+
   return [
-    ...put.flatMap((zone) => concerned(zone.apex, zone)),
-    ...removed.flatMap((apex) => concerned(apex)),
+    ...put.flatMap((zone) => listAffected(zone.apex, zone)),
+    ...removed.flatMap((apex) => listAffected(apex)),
   ];
 }
 
-const isCheckedAlike = (a: Zone, b: Zone): boolean =>
+const hasSameCheckInput = (a: Zone, b: Zone): boolean =>
   sameValue(a.dnssec, b.dnssec) &&
   sameValue(a.transfer.allowTransfer, b.transfer.allowTransfer) &&
   sameNames(a.steered, b.steered);

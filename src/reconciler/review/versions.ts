@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the harms of a new version of a whole zone, such as an edited file, with the rules of records.ts. Only types,
- * DS records and the targets of aliases are compared. addresses.ts judges the answers of policies by their plans.
+ * Finds the harms of a new version of a whole zone, such as an edited file: names that disappear or
+ * lose addresses, and broken DS records. It compares the compiled shards (the parts into which a
+ * zone's names are hashed) with the rules of records.ts. Only types, DS records and the targets of
+ * aliases are compared. addresses.ts reviews the answers of policies.
  */
 import { aliasOf } from "../../base/common/alias-id.ts";
 import { compareOctets } from "../../base/common/octets.ts";
@@ -86,8 +88,9 @@ function compareName(
   after: NameTypes,
 ): void {
   const isNewlySteered = before.steered.length === 0 && after.steered.length > 0;
-  const gone = before.records.filter((type) => !after.records.includes(type));
-  if (gone.length > 0 && !isNewlySteered) review.noteRemovedTypes(owner, gone, listTypes(after));
+  const removedTypes = before.records.filter((type) => !after.records.includes(type));
+  if (removedTypes.length > 0 && !isNewlySteered)
+    review.noteRemovedTypes(owner, removedTypes, listTypes(after));
   if (after.ds.length > 0) review.compareDs(owner, before.ds, after.ds);
 
   const isNewlyDelegated = after.isDelegated && !before.isDelegated;
@@ -136,10 +139,10 @@ export function reviewBuilt(
 ): Generator<void, RecordHarms> {
   const oldDigests = header.shardDigests;
   const newDigests = built.shards.digests;
-  const isSameDigest = (at: number): boolean =>
+  const isSameDigest = (offset: number): boolean =>
     oldDigests.length === newDigests.length &&
-    compareOctets(oldDigests, at, DIGEST_SIZE, newDigests, at, DIGEST_SIZE) === 0;
-  // Null for a shard that stays.
+    compareOctets(oldDigests, offset, DIGEST_SIZE, newDigests, offset, DIGEST_SIZE) === 0;
+  // Null for an unchanged shard.
   const oldShards = Array.from(header.shardRefs, (ref, i): Shard | null => {
     if (isSameDigest(i * DIGEST_SIZE)) return null;
     const end = ref + views.u32[(ref + layout.SEGMENT_LENGTH) >> 2]!;
@@ -173,7 +176,10 @@ export function reviewBuilt(
     const unknownZones: Zones = (apex) => (isZone(nameToText(apex)) ? null : undefined);
     const before = { ...oldPart, recordsAt: readBefore };
     const owners = listOwnersOfChangedShards();
-    const found = yield* reviewVersion(before, readAfter, owners, children, [served, unknownZones]);
+    const recordHarms = yield* reviewVersion(before, readAfter, owners, children, [
+      served,
+      unknownZones,
+    ]);
 
     const hidden = createHiddenNames(nameToText(built.apex), isZone);
     const recordsBefore = (owner: Uint8Array) => readBefore(owner).records;
@@ -182,7 +188,7 @@ export function reviewBuilt(
       for (const owner of part) hidden.addRecords(owner, recordsBefore, recordsAfter);
       yield;
     }
-    return { ...found, harms: [...found.harms, ...hidden.harms()] };
+    return { ...recordHarms, harms: [...recordHarms.harms, ...hidden.harms()] };
   }
   return review();
 }
@@ -195,9 +201,9 @@ export function* reviewAdded(
   isZone: IsZone,
 ): Generator<void, string[]> {
   const harms: string[] = [];
-  for (const text of apexes) {
-    const apex = nameFromText(text)!;
-    const hidden = createHiddenNames(text, isZone);
+  for (const apexText of apexes) {
+    const apex = nameFromText(apexText)!;
+    const hidden = createHiddenNames(apexText, isZone);
     for (let i = 0; ; i += 1) {
       const zone = find(apex);
       const ref = zone?.shardRefs[i];
@@ -219,14 +225,14 @@ function readTypes(
   { apex, policies }: Omit<ZonePart, "shards">,
   owner: Uint8Array,
 ): NameTypes {
-  const at = findNode(views, shard, apex, owner);
-  if (at === 0) return NO_NAME;
+  const node = findNode(views, shard, apex, owner);
+  if (node === 0) return NO_NAME;
 
   const records: number[] = [];
   const steered: number[] = [];
   let { target, dname, ds } = NO_NAME;
-  for (let i = 0; i < views.u8[at + layout.NODE_RRSET_COUNT]!; i += 1) {
-    const ref = at + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
+  for (let i = 0; i < views.u8[node + layout.NODE_RRSET_COUNT]!; i += 1) {
+    const ref = node + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
     const type = views.u16[(ref + layout.RRSET_REF_TYPE) >> 1]!;
     const data = views.u32[(ref + layout.RRSET_REF_DATA) >> 2]!;
     const isSteered = (views.u16[(ref + layout.RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_STEERED) !== 0;
@@ -244,7 +250,7 @@ function readTypes(
     else records.push(type);
   }
 
-  const flags = views.u16[(at + layout.NODE_FLAGS) >> 1]!;
+  const flags = views.u16[(node + layout.NODE_FLAGS) >> 1]!;
   return {
     records,
     steered,

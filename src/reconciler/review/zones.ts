@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the harms of a change to the list of zones, to their settings or to their steered names: zones that end, names
- * that another zone hides, secondaries that are locked out, and signatures that stop validating.
+ * Finds the harms of a change to the list of zones, to their settings or to their steered names:
+ * zones that are no longer served, names that another zone hides, clients and secondaries that are
+ * locked out, and signatures that stop validating. Each harm is a line of warning for the operator.
  */
 
 import { listText } from "../../base/common/list-text.ts";
@@ -18,7 +19,7 @@ import type { AccessRule, DesiredState, Zone } from "../../steering/resource/typ
 import { createHiddenNames, type IsZone } from "./hidden-names.ts";
 import type { ServedNames } from "./served-names.ts";
 
-/** Zones or names in one line. */
+/** The most zones or names that one line lists. */
 const NAMED_MAX = 5;
 /** The search for hidden names stops after so many lines, since each search reads all names of the parent zone. */
 const HIDING_MAX = 20;
@@ -30,7 +31,10 @@ const STAYS_SIGNED = "the zone stays signed until it gets `dnssec: off`";
 const KEEPS_KEYS =
   "signed transfers from the primary are refused until `azimuth dnssec forget` removes this server's keys";
 
-/** `put` may include unchanged zones. `all`: all zones before the change, if `before` has only some of them. */
+/**
+ * `put` may include unchanged zones. `all` has all zones before the change, for when `before` has
+ * only some.
+ */
 export function reviewZones(
   before: Pick<DesiredState, "zones">,
   { removed, put }: ListChanges<Zone>,
@@ -51,15 +55,18 @@ export function reviewZones(
       hiding.push(...findHiddenSteering(old, zone, isZoneAfter).slice(0, HIDING_MAX));
   }
 
-  const ofSettings = groupFindings(before, put, (old, zone) => [
+  const settingHarms = groupFindings(before, put, (old, zone) => [
     ...findQueryHarms(old, zone),
     ...findTransferHarms(old, zone),
     ...findSigningHarms(old, zone, served),
   ]);
-  return [...endedZones(removed), ...hiding, ...ofSettings];
+  return [...endedZones(removed), ...hiding, ...settingHarms];
 }
 
-/** New settings that do not have the effect that their author expects. They take nothing away, so they are no harms. */
+/**
+ * Warns of new settings that will not have the effect that the operator expects. They take nothing
+ * away, so they are not harms.
+ */
 export function idleSettings(
   before: Pick<DesiredState, "zones">,
   put: readonly Zone[],
@@ -98,7 +105,10 @@ function groupFindings(
   return [...apexesByText].map(([text, apexes]) => `${listText(apexes, NAMED_MAX)}: ${text}`);
 }
 
-/** Warnings for a new zone whose parent is on this server. They are no harms: the parent may be changed next. */
+/**
+ * Warns if validators would reject a new zone whose signed parent is on this server. These are not
+ * harms, because the parent may be changed next.
+ */
 export function trustWarnings(
   { apex, dnssec }: Zone,
   hasKeys: boolean,
@@ -111,13 +121,16 @@ export function trustWarnings(
 
   const policy = typeof dnssec === "object" ? dnssec : null;
   if (!types.includes(Type.DS) || hasKeys || policy?.awaitsImport) return [];
-  const why = policy
+  const cause = policy
     ? "unless it gets the key of its parent's DS"
     : "because it is not signed and its parent has a DS";
-  return [`${apex}: validators reject it, ${why}`];
+  return [`${apex}: validators reject it, ${cause}`];
 }
 
-/** For zones with other flattened records that keep their serial: an edit of steering in the files raises only that of a signed zone. */
+/**
+ * Words the warning for zones whose flattened records have changed without a new serial. An edit of
+ * steering in the files raises the serial only of a signed zone.
+ */
 export function staleSecondaries(apexes: readonly string[]): string[] {
   const harm = "secondaries keep the old records of steered names until the serial rises";
   return apexes.length === 0 ? [] : [`${listText(apexes, NAMED_MAX)}: ${harm}`];
@@ -125,8 +138,8 @@ export function staleSecondaries(apexes: readonly string[]): string[] {
 
 export function endedZones(apexes: readonly string[]): string[] {
   if (apexes.length === 0) return [];
-  const what = apexes.length === 1 ? "the zone is" : "these zones are";
-  return [`${listText(apexes, NAMED_MAX)}: ${what} no longer served`];
+  const subject = apexes.length === 1 ? "the zone is" : "these zones are";
+  return [`${listText(apexes, NAMED_MAX)}: ${subject} no longer served`];
 }
 
 /** For catalogs that are removed, or become ordinary zones. `countMembers` returns undefined if the number is not known. */
@@ -156,8 +169,8 @@ function findHiddenSteering(
   isZone: IsZone,
 ): string[] {
   const hidden = createHiddenNames(apex, isZone);
-  for (const [owner, was] of changedNames(old?.steered ?? [], steered))
-    if (was === undefined) hidden.addSteered(owner);
+  for (const [owner, oldSteering] of changedNames(old?.steered ?? [], steered))
+    if (oldSteering === undefined) hidden.addSteered(owner);
   return hidden.harms();
 }
 
@@ -169,7 +182,7 @@ export function hiddenText(
   return `${listText(names, NAMED_MAX)}: hidden in ${hidden.parent} by the new zone ${apex}`;
 }
 
-/** A zone with steered names refuses all transfers by default, whatever `allowTransfer` says. */
+/** By default, a zone with steered names refuses all transfers, regardless of `allowTransfer`. */
 export const refusesTransfers = ({ steered, transfer }: Zone): boolean =>
   steered.length > 0 && transfer.steered === "refuse";
 
@@ -185,7 +198,10 @@ function findQueryHarms(old: Zone | undefined, zone: Zone): string[] {
   return [`queries are no longer allowed from ${listText(lost.map(ruleText), NAMED_MAX)}`];
 }
 
-/** A secondary asks for the SOA before each transfer. */
+/**
+ * Finds secondaries that `allowTransfer` admits and `allowQuery` does not. They fail, because a
+ * secondary queries the SOA before each transfer.
+ */
 function findUnservedSecondaries(old: Zone | undefined, { transfer }: Zone): string[] {
   const { allowQuery, allowTransfer } = transfer;
   const isUnchanged =
