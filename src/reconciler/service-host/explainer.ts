@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Explains an answer: what the kernel did, and why the control plane planned it.
+ * Explains an answer for `azimuth explain` and the API. It runs the query through a private kernel
+ * (the code that answers queries), and adds the reasons from the control core: the order of POPs,
+ * health, and the sharing of load.
  *
- * A running server and `--offline` both use it. The facts come from the memories and the core that the
- * caller passes in, so each explains its own table.
+ * A running server and `--offline` both use it. Each passes in its own table and core.
  */
 
 import { addressFromText } from "../../base/common/address.ts";
@@ -50,23 +51,25 @@ import type { CoreView } from "../core/state.ts";
 import { clientIn } from "./region-client.ts";
 
 export interface Explainer {
-  /** `allowQuery` counts if the query names a client, unless `ignoresAccess` is set. */
+  /** `allowQuery` is enforced if the query names a client, unless `ignoresAccess` is set. */
   explain(query: ExplainQuery, options?: { ignoresAccess: true }): ExplainDocument | ExplainRefusal;
   /**
-   * Where a client goes now; null if no plan decides it, or the client may not query the zone. Arguments are valid texts; type "" is A, or
-   * AAAA if that has no endpoint.
+   * Returns the endpoints that a client gets at present. Returns null if no plan decides this, or
+   * if the client may not query the zone. The arguments must be valid. The type "" means A, or AAAA
+   * if A has no endpoint.
    */
   select(name: string, client: string, type?: string): SelectDocument | null;
 }
 
-/** Address that asks when the query names none. */
+/** The client address of a query that names none. */
 const CLIENT_DEFAULT = "127.0.0.1";
 
 const admitEverybody = (): boolean => true;
 
 /**
- * A kernel that answers from these memories and counts for itself, so that no metric moves. It also answers for private
- * zones, because trials of steering ask as clients from all over the map.
+ * Creates a kernel that answers from `memory` and has its own counters, so that it changes no
+ * metric. It also answers for private zones, because trials of steering query as clients from all
+ * over the map.
  */
 export function kernelOver(memory: Memory, udpSizeMax: number): Kernel {
   return createKernel(
@@ -81,10 +84,7 @@ export function kernelOver(memory: Memory, udpSizeMax: number): Kernel {
   );
 }
 
-/**
- * Explains answers from `memory` with a kernel of its own, which changes no metric. `core` has the reasons of
- * the control plane; null if the table is an old one.
- */
+/** `core` supplies the reasons of the control plane. It is null for a saved table from the past. */
 export function createExplainer(
   memory: Memory,
   core: CoreView | null,
@@ -93,20 +93,29 @@ export function createExplainer(
 ): Explainer {
   const kernel = kernelOver(memory, udpSizeMax);
   kernel.isToBeSigned = isToBeSigned;
-  const ask = (query: ExplainQuery) => explainAnswer(kernel, memory, core, query);
+  const explainQuery = (query: ExplainQuery) => explainAnswer(kernel, memory, core, query);
   return {
     explain(query, options) {
       const { region = "" } = query;
       const checksAccess = query.client !== "" && region === "" && !options?.ignoresAccess;
       kernel.admitsToZone = checksAccess ? null : admitEverybody;
 
-      const first = ask(query);
+      const first = explainQuery(query);
       if ("error" in first || region === "") return first;
-      // The name decides which map knows the region. Without one all clients get the same.
+
+      // The region belongs to the map of the name's policy. Without a map, all clients get the same
+      // answer.
       const { map = "" } = first.steering ?? first.hints[0]?.steering ?? {};
       if (map === "") return first;
-      const found = clientIn(kernel.table, kernel.root, map, region, core?.maps.get(map)?.regions);
-      if (found !== null) return ask({ ...query, ...found });
+
+      const regionClient = clientIn(
+        kernel.table,
+        kernel.root,
+        map,
+        region,
+        core?.maps.get(map)?.regions,
+      );
+      if (regionClient !== null) return explainQuery({ ...query, ...regionClient });
       return { error: `the map ${map} has no country or region "${region}"`, field: "region" };
     },
     select: createSelect(memory, core, kernel),
@@ -120,25 +129,27 @@ function createSelect(memory: Memory, core: CoreView | null, kernel: Kernel): Ex
     kernel.admitsToZone = null;
     const address = addressFromText(client)!;
     const owner = `${name.replace(/\.$/, "")}.`;
-    const ask = (type: string) => selector(owner, type, address);
-    const first = ask(type === "" ? "A" : type);
-    const isNone = first === null || first.endpoints.length === 0;
-    const found = isNone && type === "" ? (ask("AAAA") ?? first) : first;
-    if (found === null) return null;
+
+    const selectByType = (type: string) => selector(owner, type, address);
+    const first = selectByType(type === "" ? "A" : type);
+    const hasNoEndpoint = first === null || first.endpoints.length === 0;
+    const selection = hasNoEndpoint && type === "" ? (selectByType("AAAA") ?? first) : first;
+    if (selection === null) return null;
     if (core === null) return null;
+
     const { endpoints: index } = core.planned;
     return {
       name,
       client,
       ttlSecs: readPlanTtl(kernel.plans, kernel.picked.row),
       epoch: currentEpoch(memory.control),
-      endpoints: found.endpoints.flatMap((id) => {
-        const one = index.endpoints[index.at.get(id) ?? -1];
-        if (one === undefined) return [];
-        const { v4, v6, target, host, records = [] } = one.endpoint;
-        const asked = records.find((row) => typeNumber(row.type) === typeNumber(type));
-        const data = asked === undefined ? {} : { records: asked.data };
-        const named = shownEndpoint({ endpoint: id, pop: one.pop.id });
+      endpoints: selection.endpoints.flatMap((id) => {
+        const indexed = index.endpoints[index.at.get(id) ?? -1];
+        if (indexed === undefined) return [];
+        const { v4, v6, target, host, records = [] } = indexed.endpoint;
+        const queriedRecords = records.find((row) => typeNumber(row.type) === typeNumber(type));
+        const data = queriedRecords === undefined ? {} : { records: queriedRecords.data };
+        const named = toShownEndpoint({ endpoint: id, pop: indexed.pop.id });
         return [{ ...named, v4, v6, target, ...(host && { host }), ...data }];
       }),
     };
@@ -160,7 +171,7 @@ function explainAnswer(
   const subnet = query.subnet === "" ? null : parseSubnet(query.subnet);
   if (subnet === "bad") return { error: `${query.subnet} is not a subnet such as 192.0.2.0/24` };
 
-  // The root is taken on the thread that publishes, so nothing can be reclaimed meanwhile.
+  // This runs on the thread that publishes, so no segment of the root can be reclaimed meanwhile.
   kernel.root = currentRoot(memory.control);
   const octets = composeQuery({
     name,
@@ -168,11 +179,13 @@ function explainAnswer(
     edns: {},
     ...(subnet === null ? {} : { ecs: subnet }),
   });
-  const ask = () => explain(kernel, octets, client, query.transport);
-  const first = ask();
+
+  const runQuery = () => explain(kernel, octets, client, query.transport);
+  const first = runQuery();
   const zone = first.apex === null ? null : nameToText(first.apex);
   const forward = core?.zones.get(zone ?? "")?.zone.forward;
-  const explained = forward === undefined ? first : withForwarding(kernel, ask);
+  const explained = forward === undefined ? first : withForwarding(kernel, runQuery);
+
   const reply = readMessage(explained.reply);
   const steering = explained.steering;
   return {
@@ -185,10 +198,10 @@ function explainAnswer(
     synthesized: explained.synthesized,
     ...(explained.reflected && { reflected: true }),
     ...(zone !== null && isMessage(reply) && reply.rcode === Rcode.REFUSED && { prohibited: true }),
-    steering: steering && withoutHidden({ ...steering, ...thoughts(core, steering) }),
+    steering: steering && withoutHidden({ ...steering, ...explainPlanning(core, steering) }),
     hints: explained.hints.map((hint) => ({
       key: hint.key,
-      steering: withoutHidden({ ...hint.steering, ...thoughts(core, hint.steering) }),
+      steering: withoutHidden({ ...hint.steering, ...explainPlanning(core, hint.steering) }),
     })),
     replyText: isMessage(reply) ? messageToText(reply) : forwardText(forward),
     replyBase64: Buffer.from(explained.reply).toString("base64"),
@@ -197,38 +210,50 @@ function explainAnswer(
 
 type Explained = NonNullable<ExplainDocument["steering"]>;
 
-/** The policy of an ALIAS is named after its record. Its fixed addresses have no pool, POP or map. */
+/**
+ * Replaces the hidden ids in the steering of an ALIAS. Its policy is shown under the name of the
+ * record, and its fixed addresses without pool, POP or map.
+ */
 function withoutHidden(steering: Explained): Explained {
   const { policy, map, branch, shares, candidates, sites, dropped } = steering;
   if (!isHidden(policy)) return steering;
-  const named = (id: string): string => {
-    const whole = policyOfBranch(id);
-    return policyText(whole) + id.slice(whole.length);
+  const toShownId = (id: string): string => {
+    const policyId = policyOfBranch(id);
+    return policyText(policyId) + id.slice(policyId.length);
   };
   return {
     ...steering,
-    policy: named(policy),
+    policy: toShownId(policy),
     map: isHidden(map) ? "" : map,
-    ...(branch !== undefined && { branch: named(branch) }),
-    ...(shares && { shares: shares.map((one) => ({ ...one, branch: named(one.branch) })) }),
-    candidates: candidates.map(shownEndpoint),
+    ...(branch !== undefined && { branch: toShownId(branch) }),
+    ...(shares && {
+      shares: shares.map((share) => ({ ...share, branch: toShownId(share.branch) })),
+    }),
+    candidates: candidates.map(toShownEndpoint),
     sites: sites.filter(({ pool }) => !isHidden(pool)),
     dropped: dropped.filter(({ endpoint }) => !isHidden(endpoint)),
   };
 }
 
-function shownEndpoint<T extends { readonly endpoint: string; readonly pop: string }>(one: T): T {
-  return isHidden(one.pop) ? { ...one, endpoint: one.endpoint.split("/")[1]!, pop: "" } : one;
+function toShownEndpoint<T extends { readonly endpoint: string; readonly pop: string }>(
+  entry: T,
+): T {
+  return isHidden(entry.pop)
+    ? { ...entry, endpoint: entry.endpoint.split("/")[1]!, pop: "" }
+    : entry;
 }
 
-/** What the threads that answer do with a zone that is forwarded: a query for it has no reply of theirs. */
-function withForwarding<T>({ settings }: Kernel, ask: () => T): T {
-  const at = SETTINGS_FLAGS >> 2;
-  const before = settings.i32[at]!;
-  settings.i32[at] = before | settingsFlags.FORWARD;
-  const asked = ask();
-  settings.i32[at] = before;
-  return asked;
+/**
+ * Runs a query with forwarding turned on, as the answering threads do. They make no reply of their
+ * own for a forwarded zone.
+ */
+function withForwarding<T>({ settings }: Kernel, runQuery: () => T): T {
+  const flagsIndex = SETTINGS_FLAGS >> 2;
+  const before = settings.i32[flagsIndex]!;
+  settings.i32[flagsIndex] = before | settingsFlags.FORWARD;
+  const result = runQuery();
+  settings.i32[flagsIndex] = before;
+  return result;
 }
 
 function forwardText(forward: Forwarding | undefined): string {
@@ -238,100 +263,135 @@ function forwardText(forward: Forwarding | undefined): string {
 
 type Steering = NonNullable<ReturnType<typeof explain>["steering"]>;
 
-/** Endpoints that are listed as no candidates. */
+/** The most endpoints that are listed as dropped, that is, as not being candidates. */
 const DROPPED_MAX = 100;
 
-/** What the control plane thought of the region: the order of POPs, health, who is no candidate. */
-function thoughts(core: CoreView | null, steering: Steering) {
+/**
+ * Adds what the control plane knows about the client's region: the ranking of the sites, the health
+ * of each candidate, and why other endpoints are not candidates.
+ */
+function explainPlanning(core: CoreView | null, steering: Steering) {
   if (core === null) {
-    const candidates = steering.candidates.map((one) => ({ ...one, notes: [] }));
+    const candidates = steering.candidates.map((candidate) => ({ ...candidate, notes: [] }));
     return { candidates, sites: [], dropped: [] };
   }
-  const list = core.desired.maps.find(({ id }) => id === steering.map)?.resolverFile;
+
+  const resolverFile = core.desired.maps.find(({ id }) => id === steering.map)?.resolverFile;
   const { endpoints, groups, strengths } = core.planned;
-  const planned = steering.branch ?? steering.policy;
-  const record = core.policies.get(planned);
+  const plannedId = steering.branch ?? steering.policy;
+  const record = core.policies.get(plannedId);
   const structure = record?.structure;
-  const region = structure?.regions.findIndex((one) => one.name === steering.region) ?? -1;
+  const region =
+    structure?.regions.findIndex((candidate) => candidate.name === steering.region) ?? -1;
   const plan = record?.plans[region];
+
   const place = structure?.regions[region];
   const absent = place && absentAt(place, strengths);
   const sites =
     structure === undefined || region < 0
       ? []
       : explainSites(structure, region, seenStrengths(strengths, absent));
-  // Scores have an order of their own.
-  const left = plan === undefined || isScored(plan.by ?? structure!.policy) ? null : plan.left;
-  const passed = plan === undefined ? [] : listPassedPools(plan, core.planned);
-  /** The pool of this site as a group, if it is passed over. */
-  const findPassed = (group: number) =>
-    passed.find((whole) => groups[whole]!.endpoints.includes(groups[group]!.endpoints[0]!));
-  const siteOf = new Map<string, ExplainedSite>();
+
+  // With scores, the order of the sites is a different one, and `plan.left` does not apply.
+  const leftOutGroups =
+    plan === undefined || isScored(plan.by ?? structure!.policy) ? null : plan.left;
+  const passedPools = plan === undefined ? [] : listPassedPools(plan, core.planned);
+  /**
+   * Returns the group of the site's whole pool, if that pool is passed over because of
+   * `minUpRatio`.
+   */
+  const findPassedPool = (group: number) =>
+    passedPools.find((poolGroup) =>
+      groups[poolGroup]!.endpoints.includes(groups[group]!.endpoints[0]!),
+    );
+
+  const siteByEndpoint = new Map<string, ExplainedSite>();
   for (const site of sites.toReversed()) {
-    for (const one of groups[site.group]!.endpoints) siteOf.set(endpoints.endpoints[one]!.id, site);
+    for (const index of groups[site.group]!.endpoints)
+      siteByEndpoint.set(endpoints.endpoints[index]!.id, site);
   }
-  const candidates = withHosts(steering.candidates, endpoints).map((candidate) => {
-    const site = siteOf.get(candidate.endpoint);
-    const notes = [healthOf(core, candidate.endpoint), ...candidate.notes];
+  const candidates = annotateHostMembers(steering.candidates, endpoints).map((candidate) => {
+    const site = siteByEndpoint.get(candidate.endpoint);
+    const notes = [describeHealth(core, candidate.endpoint), ...candidate.notes];
     return { ...candidate, rank: site?.rank ?? candidate.rank, notes };
   });
-  const shared = sharedOf(core, planned, region);
-  const isCandidate = new Set(steering.candidates.map(({ endpoint }) => endpoint));
-  const dropped = [...siteOf].filter(([id]) => !isCandidate.has(id));
-  const latencies = comparedLatencies(core, planned, region);
+
+  const shared = explainSharing(core, plannedId, region);
+  const candidateIds = new Set(steering.candidates.map(({ endpoint }) => endpoint));
+  const dropped = [...siteByEndpoint].filter(([id]) => !candidateIds.has(id));
+  const latencies = comparedLatencies(core, plannedId, region);
   return {
     candidates,
-    ...(steering.layer === "resolvers" && list !== undefined ? { list } : {}),
+    ...(steering.layer === "resolvers" && resolverFile !== undefined ? { list: resolverFile } : {}),
     ...(shared === undefined ? {} : { shared }),
-    ...(steering.branch !== undefined && { shares: branchesOf(core, steering, region) }),
+    ...(steering.branch !== undefined && { shares: explainBranches(core, steering, region) }),
     sites: sites.map(({ group, ...site }) => ({
       ...site,
       ...latencies.get(site.pop ?? ""),
-      serves: groups[group]!.endpoints.some((one) => isCandidate.has(endpoints.endpoints[one]!.id)),
-      ...(left?.has(group) ? { leftOut: true } : {}),
-      ...(findPassed(group) === undefined ? {} : { belowMinUpRatio: true }),
+      serves: groups[group]!.endpoints.some((index) =>
+        candidateIds.has(endpoints.endpoints[index]!.id),
+      ),
+      ...(leftOutGroups?.has(group) ? { leftOut: true } : {}),
+      ...(findPassedPool(group) === undefined ? {} : { belowMinUpRatio: true }),
       ...(absent?.has(group) ? { downHere: true } : {}),
       ...(strengths[group]!.absent?.[browsersPlace(stripProvider(steering.region))]
         ? { unreached: true }
         : {}),
     })),
-    dropped: dropped
-      .sort(([, a], [, b]) => a.rank - b.rank)
-      .slice(0, DROPPED_MAX)
-      .map(([endpoint, site]) => {
-        const { pop } = endpoints.endpoints[endpoints.at.get(endpoint)!]!;
-        const health = healthOf(core, endpoint);
-        const whole = findPassed(site.group);
-        const cause = whole === undefined ? "" : `; ${describePassedPool(core.planned, whole)}`;
-        return {
-          endpoint,
-          why: `${placeText(site)}; ${health}${cause}`,
-          pop: pop.id,
-          health,
-          ...findHealthFacts(core, endpoint),
-        };
-      }),
-    ...(plan && !isHidden(planned) && { destination: destinationAt(core, record!, region) }),
+    dropped: explainDropped(core, dropped, findPassedPool),
+    ...(plan && !isHidden(plannedId) && { destination: destinationAt(core, record!, region) }),
   };
 }
 
-function healthOf(core: CoreView, id: string): string {
+/** Explains why endpoints are not candidates, beginning with those of the best-ranked sites. */
+function explainDropped(
+  core: CoreView,
+  dropped: [endpoint: string, site: ExplainedSite][],
+  findPassedPool: (group: number) => number | undefined,
+) {
+  const { endpoints } = core.planned;
+  return dropped
+    .sort(([, a], [, b]) => a.rank - b.rank)
+    .slice(0, DROPPED_MAX)
+    .map(([endpoint, site]) => {
+      const { pop } = endpoints.endpoints[endpoints.at.get(endpoint)!]!;
+      const health = describeHealth(core, endpoint);
+      const poolGroup = findPassedPool(site.group);
+      const cause =
+        poolGroup === undefined ? "" : `; ${describePassedPool(core.planned, poolGroup)}`;
+      return {
+        endpoint,
+        why: `${describeSiteRank(site)}; ${health}${cause}`,
+        pop: pop.id,
+        health,
+        ...findHealthFacts(core, endpoint),
+      };
+    });
+}
+
+function describeHealth(core: CoreView, id: string): string {
   const { endpoints, verdicts } = core.planned;
-  const { byProbes, endpoints: probed, targets: asked } = served(core);
+  const { byProbes, endpoints: probed, targets: probeTargets } = served(core);
   const verdict = verdicts[endpoints.at.get(id) ?? -1];
   if (verdict === undefined) return "unknown";
+
   const text = verdict.reason === "" ? verdict.status : `${verdict.status}: ${verdict.reason}`;
-  const wanted = asked.endpoints.get(id);
-  if (!isProbed(wanted)) return `${text}, ${wanted?.observed ? "only observed" : "not probed"}`;
+  const endpointTargets = probeTargets.endpoints.get(id);
+  if (!isProbed(endpointTargets))
+    return `${text}, ${endpointTargets?.observed ? "only observed" : "not probed"}`;
+
   const judged = byProbes[probed.at.get(id) ?? -1];
   return verdict.forced === null || judged === undefined
-    ? text + (wanted?.upMin === undefined ? "" : `; needs ${wanted.upMin} of its probes`)
+    ? text +
+        (endpointTargets?.upMin === undefined
+          ? ""
+          : `; needs ${endpointTargets.upMin} of its probes`)
     : `${text}; according to its probes ${judged.status}`;
 }
 
 type HealthFacts = Pick<Explained["dropped"][number], "status" | "reason" | "decidedBy">;
 
-/** The main facts of `healthOf`, for programs. */
+/** Returns the main facts of `describeHealth` as fields, for programs. */
 function findHealthFacts(core: CoreView, id: string): HealthFacts {
   const { endpoints, verdicts } = core.planned;
   const verdict = verdicts[endpoints.at.get(id) ?? -1];
@@ -343,33 +403,43 @@ function findHealthFacts(core: CoreView, id: string): HealthFacts {
   return { status, reason, ...(isByProbes && { decidedBy: "probes" }) };
 }
 
-function isProbed(wanted: EndpointTargets | undefined): boolean {
-  return [wanted?.v4, wanted?.v6, wanted?.whole].flatMap((keys) => keys ?? []).length > 0;
+function isProbed(endpointTargets: EndpointTargets | undefined): boolean {
+  return (
+    [endpointTargets?.v4, endpointTargets?.v6, endpointTargets?.whole].flatMap((keys) => keys ?? [])
+      .length > 0
+  );
 }
 
 type ExplainedBranch = NonNullable<NonNullable<ExplainDocument["steering"]>["shares"]>[number];
 
-/** All branches of the steps with shares that the client has passed. */
-function branchesOf({ policies }: CoreView, { policy, branch }: Steering, region: number) {
+/**
+ * Lists all branches at each split by shares on the client's way through the policy, and marks
+ * those that it took.
+ */
+function explainBranches({ policies }: CoreView, { policy, branch }: Steering, region: number) {
   const isPicked = (id: string): boolean => `${branch}/`.startsWith(`${id}/`);
-  const from = (branches: readonly RegionBranch[] = []): ExplainedBranch[] =>
+  const listBranches = (branches: readonly RegionBranch[] = []): ExplainedBranch[] =>
     branches.flatMap(({ id, share, state, plan }, i) => {
       const partOf = (flag: number): number => partsOfBranches(branches, flag)[i]!;
       const { V4, V6, OTHER } = endpointFlags;
       const parts = { partV4: partOf(V4), partV6: partOf(V6), partOther: partOf(OTHER) };
       const why = `${wayOfBranch(id)} ${BRANCH_WORDS[state]}${share === 0 ? ", as a standby" : ""}`;
-      const own = { branch: id, share, ...parts, state, why, picked: isPicked(id) };
-      return [own, ...(own.picked ? from(plan.branches) : [])];
+      const explained = { branch: id, share, ...parts, state, why, picked: isPicked(id) };
+      return [explained, ...(explained.picked ? listBranches(plan.branches) : [])];
     });
-  return from(policies.get(policy)?.plans[region]?.branches);
+  return listBranches(policies.get(policy)?.plans[region]?.branches);
 }
 
-/** Why clients of the region are elsewhere than at its nearest POP, or at several. */
-function sharedOf(core: CoreView, id: string, region: number) {
+/**
+ * Explains how load or scores divide the region's clients among POPs. Returns undefined if they
+ * have moved none.
+ */
+function explainSharing(core: CoreView, id: string, region: number) {
   const { planned, policies } = core;
   const record = policies.get(id);
   const sharing = record?.moved?.[record.structure.lineOf[region]!]?.get(region);
   if (record === undefined || sharing === undefined) return undefined;
+
   const fullnessOf = createFullness(core);
   const pops = sharing.shares.map(({ group, part }) => ({
     pop: planned.groups[group]!.pop!.id,
@@ -379,7 +449,7 @@ function sharedOf(core: CoreView, id: string, region: number) {
   return { by: sharedBy(record.plans[region]!.by ?? record.structure.policy), pops };
 }
 
-function placeText({ rank, distanceKm, standby, otherRow }: ExplainedSite): string {
+function describeSiteRank({ rank, distanceKm, standby, otherRow }: ExplainedSite): string {
   const how = distanceKm === null ? "by weight" : `${distanceKm} km`;
   const last = otherRow ? ", last resort" : "";
   return `rank ${rank}, ${how}${standby ? ", standby of weight 0" : ""}${last}`;
@@ -391,22 +461,29 @@ function parseSubnet(
   const [addressText, bitsText, more] = text.split("/");
   const address = addressFromText(addressText ?? "");
   if (address === null || more !== undefined) return "bad";
-  const most = address.length * 8;
-  const bits = bitsText === undefined ? most : Number(bitsText);
-  if (!Number.isInteger(bits) || bits < 0 || bits > most || bitsText === "") return "bad";
-  // Bits behind the prefix are cleared here: people type host addresses.
-  const cut = address.map((octet, i) => octet & (0xff00 >> Math.min(8, Math.max(0, bits - i * 8))));
-  return { family: address.length === 4 ? 1 : 2, source: bits, scope: 0, address: cut };
+
+  const bitsMax = address.length * 8;
+  const bits = bitsText === undefined ? bitsMax : Number(bitsText);
+  if (!Number.isInteger(bits) || bits < 0 || bits > bitsMax || bitsText === "") return "bad";
+
+  // The bits after the prefix are cleared, because people often type a host address.
+  const network = address.map(
+    (octet, i) => octet & (0xff00 >> Math.min(8, Math.max(0, bits - i * 8))),
+  );
+  return { family: address.length === 4 ? 1 : 2, source: bits, scope: 0, address: network };
 }
 
-/** Members have a note on their weight. Their host endpoint is left out unless it answers itself. */
-function withHosts(candidates: Steering["candidates"], { endpoints, at }: EndpointIndex) {
+/**
+ * An endpoint with a host name has a member endpoint for each address. Members get a note on the
+ * weight that they share. The host endpoint is left out, unless it is in the answer itself.
+ */
+function annotateHostMembers(candidates: Steering["candidates"], { endpoints, at }: EndpointIndex) {
   const hostOf = (id: string) => endpoints[endpoints[at.get(id) ?? -1]?.parent ?? -1];
   const hosts = new Set(candidates.map(({ endpoint }) => hostOf(endpoint)?.id));
-  return candidates.flatMap((one) => {
-    if (hosts.has(one.endpoint) && !one.kept) return [];
-    const host = hostOf(one.endpoint);
+  return candidates.flatMap((candidate) => {
+    if (hosts.has(candidate.endpoint) && !candidate.kept) return [];
+    const host = hostOf(candidate.endpoint);
     const notes = host ? [`shares the weight ${host.endpoint.weight} of ${host.id}`] : [];
-    return [{ ...one, notes }];
+    return [{ ...candidate, notes }];
   });
 }

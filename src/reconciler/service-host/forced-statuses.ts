@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The drains and other forced states as the status and the list of endpoints show them. */
+/**
+ * Lists the forced states (drains, and endpoints forced up or down) in the form that `azimuth
+ * status` and the list of endpoints show.
+ */
 import { plainId } from "../../base/common/staged-id.ts";
 import type { ForcedStatus } from "../../state/documents/documents.ts";
 import type { ForcedState } from "../../steering/health/verdict.ts";
@@ -13,7 +16,10 @@ import type { CoreView } from "../core/state.ts";
 
 const NOT_ACTIVE = "not `active` now";
 
-/** All forced states, those of the configuration as well; with `states` in the place of those by verb. */
+/**
+ * Lists the forced states of commands and of the configuration, sorted by subject. `states`
+ * replaces those of commands.
+ */
 export function forcedStatuses(
   core: CoreView,
   states: readonly ForcedState[] = core.forced,
@@ -21,51 +27,63 @@ export function forcedStatuses(
   const { desired, endpoints, drains } = served(core);
   const table = forcedTable(desired, states, drains);
   if (table.size === 0) return [];
+
   const configured = new Set(configuredSubjects(desired).map(subjectText));
-  const counts = new Map<ForcedState | null, number>();
-  for (const one of shownEndpoints(endpoints)) {
-    const by = forcedFor(table, one);
-    if (one.parent !== undefined && by === forcedFor(table, endpoints.endpoints[one.parent]!))
+  const endpointCounts = new Map<ForcedState | null, number>();
+  for (const endpoint of shownEndpoints(endpoints)) {
+    const forced = forcedFor(table, endpoint);
+    // An address of a host name is not counted again if it has the state of its host endpoint.
+    if (
+      endpoint.parent !== undefined &&
+      forced === forcedFor(table, endpoints.endpoints[endpoint.parent]!)
+    )
       continue;
-    counts.set(by, (counts.get(by) ?? 0) + 1);
+    endpointCounts.set(forced, (endpointCounts.get(forced) ?? 0) + 1);
   }
+
   const timeText = (time: number | null) => (time === null ? null : new Date(time).toISOString());
-  const scheduled = scheduledDrains(desired, Date.now());
+  const scheduled = findScheduledDrains(desired, Date.now());
   return [...table]
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([subject, one]) => ({
+    .map(([subject, forced]) => ({
       subject,
-      state: one.state,
-      source: one.source,
-      author: one.author,
-      reason: one.source === "configuration" && scheduled.has(subject) ? NOT_ACTIVE : one.reason,
-      since: timeText(one.since),
-      emptyAt: one.leaving === undefined ? null : timeText(one.leaving.from + one.leaving.ms),
+      state: forced.state,
+      source: forced.source,
+      author: forced.author,
+      reason:
+        forced.source === "configuration" && scheduled.has(subject) ? NOT_ACTIVE : forced.reason,
+      since: timeText(forced.since),
+      emptyAt:
+        forced.leaving === undefined ? null : timeText(forced.leaving.from + forced.leaving.ms),
       until: timeText(
-        one.source === "configuration" ? (scheduled.get(subject) ?? null) : one.until,
+        forced.source === "configuration" ? (scheduled.get(subject) ?? null) : forced.until,
       ),
       configured: configured.has(plainId(subject)),
-      endpoints: counts.get(one) ?? 0,
-      ...(one.shared === true ? { shared: true } : {}),
+      endpoints: endpointCounts.get(forced) ?? 0,
+      ...(forced.shared === true ? { shared: true } : {}),
     }));
 }
 
-/** Subjects outside of their times, and when these begin again; null: never. */
-function scheduledDrains(
+/**
+ * Finds the subjects that are drained because they are outside their `active` periods. The value is
+ * the time at which they become active again, or null for never.
+ */
+function findScheduledDrains(
   { pops, pools }: DesiredState,
   unixMs: number,
 ): ReadonlyMap<string, number | null> {
-  const found = new Map<string, number | null>();
+  const activeAgainAt = new Map<string, number | null>();
   const periodOf = periodsAt(unixMs);
   const check = (subject: string, { active, drain }: Pick<Pool, "active" | "drain">): void => {
     if (active === undefined || drain !== true) return;
     const { isActive, nextAt } = periodOf(active);
-    if (!isActive) found.set(subject, Number.isFinite(nextAt) ? nextAt : null);
+    if (!isActive) activeAgainAt.set(subject, Number.isFinite(nextAt) ? nextAt : null);
   };
+
   for (const pop of pops) check(`pop:${pop.id}`, pop);
   for (const pool of pools) {
     check(`pool:${pool.id}`, pool);
     for (const endpoint of pool.endpoints) check(`${pool.id}/${endpoint.id}`, endpoint);
   }
-  return found;
+  return activeAgainAt;
 }

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Rows of the store that end by themselves. Each server ends them by its own clock, so that needs no
- * majority and no write.
+ * Leases are rows of the store that expire unless they are renewed. A service keeps them in a scope
+ * of its own, and is notified when they change or expire. Each server expires them by its own
+ * clock, so expiry needs no majority and no write. Expired rows are deleted later.
  *
  * Invariants
- *   L1  The end of a row is a time of the cluster's clock. It is converted to the monotonic clock when the
- *       row is read, so setting the system clock changes nothing.
- *   L2  Whatever the clocks show, a row ends at most its duration after it was read.
- *   L3  A row is deleted only by L2, so a server with a wrong clock deletes none too early.
- *   L4  While the owner pauses the rows, none ends: they could not be renewed. Afterwards each lasts at
- *       least as long as the pause did, or its duration if that is less.
+ *   L1  The expiry of a row is a time on the cluster's clock. It is converted to the monotonic
+ *       clock when the row is read, so setting the system clock changes nothing.
+ *   L2  Whatever the clocks show, a row expires at the latest one duration after it was read.
+ *   L3  A row is deleted only after the limit of L2, so a server with a wrong clock deletes none
+ *       too early.
+ *   L4  While the service pauses the rows, none expires, because they could not be renewed.
+ *       Afterwards each lasts at least as long as the pause did, or for its duration if that is
+ *       less.
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import type { Row, Write } from "../../state/store/transaction.ts";
@@ -17,21 +20,23 @@ import type { Host, Service } from "./service.ts";
 
 export interface Lease<T> {
   readonly value: T;
+  /** The duration of the lease. */
   readonly forMs: number;
-  /** On the monotonic clock. */
+  /** The time of expiry, on the monotonic clock. */
   readonly endsAt: number;
 }
 
 export interface Leases<T> extends Required<Pick<Service, "onStore" | "onCommand" | "tick">> {
-  /** Undefined also if it has ended. */
+  /** Returns undefined if the lease is missing or has expired. */
   get(key: string): Lease<T> | undefined;
-  /** Those that have not ended. */
+  /** Lists the leases that have not expired. */
   entries(): Iterable<readonly [string, Lease<T>]>;
-  /** With the rows that have ended and are not deleted yet. */
+  /** Counts all rows, including expired ones that are not deleted yet. */
   size(): number;
+  /** Returns the write for a transaction, as `remove` does. The caller commits it. */
   put(key: string, lease: Lease<T>): Write;
   remove(key: string): Write;
-  /** L4. */
+  /** Stops or resumes expiry (L4). */
   pause(isPaused: boolean): void;
 }
 
@@ -40,33 +45,36 @@ export type LeaseHost = Pick<Host, "store" | "log" | "now"> & { readonly isFollo
 export interface LeaseOptions<T> {
   readonly scope: string;
   readonly isValue: (value: unknown) => value is T;
-  /** These rows were written or have ended. Not called for the rows that exist at the start. */
+  /**
+   * Called with the keys of rows that were written or have expired, but not for the rows that exist
+   * at the start.
+   */
   readonly onChange: (keys: readonly string[]) => void;
 }
 
-interface Held<T> extends Lease<T> {
-  /** UNIX time of the cluster, milliseconds. */
+interface LeaseRow<T> extends Lease<T> {
+  /** The expiry as stored: UNIX time in milliseconds, on the cluster's clock. */
   readonly until: number;
   readonly readAt: number;
   readonly version: number;
   endsAt: number;
   hasEnded: boolean;
-  /** L4: it ends no earlier. */
+  /** After a pause, the row does not expire before this time (L4). */
   keptUntil?: number;
 }
 
-interface State<T> extends LeaseOptions<T> {
+interface LeaseState<T> extends LeaseOptions<T> {
   readonly host: LeaseHost;
-  readonly rows: Map<string, Held<T>>;
-  /** The clock of the cluster is so much ahead of that of this server. */
+  readonly rows: Map<string, LeaseRow<T>>;
+  /** How far the cluster's clock is ahead of this server's. */
   offsetMs: number;
-  /** No row ends earlier. */
+  /** No row expires before this time. */
   nextEndAt: number;
-  /** L4; not given: they are not paused. */
+  /** The start of the present pause, if there is one (L4). */
   pausedAt?: number | undefined;
 }
 
-/** Between two deletions of rows that have ended. Milliseconds. */
+/** The interval at which expired rows are deleted. */
 export const SWEEP_MS = 60_000;
 const SWEPT_MAX = 20_000;
 
@@ -78,10 +86,11 @@ export function leaseHost(host: Host): LeaseHost {
 
 export function createLeases<T>(host: LeaseHost, options: LeaseOptions<T>): Leases<T> {
   const { scope, onChange } = options;
-  const state: State<T> = { ...options, host, rows: new Map(), offsetMs: 0, nextEndAt: 0 };
+  const state: LeaseState<T> = { ...options, host, rows: new Map(), offsetMs: 0, nextEndAt: 0 };
   const { rows } = state;
   const remove = (key: string): Write => ({ kind: "put", scope, key, value: null });
   const announce = (keys: readonly string[]): void => void (keys.length > 0 && onChange(keys));
+
   let sweepAt = host.now() + SWEEP_MS;
   readAll(state);
   return {
@@ -98,41 +107,46 @@ export function createLeases<T>(host: LeaseHost, options: LeaseOptions<T>): Leas
     },
     remove,
     pause: (isPaused) => pause(state, isPaused),
-    onStore: (changes) => announce(changes === null ? readAll(state) : take(state, changes)),
+    onStore: (changes) => announce(changes === null ? readAll(state) : applyRows(state, changes)),
     onCommand(command) {
       if (command.kind !== "cluster-clock") return;
       state.offsetMs = command.offsetMs;
-      for (const row of rows.values()) row.endsAt = endOf(state, row);
-      announce(checkEnds(state));
+      for (const row of rows.values()) row.endsAt = computeExpiry(state, row);
+      announce(updateExpiries(state));
     },
     tick() {
       if (state.pausedAt !== undefined) return;
-      if (host.now() >= state.nextEndAt) announce(checkEnds(state));
+      if (host.now() >= state.nextEndAt) announce(updateExpiries(state));
+
       if (host.now() < sweepAt || host.isFollower) return;
       sweepAt = host.now() + SWEEP_MS;
-      if (outlived(state).length === 0) return;
+      if (listDeletableKeys(state).length === 0) return;
       void host.store.commit(() => {
-        const writes = outlived(state).map(remove);
+        const writes = listDeletableKeys(state).map(remove);
         return writes.length === 0 ? { declined: null } : { transaction: { reads: [], writes } };
       });
     },
   };
 }
 
-/** L4. */
-function pause<T>(state: State<T>, isPaused: boolean): void {
+/** Begins or ends a pause. At its end, the rows get time to be renewed (L4). */
+function pause<T>(state: LeaseState<T>, isPaused: boolean): void {
   const { pausedAt, rows } = state;
   const now = state.host.now();
   state.pausedAt = isPaused ? (pausedAt ?? now) : undefined;
   if (isPaused || pausedAt === undefined) return;
+
   for (const row of rows.values()) {
     if (row.hasEnded) continue;
     row.keptUntil = Math.max(row.keptUntil ?? now, now + Math.min(row.forMs, now - pausedAt));
   }
 }
 
-/** L3. */
-function outlived<T>({ rows, host }: State<T>): readonly string[] {
+/**
+ * Lists the keys of the rows that may be deleted: a whole duration has passed since they were read
+ * (L3).
+ */
+function listDeletableKeys<T>({ rows, host }: LeaseState<T>): readonly string[] {
   const now = host.now();
   const old = rows
     .entries()
@@ -142,66 +156,76 @@ function outlived<T>({ rows, host }: State<T>): readonly string[] {
   return Array.from(old.take(SWEPT_MAX), ([key]) => key);
 }
 
-/** L1, L2. */
-function endOf<T>(
-  { host, offsetMs }: State<T>,
-  { until, readAt, forMs }: Pick<Held<T>, "until" | "readAt" | "forMs">,
+/**
+ * Converts the stored expiry to the monotonic clock (L1), and limits it to one duration after the
+ * reading (L2).
+ */
+function computeExpiry<T>(
+  { host, offsetMs }: LeaseState<T>,
+  { until, readAt, forMs }: Pick<LeaseRow<T>, "until" | "readAt" | "forMs">,
 ): number {
   return Math.min(readAt + forMs, host.now() + until - (Date.now() + offsetMs));
 }
 
-/** Returns the keys of the rows that have ended, or count again by a corrected clock. */
-function checkEnds<T>(state: State<T>): readonly string[] {
+/**
+ * Updates `hasEnded` of all rows. Returns the keys of those that have expired, or are valid again
+ * after a correction of the clock.
+ */
+function updateExpiries<T>(state: LeaseState<T>): readonly string[] {
   const now = state.host.now();
-  const turned: string[] = [];
+  const changedKeys: string[] = [];
   state.nextEndAt = Number.POSITIVE_INFINITY;
   for (const [key, row] of state.rows) {
     const endsAt = Math.max(row.endsAt, row.keptUntil ?? row.endsAt);
     const hasEnded = endsAt <= now && (row.hasEnded || state.pausedAt === undefined);
-    if (hasEnded !== row.hasEnded) turned.push(key);
+    if (hasEnded !== row.hasEnded) changedKeys.push(key);
     row.hasEnded = hasEnded;
     if (!hasEnded) state.nextEndAt = Math.min(state.nextEndAt, endsAt);
   }
-  return turned;
+  return changedKeys;
 }
 
-/** If the store cannot be read, the known rows stay until they end. */
-function readAll<T>(state: State<T>): readonly string[] {
+/**
+ * Reads all rows, and returns the keys that have changed. If the store cannot be read, the known
+ * rows stay until they expire.
+ */
+function readAll<T>(state: LeaseState<T>): readonly string[] {
   const { host, scope, rows } = state;
   try {
-    const all = host.store.reader.list(scope);
-    const present = new Set(all.map(({ key }) => key));
+    const storedRows = host.store.reader.list(scope);
+    const present = new Set(storedRows.map(({ key }) => key));
     const gone = [...rows.keys()].filter((key) => !present.has(key));
     for (const key of gone) rows.delete(key);
-    const changed = all.filter(({ key, version }) => rows.get(key)?.version !== version);
-    return [...gone, ...take(state, changed)];
+    const changed = storedRows.filter(({ key, version }) => rows.get(key)?.version !== version);
+    return [...gone, ...applyRows(state, changed)];
   } catch (error) {
     host.log.error({ scope, reason: reasonOf(error) }, "rows of the store cannot be read");
     return [];
   }
 }
 
-function take<T>(state: State<T>, changes: readonly Row[]): readonly string[] {
+function applyRows<T>(state: LeaseState<T>, changes: readonly Row[]): readonly string[] {
   const readAt = state.host.now();
-  const own = changes.filter(({ scope }) => scope === state.scope);
-  for (const { key, value, version } of own) {
-    const found = value === null ? null : decode(value, state.isValue);
-    if (found === null) {
+  const ownRows = changes.filter(({ scope }) => scope === state.scope);
+  for (const { key, value, version } of ownRows) {
+    const decoded = value === null ? null : decode(value, state.isValue);
+    if (decoded === null) {
       state.rows.delete(key);
       continue;
     }
-    const endsAt = endOf(state, { ...found, readAt });
-    state.rows.set(key, { ...found, readAt, version, endsAt, hasEnded: endsAt <= readAt });
+
+    const endsAt = computeExpiry(state, { ...decoded, readAt });
+    state.rows.set(key, { ...decoded, readAt, version, endsAt, hasEnded: endsAt <= readAt });
     if (endsAt > readAt) state.nextEndAt = Math.min(state.nextEndAt, endsAt);
   }
-  return own.map(({ key }) => key);
+  return ownRows.map(({ key }) => key);
 }
 
 /** Null for a row that this version cannot read. */
 function decode<T>(
   octets: Uint8Array,
   isValue: LeaseOptions<T>["isValue"],
-): Pick<Held<T>, "value" | "forMs" | "until"> | null {
+): Pick<LeaseRow<T>, "value" | "forMs" | "until"> | null {
   try {
     const { value, forMs, until } = JSON.parse(new TextDecoder().decode(octets));
     return isValue(value) && forMs > 0 && until > 0 ? { value, forMs, until } : null;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes the options of section `node` that the kernels need into the shared settings.
+ * Writes the options of the `node` section that the kernels (the code that answers queries) need
+ * into the settings in shared memory: cookies, rate limits, and the identity of the server.
  *
  * The main thread does this before the first reader starts, and the control thread whenever a
  * configuration comes into force. Both use the same random secret, so cookies stay valid after a
@@ -8,7 +9,7 @@
  *
  * Invariants
  *   N1  Secrets are read here and written only into the settings, never into a message.
- *   N2  If a file with secrets cannot be read, the secrets in force stay.
+ *   N2  If a file with secrets cannot be read, the present secrets stay in force.
  */
 
 import { createHash, randomBytes } from "node:crypto";
@@ -37,19 +38,22 @@ import { cookieSecrets } from "../reload/keyring.ts";
 
 export interface NodeSettings {
   /**
-   * Puts a configuration in force; gives what is to be said of it, or null. Zones of any kind may be
-   * among its `zones` as long as nobody has looked.
+   * Writes the settings of a configuration. Returns a warning if the cookie secrets cannot be read,
+   * or else null. Without `zones`, it assumes that zones of both kinds exist.
    */
   apply(node: Pick<NodeConfig, "edns" | "limits">, zones?: ZoneKinds): string | null;
 }
 
-/** Which zones there are whose queries the table alone cannot answer. */
+/** Whether there are zones whose queries the table alone cannot answer. */
 export interface ZoneKinds {
   readonly secondary: boolean;
   readonly forwarded: boolean;
 }
 
-/** For one configuration after the other. */
+/**
+ * Returns a function that finds the kinds of zones. It works incrementally, so use it for
+ * successive configurations.
+ */
 export function createZoneKinds(): (zones: SortedList<Zone>) => ZoneKinds {
   const secondary = createFilter<Zone>(apexOf, ({ transfer }) => transfer.primaries.length > 0);
   const forwarded = createFilter<Zone>(apexOf, ({ forward }) => forward !== undefined);
@@ -59,40 +63,45 @@ export function createZoneKinds(): (zones: SortedList<Zone>) => ZoneKinds {
   });
 }
 
-/** A secret for a process whose configuration names none. */
+/** Creates a random cookie secret, for a process whose configuration names none. */
 export function chanceSecret(): Uint8Array {
   return new Uint8Array(randomBytes(COOKIE_SECRET_SIZE));
 }
 
-/** The writer of `words`; `chance` is the secret while none is configured. */
-export function createNodeSettings(words: Int32Array, chance: Uint8Array): NodeSettings {
-  let inForce: readonly Uint8Array[] = [chance];
-  const keys = keysOf(chance);
+/**
+ * `words` is the shared memory of the settings. `randomSecret` is the cookie secret while none is
+ * configured.
+ */
+export function createNodeSettings(words: Int32Array, randomSecret: Uint8Array): NodeSettings {
+  let inForce: readonly Uint8Array[] = [randomSecret];
+  const keys = deriveHashKeys(randomSecret);
   return {
     apply(node, zones = { secondary: true, forwarded: true }) {
       let refusal: string | null = null;
       try {
-        inForce = secretsOf(node.edns.cookies, chance);
+        inForce = readCookieSecrets(node.edns.cookies, randomSecret);
       } catch (error) {
         refusal = `the cookie secrets are unchanged: ${reasonOf(error)}`;
       }
       const secrets = node.edns.cookies.enabled ? inForce : [];
-      writeSettings(words, settingsOf(node, zones, secrets, keys));
+      writeSettings(words, buildSettings(node, zones, secrets, keys));
       return refusal;
     },
   };
 }
 
-function secretsOf(cookies: EdnsConfig["cookies"], chance: Uint8Array): readonly Uint8Array[] {
+function readCookieSecrets(
+  cookies: EdnsConfig["cookies"],
+  randomSecret: Uint8Array,
+): readonly Uint8Array[] {
   const { secrets, secretFile } = cookies;
-  if (secrets.length > 0) return secrets.map(octetsOf);
-  return secretFile === "" ? [chance] : cookieSecrets(cookies).map(octetsOf);
+  if (secrets.length > 0) return secrets.map(octetsFromHex);
+  return secretFile === "" ? [randomSecret] : cookieSecrets(cookies).map(octetsFromHex);
 }
 
-const octetsOf = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "hex"));
+const octetsFromHex = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "hex"));
 
-/** The settings of a configuration. */
-function settingsOf(
+function buildSettings(
   { edns, limits }: Pick<NodeConfig, "edns" | "limits">,
   zones: ZoneKinds,
   cookieSecrets: readonly Uint8Array[],
@@ -109,11 +118,11 @@ function settingsOf(
       (zones.forwarded ? FORWARD : 0),
     keepaliveUnits: limits.tcpIdleSecs * 10,
     cookieSecrets,
-    nsid: identityOf(edns.nsid),
-    serverId: identityOf(edns.serverId),
-    version: identityOf(edns.version),
+    nsid: encodeIdentity(edns.nsid),
+    serverId: encodeIdentity(edns.serverId),
+    version: encodeIdentity(edns.version),
     ...(agent === null ? {} : { agent: lowerName(agent) }),
-    limits: limitsOf(edns.rateLimit, keys),
+    limits: buildRateLimits(edns.rateLimit, keys),
   };
 }
 
@@ -124,7 +133,7 @@ const ACTIONS = {
   servfail: requestActions.SERVFAIL,
 } as const;
 
-function limitsOf(
+function buildRateLimits(
   { mode, requestMode, requestAction, streamMode, ...rest }: EdnsConfig["rateLimit"],
   keys: readonly [number, number],
 ): LimitValues {
@@ -138,23 +147,32 @@ function limitsOf(
   };
 }
 
-/** Keys of the rate limiter's hash: from the chance of the process, so that a reload keeps them. */
-function keysOf(chance: Uint8Array): readonly [number, number] {
-  const digest = createHash("sha256").update("rate limits").update(chance).digest();
+/**
+ * Derives the keys of the rate limiter's hash from the random secret of the process, so that a
+ * reload keeps them.
+ */
+function deriveHashKeys(randomSecret: Uint8Array): readonly [number, number] {
+  const digest = createHash("sha256").update("rate limits").update(randomSecret).digest();
   return [digest.readUInt32LE(0), digest.readUInt32LE(4)];
 }
 
-/** Places in an identity, which each kernel fills in for itself; text has no such octets of its own. */
+/**
+ * The placeholders in an identity, and the octets that mark them. Each kernel fills them in. Text
+ * never contains these octets.
+ */
 const MARKS = {
   "{worker}": String.fromCharCode(identityMarks.WORKER),
   "{revision}": String.fromCharCode(identityMarks.REVISION),
 } as const;
 
-/** A host name may be longer than what one is configured to be. */
-function identityOf(text: string): Uint8Array {
+/**
+ * Encodes an identity, such as the NSID. It is truncated, because a host name may be longer than a
+ * configured identity may be.
+ */
+function encodeIdentity(text: string): Uint8Array {
   const marked = text.replace(
     /\{(worker|revision)\}/g,
-    (place) => MARKS[place as keyof typeof MARKS],
+    (placeholder) => MARKS[placeholder as keyof typeof MARKS],
   );
   return new TextEncoder().encode(marked).slice(0, IDENTITY_SIZE_MAX);
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The steering rules of the saved table, so that its plans follow health before anything is read or
- * compiled (saved-table-follows of src/steering/planning/core.ts).
+ * Saves and restores the steering rules that belong to the saved table. With them, a starting
+ * server fails over by health before anything is read or compiled (the invariant
+ * saved-table-follows of src/steering/planning/core.ts).
  *
  * The table contains the numbers of policies and endpoints, but not their rules. These are saved in a
  * file beside it. Without that file they are looked for in the present and the last good configuration.
@@ -48,7 +49,7 @@ interface SavedRules extends DesiredState {
   readonly release?: string;
 }
 
-/** The rules that were saved with the table, if there are any. */
+/** Returns the rules that were saved with the table, as a list of one, or an empty list. */
 export function savedRules(stateFolder: string, report?: ReportUnreadable): readonly SavedRules[] {
   return readRules(stateFolder, report).filter(({ isOfLastTable }) => isOfLastTable);
 }
@@ -67,8 +68,8 @@ function readRules(stateFolder: string, report?: ReportUnreadable): readonly Sav
 }
 
 /**
- * Configurations that the table may have been made from. To be called before the one that is wanted is
- * applied: it replaces the last good one.
+ * Yields the configurations from which the table may have been made. Call it before `wanted` is
+ * applied, because that replaces the last good configuration.
  */
 export function* statesOf(
   wanted: DesiredState,
@@ -82,18 +83,21 @@ export function* statesOf(
 }
 
 export interface RulesKeeper {
-  /** The rules in force may be others than those of the file. */
+  /** Whether the rules in force may differ from those in the file. */
   isOutdated(): boolean;
-  /** To be called when a save of the table begins. Takes its rules, and gives the function that writes them. */
+  /**
+   * Call it when a save of the table begins. It takes the present rules, and returns a function
+   * that writes them.
+   */
   take(): () => Promise<void>;
 }
 
 export function createRulesKeeper(core: () => SteeringCore, stateFolder: string): RulesKeeper {
-  let kept: DesiredState | null = null;
+  let savedState: DesiredState | null = null;
   const differs = (state: DesiredState): boolean =>
-    state.policies.length > 0 && RULE_PARTS.some((part) => state[part] !== kept?.[part]);
+    state.policies.length > 0 && RULE_PARTS.some((part) => state[part] !== savedState?.[part]);
   return {
-    isOutdated: () => kept !== null && differs(served(core()).desired),
+    isOutdated: () => savedState !== null && differs(served(core()).desired),
     take() {
       const state = served(core()).desired;
       return async () => {
@@ -105,20 +109,24 @@ export function createRulesKeeper(core: () => SteeringCore, stateFolder: string)
         };
         const octets = Buffer.concat(encodeValueFile(serialize(rules)));
         await writeSynced(join(stateFolder, RULES_NAME), octets);
-        kept = state;
+        savedState = state;
       };
     },
   };
 }
 
-/** Lets the rows of the table be planned by the first of `states` that fits; null if none does. */
+/**
+ * Takes over the plans of the saved table, with the first of `states` that fits it. Returns null if
+ * none does.
+ */
 export function adoptSteering(
   publisher: Publisher,
   states: Iterable<DesiredState>,
 ): SavedSteering | null {
-  const found = findSteering(publisher.image, states);
-  if (found === null) return null;
-  const { built, state, regions } = found;
+  const match = findSteering(publisher.image, states);
+  if (match === null) return null;
+  const { built, state, regions } = match;
+
   // Only the shape of the plans is needed, which does not depend on health.
   const core = createSteeringCore();
   const endpoints = indexEndpoints(state);
@@ -132,7 +140,7 @@ export function adoptSteering(
   return adoptPlans(publisher, plansOf(shape), built) ? { state, regions } : null;
 }
 
-/** The first of `states` that gives the steering of the table; null if none does. */
+/** Finds the first of `states` that compiles to the steering of the table, or null if none does. */
 export function findSteering(
   { maps, steering, views }: TableImage,
   states: Iterable<DesiredState>,
@@ -141,11 +149,12 @@ export function findSteering(
   for (const state of states) {
     const built = buildSteering(state, maps, sha256).value;
     if (built === null || !equalDigests(built.digest, 0, steering.digest, 0)) continue;
+
     const regions = new Map<string, readonly Region[]>();
     for (const { id, ref } of maps) {
       const list = regionsOf(views, ref);
       if (list === null) return null;
-      // The table does not say how distances are measured.
+      // The table does not record how distances are measured.
       const isRouted = state.maps.find((map) => map.id === id)?.isRouted;
       regions.set(id, isRouted ? list.map((region) => ({ ...region, isRouted })) : list);
     }

@@ -50,11 +50,11 @@ import type { Explainer } from "./explainer.ts";
 /** A revision of a cluster that is about to be applied, without the changes of the store. */
 export interface NextRevision {
   readonly state: DesiredState;
-  /** Its sections as they are written. */
+  /** Its sections as written in the file, before decoding. */
   readonly raw: Readonly<Record<string, unknown>>;
 }
 
-/** What a revision would do to changes that were made at run time, as lines for people. */
+/** What a revision would do to changes that were made at run time, as lines for the operator. */
 export interface RevisionEffects {
   /** Changes that the files of the revision override. */
   readonly overridden: readonly string[];
@@ -76,9 +76,13 @@ export interface Lifecycle {
   confirmed?(): void;
   /** Called four times a second, from when the API listens. */
   tick?(): void;
-  /** The thread begins to stop. The core still takes events, and the API still takes requests. */
+  /**
+   * The thread begins to stop. The core still accepts events, and the API still accepts requests.
+   */
   stopping?(): void;
-  /** The API is closed: ends threads and timers, and saves. */
+  /**
+   * Called once the API is closed. The service ends its threads and timers, and saves its state.
+   */
   close?(): void | Promise<void>;
 }
 
@@ -104,9 +108,12 @@ export interface Reporter {
   statusPart?(): Partial<Status>;
   /** The service's fields of the status of a zone. */
   zonePart?(apex: string): Partial<ZoneStatus>;
-  /** The service's problem with a zone. A search asks this for every zone, so it must be quick. */
+  /** The service's problem with a zone. A search calls this for every zone, so it must be quick. */
   zoneTrouble?(apex: string): ZoneTrouble | null;
-  /** For the review, by target: the apexes of the zones that have an ALIAS with it. */
+  /**
+   * Maps each ALIAS target to the apexes of the zones that point to it. The review of changes uses
+   * it.
+   */
   aliasTargets?(): ReadonlyMap<string, ReadonlySet<string>>;
   /** The service's fields of the report that this server sends to its cluster, for `azimuth fleet`. */
   reportPart?(): Partial<ServerReport>;
@@ -122,7 +129,10 @@ export interface RowOwner extends StoreUser {
   rowsOfDeletion?(apex: string): Promise<OtherRows>;
 }
 
-/** A service has the roles that it needs; all hooks are optional. Its routes call its other methods. */
+/**
+ * A service implements the hooks that it needs; all are optional. It may have further methods,
+ * which its API routes call.
+ */
 export interface Service extends Lifecycle, Listener, Reporter, RowOwner {}
 
 /** Threads that the control thread starts. */
@@ -147,7 +157,7 @@ export interface Thread {
   readonly post: (report: ControlReport) => void;
   /** Milliseconds of the monotonic clock, which the loop uses. */
   readonly now: () => number;
-  /** A time of that clock in ISO 8601. */
+  /** Formats a time of that clock in ISO 8601. */
   readonly timeText: (instant: number) => string;
 }
 
@@ -164,7 +174,10 @@ export interface Sources {
   readonly rollout: RolloutReview;
   /** Reads all files again; resolves when they are in force or refused. */
   readonly reloadFiles: () => Promise<ReloadResult>;
-  /** The same for an operator, who thereby confirms that catalogs remove most zones. */
+  /**
+   * The same on an operator's request. It also confirms a catalog's removal of most of its zones,
+   * which is otherwise held back.
+   */
   readonly reload: () => Promise<ReloadResult>;
 }
 
@@ -179,7 +192,7 @@ export interface Results {
   readonly explainer: () => Explainer;
   /** Why the state folder cannot be written; null if it can. */
   readonly unsaved: () => string | null;
-  /** Has the table saved without the usual pause. */
+  /** Saves the table without the usual pause. */
   readonly hurrySave: () => void;
   /** Passes a report to the services and to the core. */
   readonly reportProbes: (report: ProberReport) => void;
@@ -206,11 +219,11 @@ export function defineService<S extends Service>(
   return { name, create };
 }
 
-/** All services as one: each hook calls that of every service. */
+/** The set of all services. Each hook calls that hook of every service. */
 export interface Services extends Required<Omit<Service, "symptoms">> {
   /** One list for each service. A service without this hook contributes its warnings. */
   symptoms(): Promise<readonly Symptoms[]>;
-  /** Creates the services. Hooks reach none of them until all exist. */
+  /** Creates the services. No hook is called until all of them exist. */
   open(definitions: readonly ServiceDefinition[], host: Host): void;
   /** During its creation a service can get only those before it in the list. */
   get<S>(service: ServiceKey<S>): S;
@@ -219,10 +232,10 @@ export interface Services extends Required<Omit<Service, "symptoms">> {
 
 export function createServices(): Services {
   const byName = new Map<string, Service>();
-  let all: readonly Service[] = [];
+  let services: readonly Service[] = [];
   // Kept apart, because a search calls `zoneTrouble` for every zone.
-  let zoneJudges = all;
-  const each = (call: (service: Service) => void): void => all.forEach(call);
+  let zoneTroubleServices = services;
+  const forEachService = (call: (service: Service) => void): void => services.forEach(call);
 
   return {
     open(definitions, host) {
@@ -230,60 +243,61 @@ export function createServices(): Services {
         if (byName.has(name)) throw new Error(`two services have the name ${name}`);
         byName.set(name, create(host));
       }
-      all = [...byName.values()];
-      zoneJudges = all.filter(({ zoneTrouble }) => zoneTrouble !== undefined);
+      services = [...byName.values()];
+      zoneTroubleServices = services.filter(({ zoneTrouble }) => zoneTrouble !== undefined);
     },
     get<S>(key: ServiceKey<S>): S {
-      const found = byName.get(key.name);
-      if (found === undefined) throw new Error(`the service ${key.name} does not exist yet`);
-      return found as S;
+      const service = byName.get(key.name);
+      if (service === undefined) throw new Error(`the service ${key.name} does not exist yet`);
+      return service as S;
     },
 
-    configured: (loaded, state) => each((service) => service.configured?.(loaded, state)),
-    confirmed: () => each((service) => service.confirmed?.()),
-    tick: () => each((service) => service.tick?.()),
-    onCommand: (command) => each((service) => service.onCommand?.(command)),
-    onProbes: (report) => each((service) => service.onProbes?.(report)),
-    onTransfer: (report) => each((service) => service.onTransfer?.(report)),
-    onStore: (changes) => each((service) => service.onStore?.(changes)),
-    storeLags: () => all.flatMap((service) => service.storeLags?.() ?? []),
-    onTransition: (transition) => each((service) => service.onTransition?.(transition)),
+    configured: (loaded, state) => forEachService((service) => service.configured?.(loaded, state)),
+    confirmed: () => forEachService((service) => service.confirmed?.()),
+    tick: () => forEachService((service) => service.tick?.()),
+    onCommand: (command) => forEachService((service) => service.onCommand?.(command)),
+    onProbes: (report) => forEachService((service) => service.onProbes?.(report)),
+    onTransfer: (report) => forEachService((service) => service.onTransfer?.(report)),
+    onStore: (changes) => forEachService((service) => service.onStore?.(changes)),
+    storeLags: () => services.flatMap((service) => service.storeLags?.() ?? []),
+    onTransition: (transition) => forEachService((service) => service.onTransition?.(transition)),
 
-    metrics: () => all.flatMap((service) => service.metrics?.() ?? []),
-    warnings: () => all.flatMap((service) => service.warnings?.() ?? []),
+    metrics: () => services.flatMap((service) => service.metrics?.() ?? []),
+    warnings: () => services.flatMap((service) => service.warnings?.() ?? []),
     symptoms: () =>
       Promise.all(
-        all.map(
+        services.map(
           async (service) => service.symptoms?.() ?? warned("other", service.warnings?.() ?? []),
         ),
       ),
-    statusPart: () => Object.assign({}, ...all.map((service) => service.statusPart?.())),
-    zonePart: (apex) => Object.assign({}, ...all.map((service) => service.zonePart?.(apex))),
+    statusPart: () => Object.assign({}, ...services.map((service) => service.statusPart?.())),
+    zonePart: (apex) => Object.assign({}, ...services.map((service) => service.zonePart?.(apex))),
     zoneTrouble(apex) {
       let worst: ZoneTrouble | null = null;
-      for (const service of zoneJudges) {
+      for (const service of zoneTroubleServices) {
         worst = service.zoneTrouble!(apex) ?? worst;
         if (worst?.severity === "error") break;
       }
       return worst;
     },
-    aliasTargets: () => all.find((service) => service.aliasTargets)?.aliasTargets?.() ?? new Map(),
+    aliasTargets: () =>
+      services.find((service) => service.aliasTargets)?.aliasTargets?.() ?? new Map(),
     surveyPart(question) {
-      for (const service of all) {
+      for (const service of services) {
         const part = service.surveyPart?.(question) ?? null;
         if (part !== null) return part;
       }
       return null;
     },
     reportPart() {
-      const parts = all.map((service) => service.reportPart?.());
+      const parts = services.map((service) => service.reportPart?.());
       return Object.assign({}, ...parts, {
         warnings: parts.flatMap((part) => part?.warnings ?? []),
       });
     },
 
     async previewRevision(next) {
-      const effects = await Promise.all(all.map((service) => service.previewRevision?.(next)));
+      const effects = await Promise.all(services.map((service) => service.previewRevision?.(next)));
       return {
         overridden: effects.flatMap((effect) => effect?.overridden ?? []),
         broken: effects.flatMap((effect) => effect?.broken ?? []),
@@ -292,16 +306,16 @@ export function createServices(): Services {
       };
     },
     async rowsOfDeletion(apex) {
-      const parts = await Promise.all(all.map((service) => service.rowsOfDeletion?.(apex)));
+      const parts = await Promise.all(services.map((service) => service.rowsOfDeletion?.(apex)));
       return {
         reads: parts.flatMap((part) => part?.reads ?? []),
         writes: parts.flatMap((part) => part?.writes ?? []),
       };
     },
 
-    stopping: () => each((service) => service.stopping?.()),
+    stopping: () => forEachService((service) => service.stopping?.()),
     async close() {
-      await Promise.all(all.map((service) => service.close?.()));
+      await Promise.all(services.map((service) => service.close?.()));
     },
   };
 }

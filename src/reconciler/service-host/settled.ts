@@ -29,19 +29,22 @@ import type { ChangedFiles } from "../reload/changed-files.ts";
 import { type Configuration, NEEDS_RESTART, reloadAfterShortage } from "../reload/configuration.ts";
 import { changedMembers, hasLargeFolders } from "../reload/large-folders.ts";
 
-/** How long an order may take before the reply says that it is still running. Milliseconds. */
+/** How long a command may take before the reply reports that it is still running. */
 export const ORDER_WAIT_MS = 30_000;
-/** A store that cannot be written must not delay a reload for long. Milliseconds. */
+/** A store that cannot be written must not delay a reload for long. */
 const MERGE_WAIT_MS = 2000;
 const POLL_MS = { min: 10, max: 500 };
 
-/** Polls `holds`; false if it is not true in time. With `ref: false` the wait keeps no stopped thread alive. */
+/**
+ * Polls `condition`, and returns false if it is not true within `ms`. With `ref: false`, the wait
+ * does not keep a stopped thread alive.
+ */
 export async function waitUntil(
-  holds: () => boolean,
+  condition: () => boolean,
   { ms = ORDER_WAIT_MS, ref = true } = {},
 ): Promise<boolean> {
   const begunAt = performance.now();
-  while (!holds()) {
+  while (!condition()) {
     const waitedMs = performance.now() - begunAt;
     if (waitedMs >= ms) return false;
     await pause(Math.min(POLL_MS.max, Math.max(POLL_MS.min, waitedMs / 50)), null, { ref });
@@ -68,13 +71,14 @@ export async function reloadAll({
   const finishReport = review.beginReport();
 
   const members = hasLargeFolders(state.loaded) ? await changedMembers(state.loaded) : null;
-  const isGood =
+  const isLoaded =
     configuration.reload(true, members) || (await reloadAfterShortage(configuration, true));
-  // The watcher cannot tell whether a job that runs now has read a file before or after its edit.
+  // A running job may have read a file before or after its edit, so the files are checked again
+  // once it has ended.
   const wasCompiling = isCompiling(core);
   files.check();
 
-  if (!isGood) return { ok: false, inForce: false, reasons: state.faults.map(faultLine) };
+  if (!isLoaded) return { ok: false, inForce: false, reasons: state.faults.map(faultLine) };
   if (state.isHeld) return { ok: false, inForce: false, reasons: [JOINING] };
   if (!state.isConfigured) return { ok: false, inForce: false, reasons: [ONLY_SAVED] };
 
@@ -84,7 +88,8 @@ export async function reloadAll({
   const isSettled = (): boolean => {
     if (files.isChecking()) return false;
     const awaited = loop.serving.awaited();
-    // In a cluster no signer makes keys before this reload has ended. The report of the revision waits for them.
+    // In a cluster, no signer creates keys before this reload has ended, so it must not wait for
+    // them. The report of the revision does.
     return awaited === null || (awaited === "keys" && hasCluster);
   };
 
@@ -94,7 +99,8 @@ export async function reloadAll({
     isDone = await waitUntil(isSettled);
   }
 
-  // Storing a merge reads the file again. After the reply, that could load half of a script's next edit.
+  // Storing a merge of file and rows reads the file again. If that happened after the reply, it
+  // could load half of a script's next edit.
   const isMerged = (): boolean => loop.rows.unsettled.size + loop.rows.rebasing.size === 0;
   if (isDone && loaded.node.watch === false && !hasCluster)
     await waitUntil(() => isMerged() && isSettled(), { ms: MERGE_WAIT_MS });
@@ -143,10 +149,13 @@ function warnOfEmptySecondaries(core: CoreView): string[] {
   return length === 0 ? [] : [`secondary zones that wait for their first transfer: ${length}`];
 }
 
-/** A warning names at most so many zones or changes. */
+/** The most zones or changes that a warning lists. */
 const NAMED_MAX = 20;
 
-/** `replaceSignatures` takes effect with a transfer, and a reload waits for none. */
+/**
+ * Whether the only error of a zone is that it still has its primary's signatures.
+ * `replaceSignatures` takes effect at the next transfer, and a reload does not wait for that.
+ */
 function hasOldSignatures({ zone, faults }: Pick<ZoneRecord, "zone" | "faults">): boolean {
   const errors = errorsOf(faults);
   return (
@@ -163,18 +172,18 @@ function warnOfOldSignatures({ zones, signingFaults }: CoreView): string[] {
     return zone ? { zone, faults: [fault] } : [];
   });
 
-  const found = [...zones.unsettled.values(), ...served].filter(hasOldSignatures);
-  const apexes = [...new Set(found.map(({ zone }) => zone.apex))];
+  const withOldSignatures = [...zones.unsettled.values(), ...served].filter(hasOldSignatures);
+  const apexes = [...new Set(withOldSignatures.map(({ zone }) => zone.apex))];
   const note = "the signatures of the primary are replaced after the next transfer";
   return apexes.length === 0 ? [] : [`${listText(apexes, NAMED_MAX)}: ${note}`];
 }
 
 function takeOverridden({ overridden }: Reloading["loop"]): string[] {
-  const all = [...overridden.values()].flat();
+  const changes = [...overridden.values()].flat();
   overridden.clear();
-  return all.length === 0
+  return changes.length === 0
     ? []
-    : [`The files override changes made at run time: ${listText(all, NAMED_MAX)}`];
+    : [`The files override changes made at run time: ${listText(changes, NAMED_MAX)}`];
 }
 
 /** In a cluster a reload does not load edited zones or steering, which an operator may not expect. */

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the control thread does with the reports and questions of the transfer thread. */
+/**
+ * Handles, in the control thread, the reports and requests of the transfer thread: a secondary zone
+ * was written or has expired, a zone is to be checked, and so on.
+ */
 
 import { sameOctets } from "../../base/common/octets.ts";
 import type { ReceivedEdit } from "../../runtime/dataplane/transfer-link.ts";
@@ -13,7 +16,10 @@ import { waitUntil } from "./settled.ts";
 /** A zone that takes longer to be compiled and published is transferred as a whole. */
 const SERVED_MS_MAX = 10_000;
 
-/** `targets` is called for each report, as they are made after the channel. */
+/**
+ * `targets` is called for each report, because the loop, services and store are created after these
+ * handlers.
+ */
 export function createTransferHandlers(
   targets: () => Pick<Host, "loop" | "services" | "store">,
   now: () => number,
@@ -34,9 +40,9 @@ export function createTransferHandlers(
     basisOf: (apex) => targets().loop.rows.basisOf(apex),
     async isServed(apex) {
       const { core, serving } = targets().loop;
-      const kind = () => serving.ofZone(apex).kind;
-      await waitUntil(() => kind() !== "pending", { ms: SERVED_MS_MAX, ref: false });
-      return kind() === "served" && core.zones.has(apex);
+      const getServingKind = () => serving.ofZone(apex).kind;
+      await waitUntil(() => getServingKind() !== "pending", { ms: SERVED_MS_MAX, ref: false });
+      return getServingKind() === "served" && core.zones.has(apex);
     },
     onNeeded,
   };
@@ -47,14 +53,15 @@ function feedReport(loop: Loop, report: TransferNotice, now: number): void {
     case "secondaries":
       for (const apex of report.removed) loop.setUnsaved(apex, null);
       for (const { apex, expired, confirmedAt } of report.list) {
-        // The report of the change itself may have been lost in a restart of either thread.
+        // The expiry is repeated here, because its own report may have been lost in a restart of
+        // either thread.
         const isKnown = expired || confirmedAt !== null;
         if (isKnown) loop.feed({ kind: "zone-expired", now, apex, expired });
       }
       break;
     case "zone-written":
       loop.setUnsaved(report.apex, report.unsaved ?? null);
-      if (report.edit !== undefined && takeEdit(loop, report.apex, report.edit)) break;
+      if (report.edit !== undefined && applyReceivedEdit(loop, report.apex, report.edit)) break;
       if (report.unsaved === undefined && isLoaded(loop, report.apex)) break;
       loop.feed({ kind: "files-changed", now, zones: [report.apex], maps: [] });
       break;
@@ -66,7 +73,10 @@ function feedReport(loop: Loop, report: TransferNotice, now: number): void {
   }
 }
 
-/** The watcher may have noticed the new file before its report came. */
+/**
+ * Whether the zone's present file is already loaded. The file watcher may notice it before the
+ * report arrives.
+ */
 function isLoaded({ core, filesRead }: Loop, apex: string): boolean {
   const [read] = filesRead.zones.get(apex) ?? [];
   if (read === undefined || read.stamp === "") return false;
@@ -74,15 +84,21 @@ function isLoaded({ core, filesRead }: Loop, apex: string): boolean {
   return record?.phase === "loaded" && !record.compiling && read.stamp === stampOf(read.file);
 }
 
-/** False if the zone is not the one that was edited, or something else is being done to it. */
-function takeEdit(loop: Loop, apex: string, { before, built }: ReceivedEdit): boolean {
+/**
+ * Applies an incremental transfer directly to the served zone. Returns false if the served version
+ * is not the one that the edit is based on, or other work on the zone is pending.
+ */
+function applyReceivedEdit(loop: Loop, apex: string, { before, built }: ReceivedEdit): boolean {
   const record = loop.core.zones.get(apex);
   if (record === undefined || loop.serving.ofZone(apex).kind !== "served") return false;
+
   const inForce = isSecondary(record.zone) && !record.zone.strict ? loop.inForce(apex) : null;
   if (inForce === null) return false;
+
   const { header, policies } = inForce;
   if (!sameOctets(header.shardDigests, before.shardDigests)) return false;
   if (!sameOctets(header.denialDigests, before.denialDigests)) return false;
+
   loop.put(apex, { ...built, policies });
   return true;
 }

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The states of zones as the status, the metrics and the list of zones show them. */
+/** Counts the zones by state, for the status, the metrics and the list of zones. */
 
 import { phaseOf } from "../core/serving.ts";
 import type { Loop } from "../jobs/loop.ts";
 
 /**
- * Zones with data in the table, and those that are configured and have none there. `saved`: those
- * whose files have not been read since the start.
+ * `served` counts the zones with data in the table. `failed` counts those that have failed to load
+ * or have expired, and `stale` those that serve an older version after an error. `saved` counts
+ * those that are still served from the saved table, because their files have not been published
+ * since the start.
  */
 export function zoneCounts(loop: Loop) {
   const { size, unsettled } = loop.core.zones;
@@ -14,6 +16,7 @@ export function zoneCounts(loop: Loop) {
   let stale = 0;
   let failed = 0;
   let saved = 0;
+
   const isHeld = !loop.core.hasStarted && loop.core.zones.compiling.size > 0;
   for (const zone of unsettled.values()) {
     const phase = phaseOf(loop.core, zone);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The part of `/readyz` that concerns zones. src/reconciler/core/serving.ts decides; this file gives it the facts of the
- * table, the cluster and the clock, remembers how the start went, and puts the result into words.
+ * The part of `/readyz` that concerns zones. src/reconciler/core/serving.ts makes the decision.
+ * This file supplies the facts about the table, the cluster and the clock, remembers how the start
+ * went, and words the result.
  */
 
 import type { Memory } from "../../runtime/dataplane/memory.ts";
@@ -26,15 +27,18 @@ interface ZoneReadinessInput {
   readonly awaitsRevision: () => boolean;
   /** The store is lost or damaged, and the cluster will send it. */
   readonly awaitsStore: () => boolean;
-  /** It has a revision, but the zones and records of the API are still on their way. */
+  /** The server has a revision, but the zones and records of the API have not arrived yet. */
   readonly awaitsFirstRows?: () => boolean;
-  /** Not given: it does not wait for secondary zones. */
+  /** Without it, readiness does not wait for secondary zones. */
   readonly transfers?: FirstTransfers | undefined;
   /** Milliseconds of a monotonic clock. */
   readonly now: () => number;
 }
 
-/** Longer than the 30 seconds after which a transfer from a silent primary fails. Milliseconds. */
+/**
+ * The longest wait for first transfers. It exceeds the 30 seconds after which a transfer from a
+ * silent primary fails.
+ */
 export const TRANSFERS_MS_MAX = 45_000;
 
 const REASONS: Record<Readiness["kind"], (count: number) => string | null> = {
@@ -57,11 +61,13 @@ export function createZoneReadiness(input: ZoneReadinessInput): () => string | n
   let isStarting = true;
   let hasAwaitedStore = input.awaitsStore();
   const isFirstTable = currentRoot(input.memory.control) === 0;
-  // A table that serves already gets no better by waiting for lookups.
-  let lookupsBy = isFirstTable ? null : Number.NEGATIVE_INFINITY;
-  // A server that has served zones before was in service without the missing ones, and so may the others be.
+  // The deadline of the wait for lookups; null until that wait begins. With a saved table there is
+  // no wait, because it would gain nothing.
+  let lookupsDeadline = isFirstTable ? null : Number.NEGATIVE_INFINITY;
+  // A server that has served zones before does not wait for transfers. It was in service without
+  // the missing zones, and the other servers may lack them too.
   const hadZones = !isFirstTable && input.loop.publisher.image.zoneCount > 0;
-  let transfersBy = hadZones ? Number.NEGATIVE_INFINITY : null;
+  let transfersDeadline = hadZones ? Number.NEGATIVE_INFINITY : null;
 
   const hasExpired = (apex: string): boolean => {
     const windows = input.loop.signing?.factsOf(apex)?.windows ?? [];
@@ -73,7 +79,7 @@ export function createZoneReadiness(input: ZoneReadinessInput): () => string | n
     const { publisher, serving, received } = input.loop;
     if (currentRoot(input.memory.control) === 0) return "no table is in force";
 
-    const mayAwaitTransfers = input.now() < (transfersBy ?? Number.POSITIVE_INFINITY);
+    const mayAwaitTransfers = input.now() < (transfersDeadline ?? Number.POSITIVE_INFINITY);
     const { kind, count = 0 } = serving.judgeReadiness({
       isStarting,
       isFirstTable,
@@ -82,14 +88,14 @@ export function createZoneReadiness(input: ZoneReadinessInput): () => string | n
       received,
       awaitsRevision: input.awaitsRevision(),
       awaitsFirstRows: () => input.awaitsFirstRows?.() === true,
-      // A source that is down would keep all servers out of service.
-      mayAwaitLookups: input.now() < (lookupsBy ?? Number.POSITIVE_INFINITY),
+      // The wait is limited, because a source that is down would keep all servers out of service.
+      mayAwaitLookups: input.now() < (lookupsDeadline ?? Number.POSITIVE_INFINITY),
       transfers: mayAwaitTransfers ? (input.transfers ?? null) : null,
       hasExpired,
     });
 
-    if (kind === "awaits-lookups") lookupsBy ??= input.now() + SOURCES_MS_MAX;
-    if (kind === "awaits-transfers") transfersBy ??= input.now() + TRANSFERS_MS_MAX;
+    if (kind === "awaits-lookups") lookupsDeadline ??= input.now() + SOURCES_MS_MAX;
+    if (kind === "awaits-transfers") transfersDeadline ??= input.now() + TRANSFERS_MS_MAX;
     if (kind === "serving") isStarting = false;
     return REASONS[kind](count);
   };
