@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the clients of an operator from a packet capture or a list. Each line of a list has an
- * address or network and, before or after it, the number of its queries. So the output of
- * `sort | uniq -c`, a spreadsheet column and the output of a packet analyser all work. Lines without
- * an address, such as headings, are counted and skipped.
+ * Reads the real clients of a server, for a trial, from a packet capture or a list. Each line of a
+ * list has an address or network and, before or after it, the number of its queries. So the output
+ * of `sort | uniq -c`, a spreadsheet column and the output of a packet analyser all work. Lines
+ * without an address, such as headings, are counted and skipped.
  */
 import { textOf } from "../../base/common/text.ts";
 import { readRegular } from "../../base/system/file.ts";
@@ -11,7 +11,7 @@ import { capturedClients, isCapture } from "../../dns/formats/capture.ts";
 import { type Address, parseLogged, parsePrefix } from "../../steering/geo/prefix.ts";
 import type { SampleClient } from "./samples.ts";
 
-/** Ten million lines with counts. */
+/** Enough for ten million lines with counts. */
 const LIST_SIZE_MAX = 256 * 1024 * 1024;
 
 export interface QueryList {
@@ -23,6 +23,7 @@ export interface QueryList {
 export function readQueryList(file: string): QueryList | { readonly error: string } {
   const octets = readRegular(file, LIST_SIZE_MAX);
   if (typeof octets === "string") return { error: `${file}: ${octets}` };
+
   if (isCapture(octets)) {
     const counter = createCounter();
     for (const client of capturedClients(octets)) counter.add(client, 1);
@@ -31,6 +32,7 @@ export function readQueryList(file: string): QueryList | { readonly error: strin
       ? { error: `${file} is a packet capture without DNS queries over UDP` }
       : { clients, skipped: 0 };
   }
+
   const list = parseQueryList(textOf(octets));
   return list.clients.length === 0 ? { error: `${file} has no line with an IP address` } : list;
 }
@@ -57,17 +59,20 @@ export function parseQueryList(text: string): QueryList {
   let skipped = 0;
   for (const line of text.split(/\r\n|\r|\n/)) {
     const words = line
-      // In quotes a comma divides no fields, and groups digits.
+      // A comma within quotes does not separate fields. In a number, it groups digits.
       .replace(/"([^"]*)"/g, (_, field: string) =>
         /^[\d.,\s']+$/.test(field) ? ` ${field.replace(/[,\s']/g, ".")} ` : ` ${field} `,
       )
       .split(/[\s,;"']+/)
       .filter((word) => word !== "");
     if (words.length === 0) continue;
-    const at = words.findIndex((word) => addressIn(word) !== null);
-    const address = at < 0 ? null : addressIn(words[at]!)!;
-    const beside = [words[at - 1], words[at + 1]].map(countIn).find((count) => count !== null);
-    const weight = beside ?? 1;
+
+    const addressIndex = words.findIndex((word) => parseAddressOrPrefix(word) !== null);
+    const address = addressIndex < 0 ? null : parseAddressOrPrefix(words[addressIndex]!)!;
+    const adjacentCount = [words[addressIndex - 1], words[addressIndex + 1]]
+      .map(parseCount)
+      .find((count) => count !== null);
+    const weight = adjacentCount ?? 1;
     if (address === null) skipped += 1;
     if (address === null || weight === 0) continue;
     counter.add(address.octets, weight);
@@ -75,13 +80,13 @@ export function parseQueryList(text: string): QueryList {
   return { clients: counter.clients(), skipped };
 }
 
-/** A whole number, be it with points between its thousands. */
-function countIn(word: string | undefined): number | null {
+/** Parses a count. Points that group thousands, as in 1.234.567, are ignored. */
+function parseCount(word: string | undefined): number | null {
   if (word === undefined || !/^\d+(\.\d+)*$/.test(word)) return null;
   return /^\d{1,3}(\.\d{3})+$/.test(word) ? Number(word.replaceAll(".", "")) : Number(word);
 }
 
-function addressIn(word: string): Address | null {
+function parseAddressOrPrefix(word: string): Address | null {
   const address = parseLogged(word);
   if (address !== null || !word.includes("/")) return address;
   const prefix = parsePrefix(word);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Representative clients: a few addresses of each region, weighted by the number of addresses in
- * the region. When two maps are compared, each pair of regions gets its own, so a network that
- * changes its region is never missed, even if it is small.
+ * Picks representative clients for a trial: a few IPv4 addresses of each region, weighted by the
+ * number of addresses in the region. When two maps are compared, each pair of old and new region
+ * gets its own samples. So a network that changes its region is never missed, even if it is small.
  *
  * Addresses are not users, but they are good enough to compare two configurations. Operators with
  * better data can provide a list of clients (`query-list.ts`).
@@ -16,19 +16,24 @@ import { usedLeaves } from "../../steering/geo/sizes.ts";
 export interface SampleClient {
   /** 4 or 16 octets. */
   readonly address: Uint8Array;
-  /** Part of all clients; the parts add up to 1. */
+  /** The fraction of all clients that this one represents. The fractions add up to 1. */
   readonly part: number;
 }
 
+/** The addresses that have the same region in each of the maps. */
 interface Cell {
+  /** The number of its addresses that are in use. */
   size: number;
-  /** Addresses of it that were passed. */
+  /** The number of its addresses that the second walk has passed. */
   passed: number;
   picked: number;
   wanted: number;
 }
 
-/** Samples one or two maps, each pair once: thousands of policies may use the same. */
+/**
+ * Returns a function that samples one or two maps. It caches the result, because thousands of
+ * policies may use the same maps.
+ */
 export function createSampler(
   count: number,
 ): (maps: readonly MapNetworks[]) => readonly SampleClient[] {
@@ -41,33 +46,40 @@ export function createSampler(
     );
 }
 
-/** About `count` clients. */
+/**
+ * Picks about `count` clients. A first walk measures the cells, and a second picks addresses from
+ * them.
+ */
 export function sampleClients(
   maps: readonly MapNetworks[],
   count: number,
 ): readonly SampleClient[] {
   const isUsed = usedLeaves(maps.map(({ leaves }) => leaves));
   const cells = new Map<number, Cell>();
-  let used = 0;
-  walk(maps, (_, size, key, leaves) => {
+  let usedCount = 0;
+  walkRanges(maps, (_, size, key, leaves) => {
     const cell = cells.get(key) ?? { size: 0, passed: 0, picked: 0, wanted: 1 };
     cells.set(key, cell);
     if (!leaves.some(isUsed)) return;
     cell.size += size;
-    used += size;
+    usedCount += size;
   });
+
   for (const cell of cells.values()) {
-    cell.wanted = Math.max(1, Math.round((count * cell.size) / used));
+    cell.wanted = Math.max(1, Math.round((count * cell.size) / usedCount));
   }
+
   const samples: SampleClient[] = [];
-  walk(maps, (start, size, key, leaves) => {
+  walkRanges(maps, (start, size, key, leaves) => {
     const cell = cells.get(key)!;
     if (cell.size > 0 && !leaves.some(isUsed)) return;
-    // Evenly through the cell. An unused address has no weight, but shows where it is sent.
-    const pace = (cell.size || size) / cell.wanted;
-    while (cell.picked < cell.wanted && (cell.picked + 0.5) * pace < cell.passed + size) {
-      const at = start + Math.floor((cell.picked + 0.5) * pace - cell.passed);
-      samples.push({ address: v4Octets(at), part: cell.size / used / cell.wanted });
+
+    // The samples are spread evenly through the cell. A cell without used addresses gets one of
+    // weight 0, which still shows where it is sent.
+    const spacing = (cell.size || size) / cell.wanted;
+    while (cell.picked < cell.wanted && (cell.picked + 0.5) * spacing < cell.passed + size) {
+      const address = start + Math.floor((cell.picked + 0.5) * spacing - cell.passed);
+      samples.push({ address: v4Octets(address), part: cell.size / usedCount / cell.wanted });
       cell.picked += 1;
     }
     cell.passed += size;
@@ -75,26 +87,26 @@ export function sampleClients(
   return samples;
 }
 
-/** Calls `visit` for each run of addresses that no map divides. */
-function walk(
+/** Calls `visit` for each range of addresses that no map divides. `key` identifies its cell. */
+function walkRanges(
   maps: readonly MapNetworks[],
   visit: (start: number, size: number, key: number, leaves: readonly number[]) => void,
 ): void {
-  const at = maps.map(() => 0);
+  const positions = maps.map(() => 0);
   // A map has a million runs, so nothing is allocated for one.
   const leaves = maps.map(() => 0);
-  const findEnd = (i: number): number => maps[i]!.starts[at[i]! + 1] ?? 2 ** 32;
+  const findEnd = (i: number): number => maps[i]!.starts[positions[i]! + 1] ?? 2 ** 32;
   for (let start = 0; start < 2 ** 32; ) {
     let end = 2 ** 32;
     let key = 0;
     for (let i = 0; i < maps.length; i += 1) {
       end = Math.min(end, findEnd(i));
-      leaves[i] = maps[i]!.leaves[at[i]!]!;
+      leaves[i] = maps[i]!.leaves[positions[i]!]!;
       key = key * 0x10000 + (leaves[i]! & 0xffff);
     }
 
     visit(start, end - start, key, leaves);
-    for (let i = 0; i < maps.length; i += 1) if (findEnd(i) === end) at[i]! += 1;
+    for (let i = 0; i < maps.length; i += 1) if (findEnd(i) === end) positions[i]! += 1;
     start = end;
   }
 }

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lets thousands of policies share the answers of their sample clients.
+ * Speeds up `what-if` with thousands of policies, by reusing the results of sample clients between
+ * policies.
  *
- * Policies with the same options and the same plan for a region differ only in their hash seeds. Single
- * clients get other endpoints, but the parts are the same. So the clients of a region ask once for each plan.
+ * Policies with the same options and the same plan for a region differ only in their hash seeds. A
+ * single client may get another endpoint, but each endpoint gets the same fraction of all clients.
+ * So the clients of a region are evaluated only once for each distinct plan.
  */
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { rowsInForce, textOf } from "../../steering/planning/destinations.ts";
@@ -16,23 +18,27 @@ import type { Trial } from "./trial.ts";
 type Clients = readonly SampleClient[];
 
 export interface Question {
-  /** For each trial; null where the name is not steered. */
+  /** The steering of the name in each trial; null where it is not steered. */
   readonly names: readonly (SteeredName | null)[];
   readonly types: readonly string[];
   readonly clients: Clients;
 }
 
-/** Gives the results of `ask` for parts of the clients. Questions with the same plans get the same list. */
+/**
+ * Divides the clients into groups, and returns the result of `ask` for each, from the cache if
+ * possible. Questions with the same plans get the same array.
+ */
 export type SampleAsker<T> = (question: Question, ask: (clients: Clients) => T) => readonly T[];
 
-/** The clients that are in these regions, one for each trial. */
+/** The clients that share their region in every trial. `regions` has one entry for each trial. */
 interface Cell<T> {
   readonly regions: readonly number[];
   readonly clients: Clients;
+  /** The cached results, by the numbers of the plans of these regions. */
   readonly byPlans: Map<string, T>;
 }
 
-/** The trials must keep their plans while the result is in use. */
+/** The plans of the trials must not change while the returned function is in use. */
 export function createSampleAsker<T>(trials: readonly Trial[]): SampleAsker<T> {
   const byOptions = new Map<string, { cells: Cell<T>[]; byPlans: Map<string, readonly T[]> }>();
   const numberRows = createRowNumbers();
@@ -51,19 +57,22 @@ export function createSampleAsker<T>(trials: readonly Trial[]): SampleAsker<T> {
 
     return getOrCompute(byPlans, numbers.map(({ all }) => all).join(), () => {
       const results: T[] = [];
-      // Shares are seldom equal, so their results would only fill the memory.
+      // Plans with shares are seldom equal, so their results are not cached.
       const withShares: Clients[] = [];
-      for (const { regions, clients, byPlans: known } of cells) {
+      for (const { regions, clients, byPlans: cellResults } of cells) {
         const key = regions.map((region, i) => numbers[i]!.byRegion[region]).join();
         if (regions.some((region, i) => rows[i]![region]?.branches)) withShares.push(clients);
-        else results.push(getOrCompute(known, key, () => ask(clients)));
+        else results.push(getOrCompute(cellResults, key, () => ask(clients)));
       }
       return [...results, ask(withShares.flat())];
     });
   };
 }
 
-/** All that decides its answers beside the plans. Null if it has to be asked by itself. */
+/**
+ * Returns a key for everything besides the plans that decides the answers. Returns null if the
+ * results cannot be shared.
+ */
 function describeQuestion(trials: readonly Trial[], { names, types }: Question): string | null {
   const sides = names.map((name, i) => {
     const trial = trials[i]!;
@@ -74,7 +83,7 @@ function describeQuestion(trials: readonly Trial[], { names, types }: Question):
     if (trial.select(name, null, types[0]) === null) return null;
 
     const { id, match, ttlSecs, ttlDegradedSecs, negativeTtlSecs, ...options } = policy;
-    // Another id is another seed, which moves clients.
+    // Another id gives another hash seed, which moves clients.
     return [options, id === names[0]?.policy, trial.isSigned(name.owner)];
   });
   return sides.includes(null) ? null : JSON.stringify([types, sides]);
@@ -87,14 +96,17 @@ function divideClients<T>(
   const locate = ({ address }: SampleClient): number[] =>
     trials.map((trial, i) => trial.select(names[i]!, address, types[0])?.region ?? -1);
   const cells = Map.groupBy(clients, (client) => locate(client).join());
-  return Array.from(cells.values(), (own) => ({
-    regions: locate(own[0]!),
-    clients: own,
+  return Array.from(cells.values(), (cellClients) => ({
+    regions: locate(cellClients[0]!),
+    clients: cellClients,
     byPlans: new Map(),
   }));
 }
 
-/** Gives equal numbers to plans with the same answers, and to lists of such plans. */
+/**
+ * Returns a function that numbers plans (`byRegion`) and whole lists of plans (`all`). Those with
+ * the same answers get the same number.
+ */
 function createRowNumbers() {
   const byText = new Map<string, number>();
   const byPlan = new WeakMap<RegionPlan, number>();

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The comparison of two trials as text for people. */
+/**
+ * Formats the report of `azimuth what-if` for the terminal. Each case gets a heading. Cases in
+ * which clients move also get tables of the POPs' shares and of the moves.
+ */
 
 import { policyText } from "../../base/common/alias-id.ts";
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { type Cell, cell, paint, printable, tableText } from "../../runtime/terminal/table.ts";
 import type { WhatIfCase, WhatIfReport } from "../../state/documents/databases.ts";
 
-/** Names that a heading lists; of more it gives the number. */
+/** The most names that a heading lists. The rest are only counted. */
 const NAMES_MAX = 3;
 const REGIONS_MAX = 4;
 
@@ -16,62 +19,79 @@ export function whatIfText(report: WhatIfReport, colour: boolean): string {
     ...(report.skippedLines === 0
       ? []
       : [`Skipped lines without an IP address: ${report.skippedLines}.`]),
-    ...(report.added.length === 0 ? [] : [`Newly steered: ${someOf(report.added, NAMES_MAX)}`]),
-    ...(report.gone.length === 0 ? [] : [`No longer steered: ${someOf(report.gone, NAMES_MAX)}`]),
+    ...(report.added.length === 0
+      ? []
+      : [`Newly steered: ${formatFirstNames(report.added, NAMES_MAX)}`]),
+    ...(report.gone.length === 0
+      ? []
+      : [`No longer steered: ${formatFirstNames(report.gone, NAMES_MAX)}`]),
   ].map((line) => `${printable(line)}\n`);
-  /** Cases with shared samples may have the same results, and then one table. */
+
+  /** Cases that share their samples may have the same results, and then get one table. */
   const byResult = new Map<WhatIfCase["pops"], WhatIfCase[]>();
-  const lines: string[] = [];
-  const shown = new Set<string>();
-  for (const one of report.cases.toSorted((a, b) => Number(b.moved > 0) - Number(a.moved > 0))) {
-    // How full a POP gets is worth a table even if no client moves, but only once.
-    const isNew = one.pops.some(({ pop, filled }) => filled !== null && !shown.has(pop));
-    for (const { pop } of one.pops) shown.add(pop);
-    if (one.moved > 0 || isNew) getOrCompute(byResult, one.pops, () => []).push(one);
-    else lines.push(headText(one, colour));
+  const headingsWithoutTable: string[] = [];
+  const shownPops = new Set<string>();
+  for (const whatIfCase of report.cases.toSorted(
+    (a, b) => Number(b.moved > 0) - Number(a.moved > 0),
+  )) {
+    // A POP's utilisation deserves a table even if no client moves, but only once.
+    const hasNewFullness = whatIfCase.pops.some(
+      ({ pop, filled }) => filled !== null && !shownPops.has(pop),
+    );
+    for (const { pop } of whatIfCase.pops) shownPops.add(pop);
+    if (whatIfCase.moved > 0 || hasNewFullness)
+      getOrCompute(byResult, whatIfCase.pops, () => []).push(whatIfCase);
+    else headingsWithoutTable.push(formatHeading(whatIfCase, colour));
   }
 
   const tables = byResult
     .values()
     .map(
-      (cases) => cases.map((own) => headText(own, colour)).join("") + caseText(cases[0]!, colour),
+      (cases) =>
+        cases.map((whatIfCase) => formatHeading(whatIfCase, colour)).join("") +
+        formatCaseTables(cases[0]!, colour),
     );
-  const parts = [notes.join(""), ...tables, lines.join("")];
+  const parts = [notes.join(""), ...tables, headingsWithoutTable.join("")];
   return parts.filter((part) => part !== "").join("\n");
 }
 
-function headText(one: WhatIfCase, colour: boolean): string {
-  const { names, moved, scopeBits } = one;
-  const policy = [...new Set(one.policies.map((id) => id && policyText(id)))].join(" → ");
-  const head = `${someOf(names, NAMES_MAX)} (policy ${policy}): `;
+function formatHeading(whatIfCase: WhatIfCase, colour: boolean): string {
+  const { names, moved, scopeBits } = whatIfCase;
+  const policy = [...new Set(whatIfCase.policies.map((id) => id && policyText(id)))].join(" → ");
+  const head = `${formatFirstNames(names, NAMES_MAX)} (policy ${policy}): `;
   const result = moved === 0 ? "no client moves" : `${percent(moved)} of the clients move`;
+
   const bits = scopeBits.map((length) => `/${length.toFixed(1)}`);
   const scope =
     bits[0] === bits[1]
       ? ""
       : `The average ECS scope of answers changes from ${bits[0]} to ${bits[1]}.\n`;
-  return `${paint(head + result, moved === 0 ? "plain" : "bold", colour)}\n${scope}${siteText(one)}${tripsText(one)}`;
+  return `${paint(head + result, moved === 0 ? "plain" : "bold", colour)}\n${scope}${formatSiteMove(whatIfCase)}${formatRoundTrips(whatIfCase)}`;
 }
 
-function tripsText({ roundTrips }: WhatIfCase): string {
+function formatRoundTrips({ roundTrips }: WhatIfCase): string {
   if (roundTrips === undefined) return "";
   const { networks, unmeasured, ms, lostMs } = roundTrips;
-  const left =
+
+  const unmeasuredLine =
     unmeasured === 0
       ? ""
       : `Networks without a measurement for the POP that they get: ${unmeasured}.\n`;
-  if (networks === 0) return left;
-  const [trip, lost] = [ms, lostMs].map((pair) => pair.map((one) => one.toFixed(1)).join(" → "));
-  return `Mean round trip of ${networks} ${networks === 1 ? "network" : "networks"}: ${trip} ms. Longer than to the best POP by: ${lost} ms.\n${left}`;
+  if (networks === 0) return unmeasuredLine;
+
+  const [trip, lost] = [ms, lostMs].map((pair) =>
+    pair.map((value) => value.toFixed(1)).join(" → "),
+  );
+  return `Mean round trip of ${networks} ${networks === 1 ? "network" : "networks"}: ${trip} ms. Longer than to the best POP by: ${lost} ms.\n${unmeasuredLine}`;
 }
 
-function siteText({ site }: WhatIfCase): string {
+function formatSiteMove({ site }: WhatIfCase): string {
   if (site === undefined) return "";
   const [before, after] = site.map((pops) => pops ?? "the POP of their own address");
   return `Resolvers without client subnet that ask this server go to ${after}; before the change they went to ${before}.\n`;
 }
 
-function caseText({ pops, moves, moreMoves }: WhatIfCase, colour: boolean): string {
+function formatCaseTables({ pops, moves, moreMoves }: WhatIfCase, colour: boolean): string {
   const hasLoad = pops.some(({ filled }) => filled !== null);
   const columns = [
     { heading: "POP" },
@@ -83,13 +103,14 @@ function caseText({ pops, moves, moreMoves }: WhatIfCase, colour: boolean): stri
     cell(pop),
     cell(percent(before)),
     cell(percent(after), before.toFixed(3) === after.toFixed(3) ? "plain" : "bold"),
-    ...(hasLoad ? [fullCell(filled)] : []),
+    ...(hasLoad ? [createFullnessCell(filled)] : []),
   ]);
-  const list = moves.map(({ part, from, to, regions }): Cell[] => [
+
+  const moveRows = moves.map(({ part, from, to, regions }): Cell[] => [
     cell(percent(part)),
     cell(from),
     cell(to),
-    cell(someOf(regions, REGIONS_MAX)),
+    cell(formatFirstNames(regions, REGIONS_MAX)),
   ]);
   const more = moreMoves === 0 ? "" : `and ${moreMoves} more\n`;
   const moveColumns = [
@@ -98,11 +119,13 @@ function caseText({ pops, moves, moreMoves }: WhatIfCase, colour: boolean): stri
     { heading: "TO" },
     { heading: "REGIONS" },
   ] as const;
-  const moveText = list.length === 0 ? "" : `\n${tableText(moveColumns, list, colour)}${more}`;
+  const moveText =
+    moveRows.length === 0 ? "" : `\n${tableText(moveColumns, moveRows, colour)}${more}`;
+
   return `${tableText(columns, rows, colour)}${moveText}`;
 }
 
-function fullCell(filled: number | null): Cell {
+function createFullnessCell(filled: number | null): Cell {
   if (filled === null) return cell("");
   return cell(percent(filled), filled > 1 ? "bad" : filled > 0.85 ? "warn" : "plain");
 }
@@ -113,7 +136,7 @@ export function percent(part: number): string {
   return part > 0 && text === "0.0" ? "< 0.1 %" : `${text} %`;
 }
 
-function someOf(list: readonly string[], most: number): string {
-  const more = list.length - most;
-  return `${list.slice(0, most).join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
+function formatFirstNames(list: readonly string[], countMax: number): string {
+  const more = list.length - countMax;
+  return `${list.slice(0, countMax).join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
 }

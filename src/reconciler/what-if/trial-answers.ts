@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The answers of a tried configuration for one name, in a form that `what-if` can compare: with their
- * data, and also where the name is not steered.
+ * Gets the answers of a trial for one name, in a form that `what-if` can compare: with their data,
+ * and also for a name that is not steered. It also measures and describes the difference between
+ * two answers.
  */
 import { addressFromText, addressText } from "../../base/common/address.ts";
 import type { Endpoint, SteeredName } from "../../steering/resource/types.ts";
@@ -22,37 +23,45 @@ export interface TrialAnswer {
   readonly region: number;
 }
 
-/** `name`: how the owner is steered for this type; null if it is not. */
+/**
+ * Returns a function that gives a client's answer. `name` is the steering of the owner for this
+ * type, or null if it has none.
+ */
 export function answersOf(
   trial: Trial,
   owner: string,
   name: SteeredName | null,
   type: string,
 ): (client: Uint8Array | null) => TrialAnswer {
-  const asked = name ?? plainAnswer(trial, owner, type);
-  if ("data" in asked) {
-    const parts = asked.data.map((data) => ({ endpoint: null, pop: null, data }));
+  const source = name ?? plainAnswer(trial, owner, type);
+  if ("data" in source) {
+    const parts = source.data.map((data) => ({ endpoint: null, pop: null, data }));
     const answer = { parts, scope: 0, region: 0 };
     return () => answer;
   }
+
   const { endpoints, at } = trial.compiled.core.endpoints;
   const partsById = new Map<string, AnswerPart>();
-  const partOf = (id: string): AnswerPart => {
+  const getAnswerPart = (id: string): AnswerPart => {
     const known = partsById.get(id);
     if (known !== undefined) return known;
 
     const { pop, endpoint } = endpoints[at.get(id)!]!;
-    const part = { endpoint: id, pop: pop.id, data: dataOf(endpoint, type) };
+    const part = { endpoint: id, pop: pop.id, data: formatEndpointData(endpoint, type) };
     partsById.set(id, part);
     return part;
   };
+
   return (client) => {
-    const { endpoints: ids = [], scope = 0, region = 0 } = trial.select(asked, client, type) ?? {};
-    return { parts: ids.map(partOf), scope, region };
+    const { endpoints: ids = [], scope = 0, region = 0 } = trial.select(source, client, type) ?? {};
+    return { parts: ids.map(getAnswerPart), scope, region };
   };
 }
 
-/** For a name without steering: its data, or the steered name that a CNAME or a wildcard leads to. */
+/**
+ * For a name without steering, returns its data, or the steered name that a CNAME or a wildcard
+ * leads to.
+ */
 export function plainAnswer(
   trial: Trial,
   owner: string,
@@ -63,39 +72,43 @@ export function plainAnswer(
   return trial.select(target, null) === null ? { data } : target;
 }
 
-function dataOf({ v4, v6, target, records = [] }: Endpoint, type: string): string {
+function formatEndpointData({ v4, v6, target, records = [] }: Endpoint, type: string): string {
   const address = type === "A" ? v4 : type === "AAAA" ? v6 : null;
   if (address !== null) return addressText(addressFromText(address)!);
-  return records.find((one) => one.type === type)?.data.join(", ") ?? target ?? "";
+  return records.find((record) => record.type === type)?.data.join(", ") ?? target ?? "";
 }
 
-/** The part of its answer, 0..1, that a client does not get any more. */
+/** Returns the fraction of an answer that has changed, from 0 to 1. */
 export function changedPart(old: readonly AnswerPart[], next: readonly AnswerPart[]): number {
-  const unchanged = old.filter((one) => next.some((other) => isSame(one, other))).length;
-  const most = Math.max(old.length, next.length);
-  return most === 0 ? 0 : 1 - unchanged / most;
+  const unchanged = old.filter((part) => next.some((other) => isSame(part, other))).length;
+  const longerLength = Math.max(old.length, next.length);
+  return longerLength === 0 ? 0 : 1 - unchanged / longerLength;
 }
 
-/** Endpoints with one address may be at different POPs. */
+/** Equal data is not enough, because endpoints with the same address may be at different POPs. */
 function isSame(a: AnswerPart, b: AnswerPart): boolean {
   const isRecord = a.endpoint === null || b.endpoint === null;
   return a.data === b.data && (isRecord || a.endpoint === b.endpoint);
 }
 
-/** Both answers by the first of POPs, endpoints and data in which they differ. */
+/**
+ * Describes both answers by their POPs. If these are equal it uses their endpoints, and failing
+ * that their data.
+ */
 export function moveTexts(
   old: readonly AnswerPart[],
   next: readonly AnswerPart[],
 ): readonly [string, string] {
-  const ids = (parts: readonly AnswerPart[]) => parts.map((one) => one.endpoint ?? one.data);
-  const data = (parts: readonly AnswerPart[]) => parts.map((one) => one.data);
+  const ids = (parts: readonly AnswerPart[]) => parts.map((part) => part.endpoint ?? part.data);
+  const data = (parts: readonly AnswerPart[]) => parts.map((part) => part.data);
   const texts = [placesOf, ids, data].map(
-    (of) => [of(old).join(", ") || "nobody", of(next).join(", ") || "nobody"] as const,
+    (describe) =>
+      [describe(old).join(", ") || "nobody", describe(next).join(", ") || "nobody"] as const,
   );
   return texts.find(([from, to]) => from !== to) ?? texts[0]!;
 }
 
-/** POPs, and the data of records that have none; sorted. */
+/** Lists the POPs of an answer, sorted. A record has no POP, so its data is listed instead. */
 export function placesOf(parts: readonly AnswerPart[]): readonly string[] {
   return [...new Set(parts.map(({ pop, data }) => pop ?? data))].sort();
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tries a configuration: which endpoints its clients get, also during an outage, and how busy the
- * POPs are then. As in a server, the kernel gives the answers and the control plane distributes the
- * load.
+ * A trial runs a configuration without a server. It shows which endpoints clients get, also during
+ * an outage, and how busy the POPs are then. As in a server, the kernel gives the answers and the
+ * control core distributes the load. Time is simulated.
  */
 
 import { isHidden } from "../../base/common/alias-id.ts";
@@ -41,7 +41,10 @@ import { kernelOver } from "../service-host/explainer.ts";
 import { type AskedName, createIsByName, ownerFor } from "./asked-names.ts";
 import type { SampleClient } from "./samples.ts";
 
-/** Interval between load checks: longer than the control plane waits. Milliseconds. */
+/**
+ * The simulated time between two steps. It is longer than the control core waits between load
+ * checks.
+ */
 const STEP_MS = 10_000;
 const DAY_MS = 86_400_000;
 const LOOPBACK = Uint8Array.of(127, 0, 0, 1);
@@ -60,16 +63,20 @@ export interface Trial {
   isByName(policy: string): boolean;
   /** Whether a server would sign the answers for a name. */
   isSigned(owner: string): boolean;
-  /** Null for a resolver without client subnet. */
+  /**
+   * Returns the endpoints that a client gets. `client` is null for a resolver without a client
+   * subnet.
+   */
   select(name: AskedName, client: Uint8Array | null, type?: string): Selection | null;
   /**
-   * The answer for a name that is not steered: the name that its CNAMEs lead to, and the data of that
-   * type, or else of the CNAMEs.
+   * Resolves a name that is not steered. Returns the name that its CNAMEs lead to, and the data of
+   * that type, or else the data of the CNAMEs.
    */
   records(owner: string, type: string): { readonly name: string; readonly data: readonly string[] };
   /**
-   * The state of affairs: these POPs, pools and endpoints are down, everything else is up, and before the
-   * failure the endpoints had this load. Without loads nothing is shared by load. `mix`: see fullness.ts.
+   * Sets up a scenario: the POPs, pools and endpoints in `down` have failed, and everything else is
+   * up. `loads` is the load of the endpoints before the failure; without it, nothing is shared by
+   * load. See fullness.ts for `mix`.
    */
   setScene(
     down: readonly string[],
@@ -77,13 +84,16 @@ export interface Trial {
     mix?: Readonly<Record<string, number>>,
   ): Promise<Refused | null>;
   /**
-   * UNIX time in milliseconds, for rows that are in service for a time only, and where the server is:
-   * `node.location` unless given. A string is the error.
+   * Sets the UNIX time at which scheduled periods are evaluated, and the location of the server (by
+   * default `node.location`). Returns an error text, or null.
    */
   setMoment(atMs: number, location?: string): string | null;
-  /** Why there is no such POP, pool or endpoint; null if there is one. */
+  /** Returns an error text if there is no such POP, pool or endpoint, or else null. */
   refuse(subject: string): string | null;
-  /** What each endpoint gets of the clients of a name; the parts add up to 1, or less if some get none. */
+  /**
+   * Returns the fraction of a name's clients that each endpoint gets. The fractions add up to 1, or
+   * less if some clients get none.
+   */
   shares(name: SteeredName, clients: readonly SampleClient[]): ReadonlyMap<string, number>;
   /** Ends the thread of strategies, if there is one. */
   close(): Promise<void>;
@@ -106,14 +116,18 @@ export function tryConfig(
   const bounds = findCheckoutBounds(config, distrust);
   const options = { atMs, served, databases, stateFolder, bounds, allUp: true };
   const { compiled, faults } = compileAll(config, options);
-  // A comparison of databases ignores broken strategies: as in a server, distance counts then.
+  // A comparison of databases ignores broken strategies. POPs are then ranked by distance, as in a
+  // server.
   const isStrict = databases === undefined;
-  return { trial: compiled === null ? null : trialOf(compiled, isStrict), faults };
+  return { trial: compiled === null ? null : createTrial(compiled, isStrict), faults };
 }
 
 const ROOT_TEXT = ". 60 SOA a.invalid. a.invalid. 1 60 60 60 60\n. 60 NS a.invalid.\n";
 
-/** Steered names without the data of their zones, `homes`: they are the only names of a root zone. */
+/**
+ * Tries steered names without the data of their zones. They become the only names of an invented
+ * root zone. `homes` are their real zones, which decide whether they count as signed.
+ */
 export function trySteered(
   node: NodeConfig,
   state: DesiredState,
@@ -123,21 +137,22 @@ export function trySteered(
   const lists = { primaries: [], notify: [], allowTransfer: [], allowNotify: [], allowUpdate: [] };
   const transfer = { ...lists, catalog: null, steered: "refuse" } as const;
   const zones = [{ apex: ".", file: "", steered, transfer }];
-  const read = { files: [], folders: [], digest: "", placeOf: placeNowhere("") };
+  const emptySources = { files: [], folders: [], digest: "", placeOf: placeNowhere("") };
   const options = { allUp: true, zoneText: Buffer.from(ROOT_TEXT) };
   const { compiled, faults } = compileLoaded(
-    { ...read, node, state: { ...state, zones } },
+    { ...emptySources, node, state: { ...state, zones } },
     options,
   );
-  return { trial: trialOf(compiled, false, homes), faults };
+  return { trial: createTrial(compiled, false, homes), faults };
 }
 
-/** `isStrict`: a strategy that fails refuses all. */
-function trialOf(compiled: Compiled, isStrict: boolean, homes?: readonly SigningZone[]): Trial {
+/** With `isStrict`, a failing strategy makes `setScene` return a refusal. */
+function createTrial(compiled: Compiled, isStrict: boolean, homes?: readonly SigningZone[]): Trial {
   const { core, loaded } = compiled;
   let now = 0;
   const strategies = createScorer(compiled, () => now);
-  /** As a server does every few seconds. */
+
+  /** Runs the strategies, as a server does every few seconds. */
   const score = async (): Promise<Refused | null> => {
     const before = core.scores;
     const refused = await strategies.score();
@@ -146,6 +161,7 @@ function trialOf(compiled: Compiled, isStrict: boolean, homes?: readonly Signing
     compiled.feed({ kind: "tick", now });
     return refused;
   };
+
   const select = createSelect(compiled, homes ?? loaded.state.zones);
   const isToBeSigned = namesToBeSigned(homes ?? loaded.state.zones)!;
   return {
@@ -155,28 +171,34 @@ function trialOf(compiled: Compiled, isStrict: boolean, homes?: readonly Signing
     isByName: createIsByName(core.desired.policies),
     records: createRecords(compiled),
     names: loaded.state.zones
-      .flatMap(({ apex, steered }) => [...namesIn(steered), ...aliasNames(compiled, apex)])
+      .flatMap(({ apex, steered }) => [...namesIn(steered), ...listAliasNames(compiled, apex)])
       .sort((a, b) => (a.owner < b.owner ? -1 : 1)),
     networks: createNetworks(compiled),
     async setScene(down, loads = new Map(), mix = {}) {
-      const states = statesOf(compiled, down);
+      const states = createDownStates(compiled, down);
       if ("refusal" in states) return states;
-      // Endpoints that were down have been back for a day, and no load is reported.
+
+      // First, reset: all endpoints have been up for a day, and no load is reported.
       core.loads = new Map();
       compiled.feed({ kind: "forced", now, unixMs: now, states: [], why: null });
       now += DAY_MS;
       compiled.feed({ kind: "tick", now });
-      const first = await score();
-      core.loads = reportedLoads(loaded.state, loads, mix);
+      const resetRefusal = await score();
+
+      // Then report the loads, and let load sharing react.
+      core.loads = createLoadReports(loaded.state, loads, mix);
       now += STEP_MS;
       compiled.feed({ kind: "tick", now });
-      const usual = first ?? (await score());
+      const loadRefusal = resetRefusal ?? (await score());
+
+      // Last, let the failure happen.
       compiled.feed({ kind: "forced", now, unixMs: now, states, why: null });
-      return usual ?? score();
+      return loadRefusal ?? score();
     },
     setMoment(atMs, location) {
       const place = location === undefined ? null : serverPlace(location, loaded.state.pops);
       if (typeof place === "string") return place;
+
       const placed = place === null ? loaded.state : atSite(loaded.state, place);
       const state = compiled.withAliases(applyPeriods(placed, atMs).state);
       compiled.feed({ kind: "configured", now, state, tableInForce: false });
@@ -184,7 +206,7 @@ function trialOf(compiled: Compiled, isStrict: boolean, homes?: readonly Signing
     },
     close: () => strategies.close(),
     refuse(subject) {
-      const states = statesOf(compiled, [subject]);
+      const states = createDownStates(compiled, [subject]);
       return "refusal" in states ? states.refusal : null;
     },
     shares(name, clients) {
@@ -198,7 +220,7 @@ function trialOf(compiled: Compiled, isStrict: boolean, homes?: readonly Signing
   };
 }
 
-/** The list of a map has megabytes, so its policies share it. */
+/** The networks of a map take megabytes, so all its policies share one list. */
 function createNetworks({ core, memory, publisher }: Compiled): Trial["networks"] {
   const lists = new WeakMap<{ readonly ref: number }, MapNetworks>();
   return (policy) => {
@@ -210,21 +232,27 @@ function createNetworks({ core, memory, publisher }: Compiled): Trial["networks"
   };
 }
 
-/** The owners of ALIAS records, as names that their hidden policies steer. */
-function aliasNames({ memory, core }: Compiled, apex: string): SteeredName[] {
+/** Returns the owners of ALIAS records, as names that are steered by their hidden policies. */
+function listAliasNames({ memory, core }: Compiled, apex: string): SteeredName[] {
+  // Hidden policies sort last, so the last id shows whether there are any.
   if (!isHidden(core.desired.policies.at(-1)?.id ?? "")) return [];
   const zone = sourceZone(memory.table, currentRoot(memory.control), nameFromText(apex)!);
   const owners = zone?.aliases ? [...aliasOwners(memory.table, zone, zone.aliases)] : [];
   return owners.map(({ owner, type, policy }) => ({ owner, types: [typeText(type)], policy }));
 }
 
-/** A load or a resource that is not reported cannot be shared. */
-function reportedLoads(
+/**
+ * Turns loads into the reports that the core would get. A pool without a `load` source reports
+ * none, so it is not shared by load.
+ */
+function createLoadReports(
   { pools, loads: sources = [] }: DesiredState,
   loads: ReadonlyMap<string, number>,
   mix: Readonly<Record<string, number>>,
 ): ReadonlyMap<string, LoadFact> {
-  const byPool = new Map(pools.map(({ id, load }) => [id, sources.find((one) => one.id === load)]));
+  const byPool = new Map(
+    pools.map(({ id, load }) => [id, sources.find((source) => source.id === load)]),
+  );
   return new Map(
     [...loads].flatMap(([id, load]) => {
       const source = byPool.get(id.split("/")[0]!);
@@ -236,7 +264,10 @@ function reportedLoads(
   );
 }
 
-/** Asks the kernel, in the words of the table that is in force then. */
+/**
+ * Returns a function that selects endpoints with the kernel, from the table that is in force at
+ * each call.
+ */
 function createSelect(
   { memory, loaded }: Compiled,
   zones: readonly SigningZone[],
@@ -257,25 +288,34 @@ function createRecords({ memory, loaded }: Compiled): Trial["records"] {
     const { reply } = explain(kernel, composeQuery({ name, type }), LOOPBACK, "tcp");
     const message = readMessage(reply);
     const answers = isMessage(message) ? message.answers : [];
-    const own = answers.filter((one) => one.type === typeNumber(type));
-    const data = (own.length > 0 ? own : answers).map((one) => rdataToText(one.type, one.rdata));
-    return { name: own[0] === undefined ? (data.at(-1) ?? name) : nameToText(own[0].owner), data };
+
+    const matching = answers.filter((record) => record.type === typeNumber(type));
+    const data = (matching.length > 0 ? matching : answers).map((record) =>
+      rdataToText(record.type, record.rdata),
+    );
+    return {
+      name: matching[0] === undefined ? (data.at(-1) ?? name) : nameToText(matching[0].owner),
+      data,
+    };
   };
 }
 
-function statesOf({ loaded }: Compiled, down: readonly string[]): ForcedState[] | Refused {
+function createDownStates({ loaded }: Compiled, down: readonly string[]): ForcedState[] | Refused {
   const configured = configuredSubjects(loaded.state);
   const states: ForcedState[] = [];
   for (const text of down) {
-    const found = findSubject(text, configured);
-    if ("refusal" in found) return { refusal: found.refusal };
-    const by = { source: "verb", author: "", reason: "", since: null, until: null } as const;
-    states.push({ ...found, state: "down", ...by });
+    const subject = findSubject(text, configured);
+    if ("refusal" in subject) return { refusal: subject.refusal };
+    const origin = { source: "verb", author: "", reason: "", since: null, until: null } as const;
+    states.push({ ...subject, state: "down", ...origin });
   }
   return states;
 }
 
-/** Whether the place of the server decides for some clients of a name. */
+/**
+ * Whether the location of the server decides the answer for some clients of a name (`client:
+ * site`).
+ */
 export function asksSite({ compiled }: Trial, { policy }: SteeredName): boolean {
   return indexById(compiled.core.desired.policies).get(policy)?.client === "site";
 }

@@ -9,8 +9,8 @@
  *
  * A client moves if it gets another endpoint, other data or no answer, for any of the steered types.
  *
- * Names with the same policies before and after are one case, because their results would be equal;
- * but see asked-names.ts.
+ * Names with the same policies before and after form one case, because their results would be
+ * equal. asked-names.ts describes an exception.
  */
 
 import { indexById } from "../../base/common/remembered.ts";
@@ -32,47 +32,51 @@ import { answersOf, plainAnswer } from "./trial-answers.ts";
 export interface WhatIfRequest {
   readonly before: string;
   readonly after: string;
-  /** A list of clients; null: networks of the maps stand for them. */
+  /** The file with a list of clients. If null, sample addresses from the maps are used. */
   readonly queries: string | null;
-  /** A list of measured round trips. */
+  /** The file with measured round-trip times. */
   readonly roundTrips?: string;
-  /** Of all clients together, in the unit of the capacities; null: load is ignored. */
+  /** The load of all clients together, in the unit of the capacities. If null, load is ignored. */
   readonly load: number | null;
-  /** What they use of further resources at that load, by name. */
+  /** How much of each further resource they use at that load. */
   readonly resources?: Mix;
   /** POPs, pools and endpoints that are down in both. */
   readonly down: readonly string[];
   /** UNIX time in milliseconds at which both are evaluated; null: now. */
   readonly atMs: number | null;
-  /** Files that stand for databases of `after`, by the path that its maps name. */
+  /** Replacement files for the databases of `after`, by the path that its maps name. */
   readonly databases?: ReadonlyMap<string, string>;
   readonly distrust?: Distrust | undefined;
 }
 
-/** Clients that ask in each case: shares are then right to about half a percent. */
+/** The sample clients of each case. With this many, shares are accurate to about half a percent. */
 const SAMPLES = 20_000;
-/** Fewer cases take a few seconds, and each is asked by itself. So are the clients of a list, who are real. */
+/**
+ * From this many cases on, they share results (shared-samples.ts). Fewer take only a few seconds.
+ * The real clients of a list are never shared.
+ */
 const SHARED_CASES_MIN = 16;
 
 export async function whatIf(request: WhatIfRequest): Promise<WhatIfReport | Refusal> {
-  const at = request.atMs ?? undefined;
+  const atMs = request.atMs ?? undefined;
   const { databases, distrust } = request;
-  const before = tryConfig(request.before, at, {
+  const before = tryConfig(request.before, atMs, {
     served: true,
     databases: databases && new Map(),
     distrust,
   });
-  // With other databases it is the same configuration, and in a cluster the same shared sections count.
+  // With replaced databases both sides are the same configuration, so in a cluster both use the
+  // shared sections.
   const isServed = databases !== undefined;
   const stateFolder = before.trial?.compiled.loaded.node.stateFolder;
   return compareTried(
     before,
-    tryConfig(request.after, at, { served: isServed, databases, stateFolder, distrust }),
+    tryConfig(request.after, atMs, { served: isServed, databases, stateFolder, distrust }),
     request,
   );
 }
 
-/** The same for two versions of some steered names, from `trySteered`. */
+/** Like `whatIf`, for two versions of some steered names that `trySteered` has compiled. */
 export function whatIfSteered(before: Tried, after: Tried): Promise<WhatIfReport | Refusal> {
   const titles = { before: "before the change", after: "after the change" };
   return compareTried(before, after, {
@@ -94,60 +98,85 @@ async function compareTried(
     if (trial === null) return { error: `${file} has errors`, faults };
   }
   const trials = [before.trial!, after.trial!] as const;
-  const list = request.queries === null ? null : readQueryList(request.queries);
-  if (list !== null && "error" in list) return list;
+
+  const queryList = request.queries === null ? null : readQueryList(request.queries);
+  if (queryList !== null && "error" in queryList) return queryList;
   const pops = new Set(
     trials.flatMap(({ compiled }) => compiled.loaded.state.pops.map(({ id }) => id)),
   );
   const trips = request.roundTrips === undefined ? null : readRoundTrips(request.roundTrips, pops);
   if (trips !== null && trips.error !== undefined) return { error: trips.error };
-  // A POP may be in one of the two alone.
-  const unknown = request.down.filter((one) => trials.every((trial) => trial.refuse(one) !== null));
+
+  // A subject in `down` need only exist in one of the two configurations.
+  const unknown = request.down.filter((subject) =>
+    trials.every((trial) => trial.refuse(subject) !== null),
+  );
   if (unknown.length > 0) return { error: after.trial!.refuse(unknown[0]!)! };
-  const found = findCases(trials);
+
+  const nameSets = findCases(trials);
   for (const [i, { faults }] of [before, after].entries()) {
-    const policies = found.flatMap(({ names }) => names[i]?.policy ?? []);
+    const policies = nameSets.flatMap(({ names }) => names[i]?.policy ?? []);
     const isBuilt = policies.every((policy) => trials[i]!.networks(policy) !== null);
     const file = [request.before, request.after][i]!;
     if (!isBuilt) return { error: `${file}: a map cannot be built`, faults };
   }
   const sample = createSampler(SAMPLES);
-  const compared = found.map((one): Case => {
-    const maps = trials.flatMap((trial, i) => trial.networks(one.names[i]?.policy ?? "") ?? []);
-    const isByName = one.names.some((name, i) => name !== null && trials[i]!.isByName(name.policy));
-    const ask = (name: SteeredName | null) =>
-      name && isByName ? { ...name, among: one.owners } : name;
-    const names = [ask(one.names[0]), ask(one.names[1])] as const;
-    return { ...one, names, maps, clients: list?.clients ?? sample(maps) };
-  });
-  const isShared = list === null && compared.length >= SHARED_CASES_MIN;
-  let full: ReadonlyMap<string, number> = new Map();
-  const loaded = compared.filter(({ names }) => !names.includes(null));
+  const compared = nameSets.map((nameSet) =>
+    createCase(trials, nameSet, (maps) => queryList?.clients ?? sample(maps)),
+  );
+  const isShared = queryList === null && compared.length >= SHARED_CASES_MIN;
+
+  // Both trials get the outage and the load. The report shows the utilisation of the second.
+  let popFullness: ReadonlyMap<string, number> = new Map();
+  const steeredInBoth = compared.filter(({ names }) => !names.includes(null));
   for (const [i, trial] of trials.entries()) {
-    const own = loaded.map(({ names, clients }) => ({ name: names[i]!, clients }));
-    const down = request.down.filter((one) => trial.refuse(one) === null);
-    const set = await setLoad(trial, (load) => loadsOf(trial, own, load, isShared), request, down);
+    const queried = steeredInBoth.map(({ names, clients }) => ({ name: names[i]!, clients }));
+    const down = request.down.filter((subject) => trial.refuse(subject) === null);
+    const result = await simulateOutage(
+      trial,
+      (load) => loadsOf(trial, queried, load, isShared),
+      request,
+      down,
+    );
     await trial.close();
-    if ("refusal" in set) return { error: `${[request.before, request.after][i]}: ${set.refusal}` };
-    full = set.full;
+    if ("refusal" in result)
+      return { error: `${[request.before, request.after][i]}: ${result.refusal}` };
+    popFullness = result.full;
   }
-  const { warnings: ofLookups = [] } = lookupWarnings([...before.faults, ...after.faults]);
-  const warnings = [...ofLookups, ...(trips?.warnings ?? [])];
-  const compare = createComparer(trials, full, isShared);
+
+  const { warnings: lookupLines = [] } = lookupWarnings([...before.faults, ...after.faults]);
+  const warnings = [...lookupLines, ...(trips?.warnings ?? [])];
+  const compare = createComparer(trials, popFullness, isShared);
   return {
-    clients: list === null ? "networks" : "list",
-    skippedLines: list?.skipped ?? 0,
-    gone: steeredOnlyIn(trials[0], trials[1]),
-    added: steeredOnlyIn(trials[1], trials[0]),
-    cases: compared.map((one) => ({
-      ...compare(one),
-      ...roundTripsOf(trials, one, trips?.networks),
+    clients: queryList === null ? "networks" : "list",
+    skippedLines: queryList?.skipped ?? 0,
+    gone: listSteeredOnlyIn(trials[0], trials[1]),
+    added: listSteeredOnlyIn(trials[1], trials[0]),
+    cases: compared.map((compareCase) => ({
+      ...compare(compareCase),
+      ...compareCaseRoundTrips(trials, compareCase, trips?.networks),
     })),
     ...(warnings.length > 0 && { warnings }),
   };
 }
 
-function roundTripsOf(
+/** Adds the maps and the clients to a set of names. If answers depend on the name, clients are spread over all owners. */
+function createCase(
+  trials: Pair<Trial>,
+  nameSet: Names,
+  findClients: (maps: Case["maps"]) => Case["clients"],
+): Case {
+  const maps = trials.flatMap((trial, i) => trial.networks(nameSet.names[i]?.policy ?? "") ?? []);
+  const isByName = nameSet.names.some(
+    (name, i) => name !== null && trials[i]!.isByName(name.policy),
+  );
+  const toAskedName = (name: SteeredName | null) =>
+    name && isByName ? { ...name, among: nameSet.owners } : name;
+  const names = [toAskedName(nameSet.names[0]), toAskedName(nameSet.names[1])] as const;
+  return { ...nameSet, names, maps, clients: findClients(maps) };
+}
+
+function compareCaseRoundTrips(
   trials: Pair<Trial>,
   { names, owners, types }: Case,
   networks?: readonly MeasuredNetwork[],
@@ -164,42 +193,53 @@ function roundTripsOf(
   return { roundTrips: compareRoundTrips(networks, sides) };
 }
 
-function steeredOnlyIn(trial: Trial, other: Trial): readonly string[] {
+function listSteeredOnlyIn(trial: Trial, other: Trial): readonly string[] {
   const others = new Set(other.names.map(({ owner }) => owner));
-  return [...new Set(trial.names.map(({ owner }) => owner))].filter((one) => !others.has(one));
+  return [...new Set(trial.names.map(({ owner }) => owner))].filter((owner) => !others.has(owner));
 }
 
-/** Those that are steered before and after come first. */
+/**
+ * Groups the steered names into cases with the same policies or records and the same types. Those
+ * that are steered both before and after come first.
+ */
 function findCases(trials: Pair<Trial>): readonly Names[] {
   const steered = trials.map(({ names }) => Map.groupBy(names, ({ owner }) => owner));
   const cases = new Map<string, Names & { readonly owners: string[] }>();
-  for (const owner of new Set(steered.flatMap((one) => [...one.keys()]))) {
-    const own = steered.map((one) => one.get(owner) ?? []);
-    const namesOf = (type: string): Names["names"] => {
-      const [old, next] = own.map((all) => all.find(({ types }) => types.includes(type)));
+  for (const owner of new Set(steered.flatMap((byOwner) => [...byOwner.keys()]))) {
+    const versions = steered.map((byOwner) => byOwner.get(owner) ?? []);
+    const findSteering = (type: string): Names["names"] => {
+      const [old, next] = versions.map((names) => names.find(({ types }) => types.includes(type)));
       return [old ?? null, next ?? null];
     };
-    const sourceOf = (type: string): string =>
+    const describeSource = (type: string): string =>
       JSON.stringify(
-        namesOf(type).map((name, i) => name?.policy ?? plainAnswer(trials[i]!, owner, type)),
+        findSteering(type).map((name, i) => name?.policy ?? plainAnswer(trials[i]!, owner, type)),
       );
-    // No client had an answer that it could lose.
+    // A type without any former answer is left out, because no client can lose it.
     const isNew = (type: string): boolean =>
-      namesOf(type)[0] === null && trials[0].records(owner, type).data.length === 0;
-    const types = [...new Set(own.flat().flatMap((one) => one.types))].filter((one) => !isNew(one));
-    for (const [source, alike] of Map.groupBy(types, sourceOf)) {
+      findSteering(type)[0] === null && trials[0].records(owner, type).data.length === 0;
+
+    const types = [...new Set(versions.flat().flatMap((one) => one.types))].filter(
+      (one) => !isNew(one),
+    );
+    for (const [source, alike] of Map.groupBy(types, describeSource)) {
       const key = `${source} ${alike.join()}`;
-      const entry = cases.get(key) ?? { names: namesOf(alike[0]!), types: alike, owners: [] };
+      const entry = cases.get(key) ?? { names: findSteering(alike[0]!), types: alike, owners: [] };
       cases.set(key, entry);
       entry.owners.push(owner);
     }
   }
+
   const isUneven = ({ names }: Names): number => Number(names.includes(null));
   return [...cases.values()].sort((a, b) => isUneven(a) - isUneven(b));
 }
 
-/** Puts the clients of all names there, and gives how full the POPs are then. */
-async function setLoad(
+/**
+ * Simulates the outage with the load of all names, and returns the utilisation of the POPs. The
+ * load is first divided with everything up, because that is what the endpoints reported before the
+ * failure.
+ */
+async function simulateOutage(
   trial: Trial,
   divideLoad: (load: number) => ReadonlyMap<string, number>,
   { load, resources }: WhatIfRequest,
@@ -208,8 +248,9 @@ async function setLoad(
   const mix = mixOf(load, resources);
   const refused = await trial.setScene([]);
   if (refused !== null) return refused;
-  const usual = load === null ? undefined : divideLoad(load);
-  const refusedNow = await trial.setScene(down, usual, mix);
-  if (refusedNow !== null) return refusedNow;
+
+  const loadsBeforeOutage = load === null ? undefined : divideLoad(load);
+  const refusedInOutage = await trial.setScene(down, loadsBeforeOutage, mix);
+  if (refusedInOutage !== null) return refusedInOutage;
   return { full: load === null ? new Map() : fullness(trial, divideLoad(load), mix) };
 }
