@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The servers that do not serve a change yet, as replies list them and as people are told. */
+/**
+ * Lists the servers of a cluster that do not serve a change yet, as fields of an API reply and as
+ * sentences for the operator. Such a server is either unreachable, or connected but late.
+ */
 
 export interface AbsentServers {
   readonly absent?: readonly string[] | undefined;
@@ -19,7 +22,7 @@ export function listUnreachable({ absent = [], late = [] }: AbsentServers): stri
   return absent.filter((name) => !late.includes(name));
 }
 
-/** One sentence without its full stop, or none. */
+/** Returns a list of one sentence without its full stop, or an empty list. */
 export function describeUnreachable(names: readonly string[] = []): string[] {
   if (names.length === 0) return [];
   const state =
@@ -29,7 +32,7 @@ export function describeUnreachable(names: readonly string[] = []): string[] {
   return [`${names.join(", ")} ${state}`];
 }
 
-/** One sentence, or none. */
+/** Returns a list of one sentence, or an empty list. */
 export function describeLate({ late = [] }: AbsentServers): string[] {
   if (late.length === 0) return [];
   const state = late.length === 1 ? "is late, and has" : "are late, and have";

@@ -5,10 +5,14 @@
  * Written by hand, without the runtime's parser: the core does not import `node:net`, the zone
  * scanner works on octets and not on strings, and half of a large zone's lines are addresses.
  *
- * RFC 4291 §2.2 text forms of IPv6; RFC 5952 the one we write. IPv4 is the strict dotted quad.
+ * RFC 4291 §2.2 defines the text forms of IPv6, and RFC 5952 the one that is written. IPv4 must be
+ * a strict dotted quad.
  */
 
-/** Writes the four octets of a dotted quad to `out` at `at`; false if it is none. */
+/**
+ * Parses a dotted quad in `text[from..end)`, and writes its four octets to `out` at `at`. Returns
+ * false if it is invalid.
+ */
 export function writeIPv4(
   text: Uint8Array,
   from: number,
@@ -19,6 +23,7 @@ export function writeIPv4(
   let part = 0;
   let digits = 0;
   let parts = 0;
+
   for (let i = from; i < end; i += 1) {
     const octet = text[i]!;
     if (octet === 0x2e) {
@@ -36,6 +41,7 @@ export function writeIPv4(
     digits += 1;
     if (part > 255) return false;
   }
+
   if (digits === 0 || parts !== 3) return false;
   out[at + 3] = part;
   return true;
@@ -48,7 +54,10 @@ export function hexDigit(octet: number): number {
   return lower >= 0x61 && lower <= 0x66 ? lower - 0x57 : -1;
 }
 
-/** Writes the sixteen octets of an IPv6 address to `out` at `at`; false if it is none. */
+/**
+ * Parses an IPv6 address in `text[from..end)`, and writes its sixteen octets to `out` at `at`.
+ * Returns false if it is invalid.
+ */
 export function writeIPv6(
   text: Uint8Array,
   from: number,
@@ -57,6 +66,7 @@ export function writeIPv6(
   at: number,
 ): boolean {
   let filled = 0;
+  // The number of octets before `::`, or -1 without one.
   let gap = -1;
   let i = from;
   if (text[i] === 0x3a) {
@@ -65,6 +75,7 @@ export function writeIPv6(
     gap = 0;
     i += 2;
   }
+
   while (i < end) {
     if (filled >= 16) return false;
     const groupAt = i;
@@ -76,15 +87,19 @@ export function writeIPv6(
       i += 1;
       if (i - groupAt > 4) return false;
     }
+
+    // A dot shows that this group begins a dotted quad, which ends the address.
     if (i < end && text[i] === 0x2e) {
       if (filled > 12 || !writeIPv4(text, groupAt, end, out, at + filled)) return false;
       filled += 4;
       break;
     }
+
     if (i === groupAt) return false;
     out[at + filled] = value >>> 8;
     out[at + filled + 1] = value;
     filled += 2;
+
     if (i >= end) break;
     if (text[i] !== 0x3a) return false;
     i += 1;
@@ -94,7 +109,9 @@ export function writeIPv6(
       i += 1;
     } else if (i >= end) return false;
   }
+
   if (gap < 0) return filled === 16;
+  // Move the octets after `::` to the end, and fill the gap with zeros.
   if (filled > 14) return false;
   out.copyWithin(at + 16 - (filled - gap), at + gap, at + filled);
   out.fill(0, at + gap, at + 16 - (filled - gap));
@@ -105,10 +122,14 @@ export function ipv4Text(octets: Uint8Array, at = 0): string {
   return `${octets[at]}.${octets[at + 1]}.${octets[at + 2]}.${octets[at + 3]}`;
 }
 
-/** RFC 5952: lower case, the longest run of two or more zero groups shortened, or the first. */
+/**
+ * Formats as in RFC 5952: in lower case, with the longest run of two or more zero groups shortened
+ * (the first, if there is a tie).
+ */
 export function ipv6Text(octets: Uint8Array, at = 0): string {
   const groups: number[] = [];
   for (let i = 0; i < 16; i += 2) groups.push((octets[at + i]! << 8) | octets[at + i + 1]!);
+
   let runAt = -1;
   let runSize = 1;
   for (let i = 0; i < 8; i += 1) {
@@ -119,6 +140,7 @@ export function ipv6Text(octets: Uint8Array, at = 0): string {
       runSize = size;
     }
   }
+
   // §5: a mapped IPv4 address is written as one.
   if (runAt === 0 && runSize === 5 && groups[5] === 0xffff) {
     return `::ffff:${ipv4Text(octets, at + 12)}`;
@@ -141,6 +163,7 @@ export function addressFromText(text: string): Uint8Array | null {
     if (code > 0x7f) return null;
     ascii[i] = code;
   }
+
   const v4 = new Uint8Array(4);
   if (writeIPv4(ascii, 0, text.length, v4, 0)) return v4;
   const v6 = new Uint8Array(16);

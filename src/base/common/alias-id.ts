@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The ids of the hidden policies that answer for ALIAS records: `~alias:AAAA:300::lb.cdn.example.`.
+ * Encodes ALIAS records as policy ids, and decodes them. An ALIAS is answered by a hidden policy
+ * for each address family, with an id such as `~alias:AAAA:300::lb.cdn.example.`.
  *
- * An id has all that its record says, so the table needs no other copy of the record, and zones with
- * equal records share a policy. Ids of the configuration contain no `~`, and sort before these.
- * Names are escaped, because a slash would mark a branch.
+ * An id contains the whole record, so the table needs no other copy of it, and zones with equal
+ * records share a policy. Ids of the configuration contain no `~`, and sort before these. Names are
+ * escaped, because a slash would mark a branch.
  */
 
 /** The id of the hidden POP and of the hidden map. Those of hidden policies and pools begin with it. */
@@ -12,14 +13,17 @@ export const HIDDEN_ID = "~alias";
 
 export const ALIAS_TYPES = ["A", "AAAA"] as const;
 
-/** Different records of one zone, and of all zones. Equal ones share their policies, and count once. */
+/**
+ * The most distinct ALIAS records in one zone, and in all zones. Equal records share their
+ * policies, and count once.
+ */
 export const ZONE_ALIASES_MAX = 2000;
 export const ALIASES_MAX = 20_000;
 
-/** The places for which a target is asked separately. */
+/** The locations for which a target is looked up separately. */
 export interface AliasRegions {
   readonly map: string;
-  /** `subnet` not given: one from the map. */
+  /** Without `subnet`, one is taken from the map. */
   readonly regions: readonly { readonly location: string; readonly subnet?: string }[];
 }
 
@@ -55,7 +59,7 @@ export function aliasId({ type, ttlSecs, target, by }: Alias): string {
   return [HIDDEN_ID, type, ttlSecs, places, encodeURIComponent(target)].join(":");
 }
 
-/** Null for any other policy. */
+/** Decodes the id of an ALIAS policy. Returns null for any other policy. */
 export function aliasOf(id: string): Alias | null {
   if (!isHidden(id)) return null;
   const [, type, ttl, places = "", name = ""] = id.split(":");
@@ -65,6 +69,7 @@ export function aliasOf(id: string): Alias | null {
     target: decodeURIComponent(name),
   };
   if (places === "") return alias;
+
   const [map, ...rows] = places.split(",");
   const regions = rows.map((row) => {
     const [location, subnet] = row.split("=").map(decodeURIComponent);
@@ -73,7 +78,7 @@ export function aliasOf(id: string): Alias | null {
   return { ...alias, by: { map: map!, regions } };
 }
 
-/** A policy as people know it. */
+/** Returns the name under which a policy is shown to the operator. */
 export function policyText(id: string): string {
   const alias = aliasOf(id);
   return alias === null ? id : `ALIAS ${alias.target}`;

@@ -4,5 +4,5 @@
  * and throws a RangeError for more than some 120,000 elements.
  */
 export function append<T>(list: T[], more: Iterable<T>): void {
-  for (const one of more) list.push(one);
+  for (const element of more) list.push(element);
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Breaches: errors that only a bug in the program can cause.
+ * Assertions. A failed one throws a `Breach`: an error that only a bug in the program can cause.
  *
  * Assertions are active in production. A thread that breaks one dies and is restarted, while the
  * others continue to answer from the table. Continuing with a wrong offset would give wrong answers

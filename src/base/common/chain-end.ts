@@ -1,21 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the review of records passes to the control thread, which knows the policies and their health. */
+/**
+ * Types for the end of a chain of CNAME and ALIAS records. The review of changed records finds
+ * these ends, and passes them to the control thread. That thread knows the policies and their
+ * health, and decides whether a name loses its addresses.
+ */
 
 /** Where a query for addresses ends. Names are absolute, in text form and lower case. */
 export type ChainEnd =
   | {
-      /** A and AAAA, as far as it has such records. */
+      /** Those of A and AAAA for which the last name has records. */
       readonly types: readonly number[];
-      /** Given if a policy answers for one of the two. */
+      /** The last name, if a policy answers A or AAAA for it. */
       readonly steered?: { readonly apex: string; readonly owner: string };
     }
-  /** It cannot be followed beyond this name. */
+  /** The chain cannot be followed beyond this name. */
   | { readonly unknown: string };
 
-/** Names whose CNAME or ALIAS has come, gone or changed, with the same ends. */
+/**
+ * Names whose CNAME or ALIAS was added, removed or changed, and whose chains have the same ends.
+ */
 export interface Repointed {
   readonly ends: readonly [before: ChainEnd, after: ChainEnd];
-  /** The first of them. */
+  /** The first few of these names. `count` is the number of all. */
   readonly owners: readonly string[];
   readonly count: number;
 }

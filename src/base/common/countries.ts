@@ -297,7 +297,7 @@ export const countries: ReadonlyMap<string, CountryRow> = new Map(
   ]),
 );
 
-/** Null for what is no country. */
+/** Returns null for an unknown country code. */
 export function continentOf(country: string): string | null {
   return countries.get(country)?.continent ?? null;
 }

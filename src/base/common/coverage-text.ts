@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which servers a figure counts, in words, for the console and the commands. */
+/**
+ * Describes which servers of a cluster a figure includes, such as `3 of 4 servers`, for the console
+ * and the commands.
+ */
 
 /** The field `coverage` of the API. */
 interface Coverage {
@@ -8,7 +11,7 @@ interface Coverage {
   readonly missingCount: number;
 }
 
-/** Names in one sentence. */
+/** The most server names that one sentence lists. */
 const NAMED_MAX = 5;
 
 /** Such as `all 4 servers`, or `3 of 4 servers`. */
@@ -19,10 +22,13 @@ export function countedText({ counted, missing, missingCount }: Coverage): strin
   return counted === 1 ? servers : `all ${servers}`;
 }
 
-/** In place of the names that a server does not know without its cluster. */
+/**
+ * Stands for the other servers if this server is cut off from its cluster and does not know their
+ * names.
+ */
 export const REST_OF_CLUSTER = "the rest of the cluster";
 
-/** A sentence; "" if none is missing. */
+/** Returns a sentence on the servers that were not counted, or "" if there are none. */
 export function missingText({ missing, missingCount }: Coverage): string {
   if (missingCount === 0) return "";
   const named = missing.slice(0, NAMED_MAX).map(({ name, reason }) => `${name} (${reason})`);
@@ -30,7 +36,7 @@ export function missingText({ missing, missingCount }: Coverage): string {
   return `Not counted: ${named.join(", ")}${more}.`;
 }
 
-/** Whose queries a prediction counts. */
+/** Returns a sentence on which servers' queries a prediction is based on. */
 export function queriesText(impact: {
   readonly server: string;
   readonly queriesPerSecond: number | null;

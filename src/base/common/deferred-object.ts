@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Schemas of objects whose fields are made when they are first used.
+ * Creates zod schemas of objects whose fields are built only at their first use, to save memory.
  *
  * Each call of zod, even `optional` or `describe`, makes a schema of about 1 KiB, and the program has thousands.
  * A server needs few of them: it never checks its own replies, and a configuration leaves most sections out.

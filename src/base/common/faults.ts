@@ -1193,7 +1193,7 @@ export interface Fault {
   readonly place: Place;
   /** What is wrong in this case, using the names that the operator wrote. */
   readonly detail: string;
-  /** Another server is still at work, so a change that needs its result goes on waiting. */
+  /** Another server is still working on this, so a change that needs its result keeps waiting. */
   readonly isLate?: true;
 }
 

@@ -2,11 +2,11 @@
 /**
  * The hash of names, used by every index: table shards, zone indexes, statistics.
  *
- * It is taken label by label from the root inwards, and not octet by octet from the left, because
- * a lookup walks a name in that direction: the hash of a child is the hash of its parent extended
- * by one label, so the whole search for the closest encloser costs one pass over the name.
- * FNV-1a suffices: the slots it chooses are bounded by a stored longest probe distance, and the
- * finaliser spreads its weak low bits.
+ * The hash is computed label by label from the root down, and not octet by octet from the left,
+ * because a lookup walks a name in that direction. The hash of a child extends that of its parent
+ * by one label, so the whole search for the closest encloser costs one pass over the name. FNV-1a
+ * is good enough: a stored longest probe distance bounds each search, and `mixHash` spreads its
+ * weak low bits.
  *
  * Invariants
  *   H1  Input is lower case; the hash does not fold case.
@@ -46,7 +46,7 @@ export function mixHash(hash: number): number {
 }
 
 /** At most 127 labels and the root fit into a name of 255 octets (RFC 1035 §2.3.4). */
-const labelAt = new Uint32Array(128);
+const labelOffsets = new Uint32Array(128);
 
 /**
  * The hash of a whole uncompressed name: labels taken from the root inwards. `size` counts the
@@ -56,12 +56,13 @@ export function nameHash(octets: Uint8Array, at: number, size: number): number {
   const end = at + size - 1;
   let count = 0;
   for (let i = at; i < end && count < 128; i += 1 + octets[i]!) {
-    labelAt[count] = i;
+    labelOffsets[count] = i;
     count += 1;
   }
+
   let hash = NAME_HASH_ROOT;
   for (let i = count - 1; i >= 0; i -= 1) {
-    const label = labelAt[i]!;
+    const label = labelOffsets[i]!;
     hash = hashLabel(hash, octets, label + 1, octets[label]!);
   }
   return hash;

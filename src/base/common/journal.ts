@@ -26,7 +26,10 @@ export function isJournal(
   return stream === `${stderr.dev}:${stderr.ino}`;
 }
 
-/** A line without a level continues the one before. As the first one it reports a failure. */
+/**
+ * Prefixes each line with its priority. A line without a level keeps that of the previous line. If
+ * it is the first, it counts as an error.
+ */
 export function addPriorities(text: string): string {
   let level = "error";
 

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The gain of a policy that learns in words, for the command line and the console. */
+/**
+ * Describes, for the command line and the console, the results of a policy that learns the best POP
+ * of each region from measured latencies: how much time clients gain, and which regions have moved.
+ */
 
-/** A region whose best POP is this far away would gain from a new POP. */
+/** A region with this latency to its best POP would gain from a new POP. */
 export const SLOW_MS = 100;
 
 interface Totals {
@@ -25,13 +28,16 @@ interface RegionState {
   readonly bestPop: string;
   readonly movedRatio: number;
   readonly triedPop: string | null;
-  /** A server of 0.5.0 gives neither. */
+  /** A server of release 0.5.0 sends neither of these two. */
   readonly triedNetworks?: number | null;
   readonly neededNetworks?: number | null;
   readonly isSlow: boolean;
 }
 
-/** Such as `moved; tries ams (3 of 8 networks)`. "" for a region that stays where the map has it. */
+/**
+ * Returns a text such as `moved; tries ams (3 of 8 networks)`, or "" for a region that stays at the
+ * POP that the map gives.
+ */
 export function describeRegion(region: RegionState, isInForce: boolean): string {
   const { mapPop, bestPop, movedRatio, triedPop, triedNetworks, neededNetworks, isSlow } = region;
   const progress = neededNetworks ? ` (${triedNetworks} of ${neededNetworks} networks)` : "";

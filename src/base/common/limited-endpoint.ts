@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Marks the pools of a dynamic record that a caller with rights has sent. No server probes their endpoints at one of
- * its own addresses.
+ * Marks the pools that were created for an octoDNS dynamic record by an API caller with limited
+ * rights. A server does not probe an endpoint of such a pool at one of its own addresses.
  *
- * The mark is `probesUpMin: 1`, which changes nothing for a pool with one probe. Releases up to 0.5.0 share the rows
- * and would refuse a new key, and other ids would end the drains of these endpoints.
+ * The mark is `probesUpMin: 1`, which has no effect on a pool with one probe. A new key would not
+ * do, because releases up to 0.5.0 share these rows and would refuse it. Different ids would end
+ * the drains of these endpoints.
  */
 
-/** Of the POP of all dynamic records, of the probe that checks them if it exists, and before ids of maps. */
+/**
+ * The id of the POP of all dynamic records, and of the probe that checks them if it exists. It is
+ * also the prefix of their maps' ids.
+ */
 export const OCTODNS = "octodns";
 
 export const LIMITED_MARK = { probesUpMin: 1 } as const;

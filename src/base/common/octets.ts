@@ -2,8 +2,9 @@
 /** Compares sequences of octets: DNS sorts and compares by octets, never by characters. */
 
 /**
- * Negative, zero or positive as a[aAt, aAt + aSize) stands before, at or behind b[bAt, bAt + bSize):
- * by octets, and the shorter of two that begin alike first (RFC 4034 §6.3).
+ * Compares a[aAt, aAt + aSize) with b[bAt, bAt + bSize). The result is negative if the first sorts
+ * before the second, zero if they are equal, and positive otherwise. A prefix sorts before the
+ * longer sequence (RFC 4034 §6.3).
  */
 export function compareOctets(
   a: Uint8Array,

@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A queue in the order of the last use: the entry that has waited the longest is in front.
+ * A queue in the order of last use, as a doubly linked list: the entry that has been idle longest
+ * is at the front.
  *
- * All connections of a thread have the same time limits, so the one in front expires first. One
- * timer checks it, instead of two timers for each connection. Every operation is a few stores.
+ * It serves the timeouts of connections. All connections of a thread have the same time limits, so
+ * the one at the front expires first. One timer checks it, instead of two timers for each
+ * connection. Every operation is a few assignments.
  */
 
-/** A place in one order. Made once for each thing, and used again. */
+/**
+ * A node of the list. It is created once for each value, and reused. `before` points towards the
+ * front.
+ */
 export interface Place<T> {
   readonly value: T;
   before: Place<T> | null;
@@ -15,11 +20,14 @@ export interface Place<T> {
 
 export interface Order<T> {
   readonly first: T | null;
-  /** Puts a place at the end, from wherever it stood. */
+  /** Moves a node to the end, or appends it if it is not in the queue. */
   toEnd(place: Place<T>): void;
-  /** The same, but in front of the entries at the end that `isLater` accepts. It looks at each of them. */
+  /**
+   * Like `toEnd`, but keeps the node in front of the last entries for which `isLater` is true. It
+   * visits each of these.
+   */
   toTurn(place: Place<T>, isLater: (other: T) => boolean): void;
-  /** Takes a place out; nothing if it does not stand in it. */
+  /** Removes a node. Does nothing if it is not in the queue. */
   remove(place: Place<T>): void;
 }
 
@@ -30,9 +38,11 @@ export function placeOf<T>(value: T): Place<T> {
 export function createOrder<T>(): Order<T> {
   let first: Place<T> | null = null;
   let last: Place<T> | null = null;
+
   const remove = (place: Place<T>): void => {
     const { before, behind } = place;
     if (before === null && first !== place) return;
+
     if (before === null) first = behind;
     else before.behind = behind;
     if (behind === null) last = before;
@@ -40,7 +50,8 @@ export function createOrder<T>(): Order<T> {
     place.before = null;
     place.behind = null;
   };
-  const putBehind = (before: Place<T> | null, place: Place<T>): void => {
+
+  const insertAfter = (before: Place<T> | null, place: Place<T>): void => {
     place.before = before;
     place.behind = before === null ? first : before.behind;
     if (before === null) first = place;
@@ -48,6 +59,7 @@ export function createOrder<T>(): Order<T> {
     if (place.behind === null) last = place;
     else place.behind.before = place;
   };
+
   return {
     get first() {
       return first === null ? null : first.value;
@@ -55,13 +67,13 @@ export function createOrder<T>(): Order<T> {
     remove,
     toEnd(place) {
       remove(place);
-      putBehind(last, place);
+      insertAfter(last, place);
     },
     toTurn(place, isLater) {
       remove(place);
       let before = last;
       while (before !== null && isLater(before.value)) before = before.before;
-      putBehind(before, place);
+      insertAfter(before, place);
     },
   };
 }

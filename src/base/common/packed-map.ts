@@ -2,14 +2,15 @@
 /**
  * A sorted map with very many keys and few different values, without an object for each entry.
  *
- * The keys of some hundred entries are one string. Such pages are plain data, so a map can be saved and
- * sent to other threads at the speed of a copy. Versions of a map share the pages that a change has not
- * touched, and a comparison skips them.
+ * The entries are kept in pages, and the keys of a page, some hundreds, are one string. Pages are
+ * plain data, so a map can be saved or sent to other threads at the speed of a copy. Maps are
+ * immutable. Versions of a map share the pages that a change has not touched, and a comparison
+ * skips these.
  *
  * Invariants
  *   P1  Keys are printable ASCII, and ascend over all pages. No page is empty.
- *   P2  A page ends at a key with a certain hash. So equal entries give equal pages, in whatever order they
- *       came, and two maps that differ in one entry differ in one or two pages.
+ *   P2  A page ends at a key with a certain hash. So equal entries give equal pages, in whatever
+ *       order they were added, and two maps that differ in one entry differ in one or two pages.
  *   P3  Values are plain data and never undefined. Those with equal JSON count as one.
  */
 
@@ -19,9 +20,9 @@ import { sameValue } from "./same-value.ts";
 import { scratchOctets, scratchWords } from "./slab.ts";
 
 export interface Page<T> {
-  /** Each is followed by a newline. */
+  /** The keys in order, each followed by a newline. */
   readonly keys: string;
-  /** Each once. */
+  /** The distinct values. */
   readonly values: readonly T[];
   /** A character for each key: its code is an index into `values`. */
   readonly valueAt: string;
@@ -29,40 +30,44 @@ export interface Page<T> {
 
 export type PackedMap<T> = readonly Page<T>[];
 
-/** A power of two. */
+/** The mean number of keys in a page. It must be a power of two. */
 const PAGE_KEYS_MEAN = 512;
-/** Only keys that were chosen for their hashes reach it. */
+/** Only keys that were chosen for their hashes reach this limit. */
 const PAGE_KEYS_MAX = 32 * PAGE_KEYS_MEAN;
 
 export function sizeOf(map: PackedMap<unknown>): number {
   return map.reduce((sum, { valueAt }) => sum + valueAt.length, 0);
 }
 
-/** Equal values may be among them as different objects. */
+/** Returns the values of all pages. Equal values may appear several times, as different objects. */
 export function valuesOf<T>(map: PackedMap<T>): ReadonlySet<T> {
   const all = new Set<T>();
   for (const { values } of map) for (const value of values) all.add(value);
   return all;
 }
 
-/** Lookups in order of their keys split each page once. */
-const recent = new Map<string, readonly string[]>();
+/**
+ * Caches the split keys of recent pages, so that lookups in key order split each page only once.
+ */
+const recentKeyLists = new Map<string, readonly string[]>();
 const RECENT_MAX = 8;
 
 export function keysOfPage({ keys }: Page<unknown>): readonly string[] {
-  const known = recent.get(keys);
+  const known = recentKeyLists.get(keys);
   if (known !== undefined) return known;
-  if (recent.size === RECENT_MAX) recent.clear();
+
+  if (recentKeyLists.size === RECENT_MAX) recentKeyLists.clear();
   const list = keys.slice(0, -1).split("\n");
-  recent.set(keys, list);
+  recentKeyLists.set(keys, list);
   return list;
 }
 
-const valueIn = <T>({ values, valueAt }: Page<T>, at: number): T => values[valueAt.charCodeAt(at)]!;
+const valueIn = <T>({ values, valueAt }: Page<T>, index: number): T =>
+  values[valueAt.charCodeAt(index)]!;
 const firstKey = ({ keys }: Page<unknown>): string => keys.slice(0, keys.indexOf("\n"));
 
 /** Index of the last of `count` keys that is not greater than `key`; 0 if there is none. */
-function lastUpTo(count: number, keyAt: (at: number) => string, key: string): number {
+function searchLastAtMost(count: number, keyAt: (at: number) => string, key: string): number {
   let low = 0;
   for (let high = count; high - low > 1; ) {
     const middle = (low + high) >>> 1;
@@ -72,25 +77,26 @@ function lastUpTo(count: number, keyAt: (at: number) => string, key: string): nu
   return low;
 }
 
-function pageFor(map: PackedMap<unknown>, key: string): number {
-  return lastUpTo(map.length, (at) => firstKey(map[at]!), key);
+function findPageIndex(map: PackedMap<unknown>, key: string): number {
+  return searchLastAtMost(map.length, (at) => firstKey(map[at]!), key);
 }
 
 export function lookUp<T>(map: PackedMap<T>, key: string): T | undefined {
-  const page = map[pageFor(map, key)];
+  const page = map[findPageIndex(map, key)];
+
   if (page === undefined) return undefined;
   const keys = keysOfPage(page);
-  const at = lastUpTo(keys.length, (i) => keys[i]!, key);
-  return keys[at] === key ? valueIn(page, at) : undefined;
+  const index = searchLastAtMost(keys.length, (i) => keys[i]!, key);
+  return keys[index] === key ? valueIn(page, index) : undefined;
 }
 
 /** The entries whose keys are not less than `from`. */
 export function* entriesOf<T>(map: PackedMap<T>, from = ""): Generator<readonly [string, T]> {
-  for (let i = pageFor(map, from); i < map.length; i += 1) {
+  for (let i = findPageIndex(map, from); i < map.length; i += 1) {
     const page = map[i]!;
     const keys = keysOfPage(page);
-    for (let at = 0; at < keys.length; at += 1) {
-      if (keys[at]! >= from) yield [keys[at]!, valueIn(page, at)];
+    for (let index = 0; index < keys.length; index += 1) {
+      if (keys[index]! >= from) yield [keys[index]!, valueIn(page, index)];
     }
   }
 }
@@ -106,11 +112,17 @@ export function overlaps(map: PackedMap<unknown>, page: Page<unknown>): boolean 
 
 /** The same keys with other values. `convert` is called once for each object. */
 export function mapValues<T, U>(map: PackedMap<T>, convert: (value: T) => U): PackedMap<U> {
-  const made = new Map([...valuesOf(map)].map((value) => [value, convert(value)]));
-  return map.map((page) => ({ ...page, values: page.values.map((value) => made.get(value)!) }));
+  const converted = new Map([...valuesOf(map)].map((value) => [value, convert(value)]));
+  return map.map((page) => ({
+    ...page,
+    values: page.values.map((value) => converted.get(value)!),
+  }));
 }
 
-/** `mapValues` for one version of a map after the other. A page that they share is converted once, and stays shared. */
+/**
+ * Like `mapValues`, for successive versions of a map. A page that they share is converted once, and
+ * stays shared.
+ */
 export function createValueMapper<T, U>(
   convert: (value: T) => U,
 ): (map: PackedMap<T>) => PackedMap<U> {
@@ -120,7 +132,10 @@ export function createValueMapper<T, U>(
   return (map) => map.map((page) => convertPage(page));
 }
 
-/** Different values may be converted to equal ones. Kept apart, they would give equal entries another digest (P2). */
+/**
+ * Merges values that a conversion has made equal. Otherwise equal entries would not give equal
+ * pages (P2), and so would get different digests.
+ */
 function joinEqualValues<T>(page: Page<T>): Page<T> {
   const values: T[] = [];
   const codeByText = new Map<string, number>();
@@ -136,12 +151,15 @@ function joinEqualValues<T>(page: Page<T>): Page<T> {
 /** Keys with equal values. */
 export interface KeyGroup<T> {
   readonly value: T;
-  /** The first ones. */
+  /** The first keys of the group. `count` is the number of all. */
   readonly keys: string[];
   count: number;
 }
 
-/** The keys by their values, with `listedMax` of each group at most. `except` are in none. */
+/**
+ * Groups the keys by their values, and lists at most `listedMax` keys of each group. The keys in
+ * `except` are left out.
+ */
 export function groupKeys<T>(
   map: PackedMap<T>,
   listedMax: number,
@@ -153,19 +171,22 @@ export function groupKeys<T>(
     if (!byText.has(text)) byText.set(text, { value, keys: [], count: 0 });
     return byText.get(text)!;
   });
+
   for (const page of grouped) {
+    // A page with a single value is only counted, once its group has enough keys.
     const [first, second] = page.values;
     if (second === undefined && first!.keys.length === listedMax) {
       first!.count += page.valueAt.length;
       continue;
     }
-    for (let at = 0; at < page.valueAt.length; at += 1) {
-      const group = valueIn(page, at);
+    for (let index = 0; index < page.valueAt.length; index += 1) {
+      const group = valueIn(page, index);
       group.count += 1;
-      const key = group.keys.length < listedMax ? keysOfPage(page)[at]! : null;
+      const key = group.keys.length < listedMax ? keysOfPage(page)[index]! : null;
       if (key !== null && !except.has(key)) group.keys.push(key);
     }
   }
+
   for (const key of [...except].sort()) {
     const group = lookUp(grouped, key);
     if (group !== undefined) group.count -= 1;
@@ -173,7 +194,7 @@ export function groupKeys<T>(
   return [...byText.values()].filter(({ count }) => count > 0);
 }
 
-/** Takes entries in the order of their keys. */
+/** Builds the pages of a map from entries that are added in key order. */
 function createWriter<T>() {
   const pages: Page<T>[] = [];
   const byText = new Map<string, T>();
@@ -181,7 +202,8 @@ function createWriter<T>() {
   let codes: number[] = [];
   let values: T[] = [];
   const codeOf = new Map<T, number>();
-  const newCode = (value: T): number => {
+
+  const assignCode = (value: T): number => {
     const text = JSON.stringify(value);
     if (!byText.has(text)) byText.set(text, value);
     const first = byText.get(text)!;
@@ -189,6 +211,7 @@ function createWriter<T>() {
     codeOf.set(first, code).set(value, code);
     return code;
   };
+
   const endPage = (): void => {
     if (keys.length === 0) return;
     keys.push("");
@@ -196,11 +219,13 @@ function createWriter<T>() {
     [keys, codes, values] = [[], [], []];
     codeOf.clear();
   };
+
   const add = (key: string, value: T): void => {
     keys.push(key);
-    codes.push(codeOf.get(value) ?? newCode(value));
+    codes.push(codeOf.get(value) ?? assignCode(value));
     if (endsPage(key) || keys.length === PAGE_KEYS_MAX) endPage();
   };
+
   return {
     add,
     addPage(page: Page<T>): void {
@@ -214,26 +239,32 @@ function createWriter<T>() {
   };
 }
 
-/** P2. */
+/**
+ * Whether a page ends at this key. That depends on the key alone, so equal entries give equal pages
+ * (P2).
+ */
 function endsPage(key: string): boolean {
   let hash = 0;
   for (let i = 0; i < key.length; i += 1) hash = (Math.imul(hash, 31) + key.charCodeAt(i)) | 0;
   return (mixHash(hash) & (PAGE_KEYS_MEAN - 1)) === 0;
 }
 
-/** The map after the changes. Undefined removes a key. */
+/** Returns the map with the changes applied. A value of undefined removes a key. */
 export function withEntries<T>(
   map: PackedMap<T>,
   changes: ReadonlyMap<string, T | undefined>,
 ): PackedMap<T> {
   if (changes.size === 0) return map;
-  const byPage = Map.groupBy(changes.keys(), (key) => pageFor(map, key));
+
+  const byPage = Map.groupBy(changes.keys(), (key) => findPageIndex(map, key));
   const writer = createWriter<T>();
-  for (let at = 0; at < Math.max(1, map.length); at += 1) {
-    const changed = byPage.get(at);
-    if (changed === undefined) writer.addPage(map[at]!);
+  for (let pageIndex = 0; pageIndex < Math.max(1, map.length); pageIndex += 1) {
+    const changed = byPage.get(pageIndex);
+    if (changed === undefined) writer.addPage(map[pageIndex]!);
     else {
-      const entries = new Map<string, T | undefined>(entriesOf(map.slice(at, at + 1)));
+      const entries = new Map<string, T | undefined>(
+        entriesOf(map.slice(pageIndex, pageIndex + 1)),
+      );
       for (const key of changed) entries.set(key, changes.get(key));
       for (const key of [...entries.keys()].sort()) {
         const value = entries.get(key);
@@ -244,7 +275,10 @@ export function withEntries<T>(
   return writer.end();
 }
 
-/** A map for a thread that has an earlier version. A number stands for the page at that place there. */
+/**
+ * A map as it is sent to a thread that has an earlier version. A number stands for the page at that
+ * index in the earlier version.
+ */
 export type SentPages<T> = readonly (Page<T> | number)[];
 
 export function omitKnownPages<T>(known: PackedMap<T>, map: PackedMap<T>): SentPages<T> {
@@ -258,7 +292,7 @@ export function restoreKnownPages<T>(known: PackedMap<T>, sent: SentPages<T>): P
 
 export type Difference<T> = readonly [key: string, before: T | undefined, after: T | undefined];
 
-/** The keys that only one of two maps has, or whose values differ; in order. */
+/** Yields, in order, the keys that only one of two maps has, or whose values differ. */
 export function* differences<T>(
   before: PackedMap<T>,
   after: PackedMap<T>,
@@ -269,6 +303,8 @@ export function* differences<T>(
     (a.keys === b.keys &&
       a.valueAt === b.valueAt &&
       a.values.every((value, i) => isSame(value, b.values[i]!)));
+
+  // Pages that both maps have are skipped.
   const onlyBefore: Page<T>[] = [];
   const onlyAfter = new Map(after.map((page) => [firstKey(page), page]));
   for (const page of before) {
@@ -276,21 +312,31 @@ export function* differences<T>(
     if (other !== undefined && isSamePage(page, other)) onlyAfter.delete(firstKey(page));
     else onlyBefore.push(page);
   }
+
+  // The entries of the other pages are merged in key order.
   const [olds, news] = [entriesOf(onlyBefore), entriesOf([...onlyAfter.values()])];
   for (let old = olds.next(), next = news.next(); !old.done || !next.done; ) {
-    const key = next.done || (!old.done && old.value[0] < next.value[0]) ? old.value : next.value;
-    const was = !old.done && old.value[0] === key[0] ? old.value[1] : undefined;
-    const is = !next.done && next.value[0] === key[0] ? next.value[1] : undefined;
-    if (was === undefined || is === undefined || !isSame(was, is)) yield [key[0], was, is];
-    if (was !== undefined) old = olds.next();
-    if (is !== undefined) next = news.next();
+    const smallest =
+      next.done || (!old.done && old.value[0] < next.value[0]) ? old.value : next.value;
+    const oldValue = !old.done && old.value[0] === smallest[0] ? old.value[1] : undefined;
+    const newValue = !next.done && next.value[0] === smallest[0] ? next.value[1] : undefined;
+    if (oldValue === undefined || newValue === undefined || !isSame(oldValue, newValue))
+      yield [smallest[0], oldValue, newValue];
+    if (oldValue !== undefined) old = olds.next();
+    if (newValue !== undefined) next = news.next();
   }
 }
 
-/** Keys that are joined at a time: a million strings would outlive the young heap. */
+/**
+ * Keys are joined in batches of this size, because a million separate strings would survive the
+ * young generation of the heap.
+ */
 const JOINED_KEYS = 4096;
 
-/** A map of the entries that `fill` adds, in any order. `join` gives the value of a key that comes again. */
+/**
+ * Builds a map of the entries that `fill` adds, in any order. `join` combines the values of a key
+ * that is added twice.
+ */
 export function packEntries<T>(
   fill: (add: (key: string, value: T) => void) => void,
   join: (earlier: T, later: T, key: string) => T,
@@ -299,6 +345,7 @@ export function packEntries<T>(
   let keys: string[] = [];
   const starts = [0];
   const values: T[] = [];
+
   fill((key, value) => {
     starts.push(starts[values.length]! + key.length + 1);
     values.push(value);
@@ -306,24 +353,29 @@ export function packEntries<T>(
     texts.push(keys.join("\n"));
     keys = [];
   });
+
   const text = [...texts, ...keys, ""].join("\n");
-  const order = sortedKeys(text, starts);
+  const order = sortKeyIndexes(text, starts);
+
   const writer = createWriter<T>();
-  const keyAt = (at: number): string =>
-    at < order.length ? text.slice(starts[order[at]!], starts[order[at]! + 1]! - 1) : "";
-  for (let at = 0, next = keyAt(0); at < order.length; ) {
+  const keyAt = (rank: number): string =>
+    rank < order.length ? text.slice(starts[order[rank]!], starts[order[rank]! + 1]! - 1) : "";
+  for (let rank = 0, next = keyAt(0); rank < order.length; ) {
     const key = next;
-    let value: T = values[order[at]!]!;
-    for (next = keyAt(++at); at < order.length && next === key; next = keyAt(++at)) {
-      value = join(value, values[order[at]!]!, key);
+    let value: T = values[order[rank]!]!;
+    for (next = keyAt(++rank); rank < order.length && next === key; next = keyAt(++rank)) {
+      value = join(value, values[order[rank]!]!, key);
     }
     writer.add(key, value);
   }
   return writer.end();
 }
 
-/** Key i begins at `starts[i]`. Gives their numbers; equal keys keep their order. */
-function sortedKeys(text: string, starts: readonly number[]): Uint32Array {
+/**
+ * Returns the indexes of the keys in sorted order. Key i begins at `starts[i]` in `text`. Equal
+ * keys keep their order.
+ */
+function sortKeyIndexes(text: string, starts: readonly number[]): Uint32Array {
   const count = starts.length - 1;
   const order = scratchWords(count);
   for (let i = 0; i < count; i += 1) order[i] = i;
@@ -341,35 +393,38 @@ interface Sorting {
   readonly starts: readonly number[];
   readonly order: Uint32Array;
   readonly spare: Uint32Array;
-  /** The character that decides, for each place of `order`. */
+  /** The character at the present depth, for each position of `order`. */
   readonly codes: Uint8Array;
 }
 
 const NEWLINE = 0x0a;
 const CODES = 128;
-/** Up to here inserting is quicker than counting. */
+/** Up to this many keys, an insertion sort is faster than a counting sort. */
 const INSERTION_MAX = 24;
 
 /**
  * A stable radix sort of `order[from, to)`, whose keys agree in `depth` characters. It needs no string for
  * each key, and a fraction of the time of a sort by comparisons.
  */
-function sortKeys(s: Sorting, from: number, to: number, depth: number): void {
-  const { text, starts, order, spare, codes } = s;
-  // Programs mostly write their lists in order.
+function sortKeys(sorting: Sorting, from: number, to: number, depth: number): void {
+  const { text, starts, order, spare, codes } = sorting;
+  // Generated lists are mostly in order already.
   let sorted = from + 1;
-  while (sorted < to && !isLess(s, order[sorted]!, order[sorted - 1]!, depth)) sorted += 1;
+  while (sorted < to && !isLess(sorting, order[sorted]!, order[sorted - 1]!, depth)) sorted += 1;
   if (sorted >= to) return;
+
   if (to - from <= INSERTION_MAX) {
     for (let i = sorted; i < to; i += 1) {
-      const one = order[i]!;
+      const keyIndex = order[i]!;
       let at = i;
-      for (; at > from && isLess(s, one, order[at - 1]!, depth); at -= 1)
+      for (; at > from && isLess(sorting, keyIndex, order[at - 1]!, depth); at -= 1)
         order[at] = order[at - 1]!;
-      order[at] = one;
+      order[at] = keyIndex;
     }
     return;
   }
+
+  // Count the keys for each character, turn the counts into offsets, and distribute the keys.
   const ends = scratchWords(CODES);
   for (let i = from; i < to; i += 1) {
     codes[i] = text.charCodeAt(starts[order[i]!]! + depth);
@@ -382,8 +437,11 @@ function sortKeys(s: Sorting, from: number, to: number, depth: number): void {
   }
   for (let i = from; i < to; i += 1) spare[ends[codes[i]!]!++] = order[i]!;
   order.set(spare.subarray(from, to), from);
+
+  // Sort each bucket by the next character. Keys that end here are equal, and need no more sorting.
   for (let code = NEWLINE + 1; code < CODES; code += 1) {
-    if (ends[code]! - ends[code - 1]! > 1) sortKeys(s, ends[code - 1]!, ends[code]!, depth + 1);
+    if (ends[code]! - ends[code - 1]! > 1)
+      sortKeys(sorting, ends[code - 1]!, ends[code]!, depth + 1);
   }
 }
 

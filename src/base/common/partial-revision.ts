@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** For the command line and the console: a server reports as its `revision` only one that it has served whole. */
+/**
+ * Finds the revision that a server serves only in part, for the command line and the console. The
+ * `revision` that a server reports is the last one that it has served completely.
+ */
 
 interface Server {
   readonly revision: number;
@@ -7,7 +10,10 @@ interface Server {
   readonly report?: { readonly digest: { readonly revision: number } | null } | undefined;
 }
 
-/** The later revision that it serves, except for what its reasons name. Null if there is none. */
+/**
+ * Returns the newer revision that the server serves except for the problems in `reasons`, or null
+ * if there is none.
+ */
 export function partialRevision({ revision, reasons, report }: Server): number | null {
   const loaded = report?.digest?.revision ?? 0;
   return loaded > revision && reasons.length > 0 ? loaded : null;

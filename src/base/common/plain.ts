@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The type of a document, from the type that zod infers from its schema. */
+/**
+ * A helper type that turns the type which zod infers from a schema into the type of a read-only
+ * document.
+ */
 
 /**
  * `T` as read-only data with only its named keys. A loose schema allows any other key, and with

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The list of the kinds of probes that the server sends, and what a row says about each.
+ * Lists the kinds of probes that the server sends, and defines the row that describes each kind.
  *
  * Each kind has its row in a folder `src/steering/plugins/probe-*`. Rows contain schemas, which the prober and
  * the console must not load. So `npm run gen` copies their plain facts to gen/probe-facts.ts. It reads this
@@ -22,17 +22,17 @@ export const sentKinds = [
 export type SentKind = (typeof sentKinds)[number];
 
 export interface KindRow {
-  /** Its name in the form of the console. Without one, such probes are written as text. */
+  /** The name of the kind in the console's form. Without one, such probes are edited as text. */
   readonly label?: string;
   /** The default port; if not given, 443 with TLS, else 80. With 0 the kind has no key `port`. */
   readonly port?: number;
   /** Its connections use TLS, and it has `host`, `sni`, `verify` and `ca`. */
   readonly usesTls?: true;
-  /** It has `host`, the keys for headers, and those of a request of this protocol. */
+  /** It has `host`, the keys for headers, and the keys of a request in this protocol. */
   readonly requests?: "http" | "grpc";
-  /** The keys that it has for a request and an answer in plain bytes. */
+  /** Its keys for a request and a response in plain bytes. */
   readonly dialogue?: readonly ("send" | "sendHex" | "expect" | "expectHex")[];
-  /** Of each list, one key must be written. */
+  /** From each of these lists, one key must be given. */
   readonly needs?: readonly (readonly string[])[];
   /** The same request with or without TLS. It is suggested if port 80 or 443 does not fit. */
   readonly twin?: SentKind;

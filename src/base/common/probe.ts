@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The kinds and the settings of probes. They are here because src/steering/resource decodes them and src/steering/health
- * uses them, and neither folder imports the other.
+ * Defines the kinds and the settings of probes, the health checks of endpoints. They are here
+ * because src/steering/resource decodes them and src/steering/health uses them, and neither folder
+ * imports the other.
  */
 import { probeFacts } from "./gen/probe-facts.ts";
 import { type KindFacts, type SentKind, sentKinds } from "./probe-kinds.ts";
@@ -11,7 +12,7 @@ export type ProbeKind = (typeof probeKinds)[number];
 
 export type OutsideKind = Exclude<ProbeKind, SentKind>;
 
-// If the compiler misses a kind here, run `npm run gen`.
+// If the compiler reports a missing kind here, run `npm run gen`.
 const FACTS: Partial<Record<ProbeKind, KindFacts>> = probeFacts satisfies Record<
   SentKind,
   KindFacts
@@ -22,7 +23,7 @@ export function findKindFacts(kind: ProbeKind): KindFacts | undefined {
   return FACTS[kind];
 }
 
-/** The sent kinds that have a key which not every probe has. */
+/** Lists the sent kinds that accept this key. Keys that every probe has are not covered. */
 export function listKindsWith(key: string): readonly SentKind[] {
   return sentKinds.filter((kind) => FACTS[kind]!.keys.includes(key));
 }
@@ -32,7 +33,9 @@ export function isOutside(kind: ProbeKind): kind is OutsideKind {
   return kind === "push" || kind === "file" || kind === "command";
 }
 
-/** A file name without a folder: a revision of a cluster must not reach other programs. */
+/**
+ * A program is named without a folder, so that a cluster's revision cannot run arbitrary programs.
+ */
 export const PROGRAM_NAME = /^\w[\w.+-]{0,254}$/;
 
 /** Whether the probe speaks TLS. */
@@ -45,15 +48,18 @@ export function hasHeaders(kind: ProbeKind): boolean {
   return FACTS[kind]?.requests !== undefined;
 }
 
-/** Rounds in a row that turn a track up (`rise`) or down (`fall`). */
+/**
+ * How many rounds in a row must pass to mark a target up (`rise`), or fail to mark it down
+ * (`fall`).
+ */
 export interface Thresholds {
   readonly rise: number;
   readonly fall: number;
 }
 
 /**
- * How to ask. An optional setting is present only if it was written. The values of keys that a plug-in defines
- * are in the same object, and its row has their types.
+ * The settings of a probe. An optional setting is present only if the configuration gives it. The
+ * keys that a plug-in defines are in the same object, and the plug-in's row has their types.
  */
 export interface ProbeSettings extends Thresholds {
   readonly kind: ProbeKind;
@@ -71,9 +77,12 @@ export interface ProbeSettings extends Thresholds {
   /** By name in lower case, sorted. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly secrets?: readonly SecretHeader[];
-  /** Names of endpoints that get `secrets`, without final dot. `*.` stands for one or more labels. */
+  /**
+   * The names of the endpoints that get `secrets`, without the final dot. `*.` stands for one or
+   * more labels.
+   */
   readonly trustedHosts?: readonly string[];
-  /** Of one target: the probe has secrets, and this endpoint does not get them. */
+  /** Set for a single target: the probe has secrets, but this endpoint does not get them. */
   readonly withholdsSecrets?: true;
   /** Accepted status codes, inclusive ranges. */
   readonly statuses: readonly (readonly [number, number])[];
@@ -83,9 +92,9 @@ export interface ProbeSettings extends Thresholds {
   readonly expectHex?: string;
   /** TCP, TLS and UDP: the request in the same form, also if it was written as text. */
   readonly sendHex?: string;
-  /** gRPC: the service that is asked about; "" for the server as a whole. */
+  /** gRPC: the service to check; "" for the server as a whole. */
   readonly service: string;
-  /** TLS: whether the certificate must be right. */
+  /** TLS: whether the certificate is verified. */
   readonly verify: boolean;
   /** TLS: absolute path of the certificates that may sign it; "" for those of the system. */
   readonly ca: string;
@@ -99,7 +108,7 @@ export interface ProbeSettings extends Thresholds {
   /** The file of verdicts. Unlike `path`, `written` is the same on all servers of a cluster. */
   readonly file?: { readonly path: string; readonly written: string };
   readonly maxAgeSecs?: number;
-  /** The status without a verdict; not given: unknown. */
+  /** The status while there is no verdict. The default is unknown. */
   readonly otherwise?: "unknown" | "up" | "down";
   /** The name of a program in `node.commands`, and its arguments. */
   readonly command?: readonly string[];
@@ -128,11 +137,14 @@ export type EndpointProbe = Partial<
 export interface ProbeChoice {
   /** Ids. Those of an endpoint replace those of its pool. */
   readonly probes?: readonly string[];
-  /** So many of them must be up; not given: all. */
+  /** How many of them must be up. The default is all. */
   readonly probesUpMin?: number;
 }
 
-/** The probes of an endpoint. The number of a pool is about the list of the pool only. */
+/**
+ * Returns the probes that apply to an endpoint. The pool's `probesUpMin` applies only if the
+ * endpoint uses the pool's list.
+ */
 export function probeChoiceOf(
   pool: ProbeChoice,
   endpoint: ProbeChoice,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Turns an error of the operating system into words for people.
+ * Turns an error of the operating system into a text for the operator, and recognises errors that
+ * are worth a retry.
  *
  * The original messages (`EISDIR: illegal operation on a directory, rename 'a' -> 'b'`) name system
  * calls and codes, which do not help the author of a zone. The file name is reported separately
@@ -31,7 +32,10 @@ const REASONS: Readonly<Record<string, string>> = {
   EROFS: "the file system is read-only",
 };
 
-/** `ENOENT` and its like in words; the error's own message for what is not known. */
+/**
+ * Describes a code such as `ENOENT` in words. For an unknown code it returns the error's own
+ * message.
+ */
 export function reasonOf(error: unknown): string {
   const { code = "", message } = (error ?? {}) as { code?: unknown; message?: string };
   // rmSync gives no code for a read-only file system, only the words of the C library.
@@ -54,16 +58,16 @@ export function explainListenFailure(error: unknown, port: number): string {
   }
 }
 
-/** From a transient failure to the next attempt. */
+/** The delay between a transient failure and the next attempt. */
 export const TRANSIENT_RETRY_MS = 2000;
 const TRANSIENT_CODES: ReadonlySet<unknown> = new Set(["EMFILE", "ENFILE", "ENOMEM", "EIO"]);
-/** Libraries report the code, and this program the words. */
-const TRANSIENT = ["EMFILE", "ENFILE", "ENOMEM", REASONS["EMFILE"]!, REASONS["EIO"]!];
+/** The texts of transient failures. Libraries report the code, and this program its own words. */
+const TRANSIENT_TEXTS = ["EMFILE", "ENFILE", "ENOMEM", REASONS["EMFILE"]!, REASONS["EIO"]!];
 
-/** Whether a failure with this code of the system can pass without any change of the file. */
+/** Whether a failure with this system code may go away without any change of the file. */
 export const isTransientCode = (code: unknown): boolean => TRANSIENT_CODES.has(code);
 
 /** The same for the detail of a finding, which keeps the words of `reasonOf`, but not the code. */
 export function isTransient(reason: string): boolean {
-  return TRANSIENT.some((words) => reason.includes(words));
+  return TRANSIENT_TEXTS.some((words) => reason.includes(words));
 }

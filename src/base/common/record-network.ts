@@ -1,19 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Names of the networks that dynamic records have in a shared map, and of their regions. Earlier releases refuse a map
- * with a key that they do not know, so the name is what marks such a network.
+ * Names the networks that octoDNS dynamic records add to a shared map, and the regions of these
+ * networks. Such a network is marked by a prefix of its name, because earlier releases would refuse
+ * a map with a new key.
  */
 
 const MARK = "octodns-";
 
-/** `octodns-192.0.2.0-24`, or `octodns-2001.db8..-32`. */
+/** Turns a prefix into a name such as `octodns-192.0.2.0-24` or `octodns-2001.db8..-32`. */
 export const nameRecordNetwork = (prefix: string): string =>
   MARK + prefix.replaceAll(":", ".").replace("/", "-");
 
 export const isRecordRegion = (region: string): boolean => region.startsWith(`net/${MARK}`);
 
-/** For a network with clients in several places: `net/octodns-192.0.0.0-8 EU/DE`. */
+/**
+ * A network with clients in several places has a region for each, such as `net/octodns-192.0.0.0-8
+ * EU/DE`.
+ */
 export const namePlacedRegion = (network: string, place: string): string => `${network} ${place}`;
 
-/** The name by which a policy means the region of a network. The id of a network has no blank. */
+/**
+ * Removes the place, which leaves the name that a policy uses. The id of a network contains no
+ * space.
+ */
 export const stripPlace = (region: string): string => region.split(" ", 1)[0]!;

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Results that are computed once. */
+/** Helpers for memoisation: results that are computed once and then cached. */
 
 interface Cache<K, V> {
   get(key: K): V | undefined;
   set(key: K, value: V): unknown;
 }
 
-/** The value of `key` in a Map or WeakMap. `compute` gives a missing one. */
+/** Returns the value of `key` in a Map or WeakMap. A missing one is computed and stored. */
 export function getOrCompute<K, V>(cache: Cache<K, V>, key: K, compute: (key: K) => NoInfer<V>): V {
   const known = cache.get(key);
   if (known !== undefined) return known;
@@ -16,7 +16,7 @@ export function getOrCompute<K, V>(cache: Cache<K, V>, key: K, compute: (key: K)
   return value;
 }
 
-/** Makes a value once for each object, and keeps it as long as the object lives. */
+/** Memoises a function of one object. A result is kept as long as that object lives. */
 export function remembered<K extends object, V>(make: (key: K) => V): (key: K) => V {
   const known = new WeakMap<K, V>();
   return (key) => getOrCompute(known, key, make);
@@ -24,7 +24,7 @@ export function remembered<K extends object, V>(make: (key: K) => V): (key: K) =
 
 const indices = new WeakMap<object, ReadonlyMap<string, unknown>>();
 
-/** The rows of a list that never changes, by their ids. */
+/** Returns the rows of a list by their ids. The index is cached, so the list must never change. */
 export function indexById<T extends { readonly id: string }>(
   rows: readonly T[],
 ): ReadonlyMap<string, T> {

@@ -17,7 +17,7 @@ interface TcpSocket extends Stream {
   resetAndDestroy(): unknown;
 }
 
-/** `outer` is the stream that writes to the socket, such as TLS. It sends the FIN by itself. */
+/** `outer` is the stream that writes to the socket, such as TLS. It sends the FIN itself. */
 export function resetSocket(socket: TcpSocket, outer: Stream = socket): void {
   // A reset would wait until the connection is made.
   if (socket.connecting || isSendingFin(socket) || isSendingFin(outer)) socket.destroy();

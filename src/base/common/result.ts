@@ -5,7 +5,7 @@
  */
 import type { Fault } from "./faults.ts";
 
-/** `value` is null exactly when at least one fault is an error; warnings may stand beside a value. */
+/** `value` is null exactly when at least one fault is an error. A value may come with warnings. */
 export interface Result<T> {
   readonly value: T | null;
   readonly faults: readonly Fault[];

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Divides `count` items into `runs` of neighbours, whose lengths differ by at most one. */
+/**
+ * Index arithmetic for dividing a list of `count` items into `runs` consecutive parts (runs), whose
+ * lengths differ by at most one. For example, 10 items in 3 runs give 0-3, 4-6 and 7-9.
+ */
 
 /** The run that item `i` belongs to. */
 export function runOf(i: number, count: number, runs: number): number {
   return Math.floor((i * runs) / count);
 }
 
-/** The first item of `run`; that of the next run is where it ends. */
+/** The index of the first item of `run`. The run ends where the next one starts. */
 export function runStart(run: number, count: number, runs: number): number {
   return Math.ceil((run * count) / runs);
 }

@@ -5,15 +5,20 @@
  */
 import { remembered } from "./remembered.ts";
 
-/** Keys named `except` or `also` are passed over, wherever they stand; a key without a value is none. */
+/**
+ * Deep equality. Keys named `except` or `also` are ignored at every depth. A key whose value is
+ * undefined counts as absent.
+ */
 export function sameValue(a: unknown, b: unknown, except?: string, also?: string): boolean {
   if (a === b) return true;
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
+
   if (Array.isArray(a) || Array.isArray(b)) {
     if (!Array.isArray(a) || !Array.isArray(b) || a.length !== b.length) return false;
     for (let i = 0; i < a.length; i += 1) if (!sameValue(a[i], b[i], except, also)) return false;
     return true;
   }
+
   const [left, right] = [a as Record<string, unknown>, b as Record<string, unknown>];
   for (const key in left) {
     if (key !== except && key !== also && !sameValue(left[key], right[key], except, also))
@@ -28,7 +33,10 @@ export function sameValue(a: unknown, b: unknown, except?: string, also?: string
 
 const compareOnce = remembered((a: object) => remembered((b: object) => sameValue(a, b)));
 
-/** For lists of large values that never change and are compared often, such as the pools of each policy. */
+/**
+ * Compares lists of large, immutable values, such as the pools of each policy. The result for each
+ * pair of values is cached.
+ */
 export function sameLargeValues(a: readonly object[], b: readonly object[]): boolean {
   return (
     a.length === b.length && a.every((value, i) => value === b[i] || compareOnce(value)(b[i]!))

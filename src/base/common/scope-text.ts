@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Words for the client subnet scope of an answer, and for the caches that ignore it. */
+/**
+ * Texts for the operator on the scope of an answer (the prefix length in its EDNS Client Subnet
+ * option): why it has that length, and a warning about resolvers that ignore it.
+ */
 
 const CAUSES: Readonly<Record<string, string>> = {
   map: "the network in the map",

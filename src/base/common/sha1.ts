@@ -2,9 +2,9 @@
 /**
  * SHA-1, only for the owners of NSEC3 records (RFC 5155 §11): it protects no secret.
  *
- * Why our own: both kernels use it in the middle of a query, where they may not allocate memory or
- * call a module of the runtime, and their results must agree. Twin: native/src/kernel/sha1.cc. FIPS 180-4
- * §6.1.
+ * Both kernels need it while they answer a query, where they may not allocate memory or call a
+ * module of the runtime, and their results must agree. So it is implemented here, after FIPS 180-4
+ * §6.1. Twin: native/src/kernel/sha1.cc.
  */
 
 /** Octets of a digest. */
@@ -15,7 +15,7 @@ const schedule = new Int32Array(80);
 const state = new Int32Array(5);
 const block = new Uint8Array(BLOCK_SIZE);
 
-/** The digest of octets[at, at + size), written to `out` at `to`; both may be one memory. */
+/** Writes the digest of octets[at, at + size) to `out` at `to`. Input and output may overlap. */
 export function sha1(
   octets: Uint8Array,
   at: number,
@@ -28,8 +28,11 @@ export function sha1(
   state[2] = 0x98badcfe;
   state[3] = 0x10325476;
   state[4] = 0xc3d2e1f0;
+
   let done = 0;
   for (; done + BLOCK_SIZE <= size; done += BLOCK_SIZE) compress(octets, at + done);
+
+  // Pad the last block with a one bit, zeros, and the length in bits.
   const rest = size - done;
   for (let i = 0; i < rest; i += 1) block[i] = octets[at + done + i]!;
   block[rest] = 0x80;
@@ -38,10 +41,12 @@ export function sha1(
     compress(block, 0);
     block.fill(0);
   }
+
   // Sizes here are far below 2^29 octets: one word of bits is enough.
   const bits = size * 8;
   for (let i = 0; i < 4; i += 1) block[60 + i] = bits >>> (24 - 8 * i);
   compress(block, 0);
+
   for (let i = 0; i < SHA1_SIZE; i += 1) out[to + i] = state[i >> 2]! >>> (24 - 8 * (i & 3));
 }
 
@@ -58,6 +63,7 @@ function compress(octets: Uint8Array, at: number): void {
   for (let i = 16; i < 80; i += 1) {
     w[i] = rotate(w[i - 3]! ^ w[i - 8]! ^ w[i - 14]! ^ w[i - 16]!, 1);
   }
+
   let a = state[0]!;
   let b = state[1]!;
   let c = state[2]!;
@@ -80,6 +86,7 @@ function compress(octets: Uint8Array, at: number): void {
     b = a;
     a = next;
   }
+
   state[0] = state[0]! + a;
   state[1] = state[1]! + b;
   state[2] = state[2]! + c;

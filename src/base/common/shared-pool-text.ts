@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a new name takes over with the pool of another, for the command line and the console. */
+/**
+ * Describes what a new steered name inherits when it uses the pool of an existing name. The command
+ * line and the console share this text.
+ */
 
 export function describeSharedPool(pool: string, copiedPolicy: string | undefined): string {
   const settings =

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lists that are sorted by a key, and the changes between two versions of one.
+ * Immutable lists that are sorted by a key, with functions to find and to apply the changes between
+ * two versions.
  *
- * After a small edit the new list has the same objects as the old one, but for a few. These are found
- * by comparing references, which takes a fraction of a millisecond for ten thousand rows.
+ * After a small edit, the new list has nearly the same objects as the old one. The few others are
+ * found by comparing references, which takes a fraction of a millisecond for ten thousand rows.
  *
  * A long list that changes often is kept in pages. Its versions share all pages that a change has not
  * touched, so neither the change nor the comparison looks at the other rows.
@@ -21,7 +22,7 @@ export interface SortedList<T> extends Iterable<T> {
 export interface ListChanges<T> {
   /** Keys that the new list lacks, in the order of the old one. */
   readonly removed: readonly string[];
-  /** Rows that are new, or other objects than before. Their content may be the same. */
+  /** Rows that are new, or are different objects than before, even if their content is the same. */
   readonly put: readonly T[];
 }
 
@@ -49,19 +50,24 @@ function pagesOf<T>(list: SortedList<T>): readonly Page<T>[] {
   return list instanceof PagedList ? list.pages : [list as Page<T>];
 }
 
-/** For lists that are not sorted, `put` may also have rows that have only moved. */
+/**
+ * Finds the changes from `before` to `after`. For lists that are not sorted, `put` may also have
+ * rows that have only moved.
+ */
 export function changesOf<T>(
   before: SortedList<T>,
   after: SortedList<T>,
   keyOf: KeyOf<T>,
 ): ListChanges<T> {
   if (before.length === 0 && Array.isArray(after)) return { removed: [], put: after };
-  const left: string[] = [];
+
+  const missingKeys: string[] = [];
   const put: T[] = [];
-  const [olds, rows] = before === after ? [[], []] : unshared(pagesOf(before), pagesOf(after));
-  for (let i = 0, j = 0; i < olds.length || j < rows.length; ) {
-    const old = olds[i];
-    const row = rows[j];
+  const [oldRows, newRows] =
+    before === after ? [[], []] : listUnsharedRows(pagesOf(before), pagesOf(after));
+  for (let i = 0, j = 0; i < oldRows.length || j < newRows.length; ) {
+    const old = oldRows[i];
+    const row = newRows[j];
     if (old === row) {
       i += 1;
       j += 1;
@@ -70,12 +76,13 @@ export function changesOf<T>(
       put.push(row);
       j += 1;
     } else {
-      left.push(keyOf(old!));
+      missingKeys.push(keyOf(old!));
       i += 1;
     }
   }
-  const moved = new Set(left.length === 0 ? [] : put.map(keyOf));
-  return { removed: left.filter((key) => !moved.has(key)), put };
+
+  const moved = new Set(missingKeys.length === 0 ? [] : put.map(keyOf));
+  return { removed: missingKeys.filter((key) => !moved.has(key)), put };
 }
 
 /** For each row of `after`: the index of the same object in `before`, or -1. A row that has moved may count as new. */
@@ -84,34 +91,38 @@ export function alignRows<T>(
   after: readonly T[],
   keyOf: KeyOf<T>,
 ): Int32Array {
-  const places = new Int32Array(after.length).fill(-1);
+  const oldIndexes = new Int32Array(after.length).fill(-1);
   for (let i = 0, j = 0; i < before.length && j < after.length; ) {
-    if (before[i] === after[j]) places[j++] = i++;
+    if (before[i] === after[j]) oldIndexes[j++] = i++;
     else if (keyOf(after[j]!) <= keyOf(before[i]!)) j += 1;
     else i += 1;
   }
-  return places;
+  return oldIndexes;
 }
 
 /** For each of two lists, the rows of the pages that the other one lacks. */
-function unshared<T>(a: readonly Page<T>[], b: readonly Page<T>[]): [Page<T>, Page<T>] {
+function listUnsharedRows<T>(a: readonly Page<T>[], b: readonly Page<T>[]): [Page<T>, Page<T>] {
   // Most changes touch one page, which is found without a set.
   const count = Math.min(a.length, b.length);
   let first = 0;
   while (first < count && a[first] === b[first]) first += 1;
   let last = 0;
   while (first + last < count && a[a.length - 1 - last] === b[b.length - 1 - last]) last += 1;
-  const [ofA, ofB] = [a.slice(first, a.length - last), b.slice(first, b.length - last)];
-  return [rowsOnlyIn(ofA, new Set(ofB)), rowsOnlyIn(ofB, new Set(ofA))];
+
+  const [middleOfA, middleOfB] = [a.slice(first, a.length - last), b.slice(first, b.length - last)];
+  return [rowsOnlyIn(middleOfA, new Set(middleOfB)), rowsOnlyIn(middleOfB, new Set(middleOfA))];
 }
 
 function rowsOnlyIn<T>(pages: readonly Page<T>[], others: ReadonlySet<Page<T>>): Page<T> {
-  const own = pages.filter((page) => !others.has(page));
+  const exclusive = pages.filter((page) => !others.has(page));
   // Many times quicker than flat().
-  return own.length === 1 ? own[0]! : ([] as T[]).concat(...own);
+  return exclusive.length === 1 ? exclusive[0]! : ([] as T[]).concat(...exclusive);
 }
 
-/** The list after the changes, in pages if it is long; the same list if there are none. */
+/**
+ * Returns the list with the changes applied, in pages if it is long. Without any change it returns
+ * the same list.
+ */
 export function withChanges<T>(
   list: SortedList<T>,
   changes: ListChanges<T>,
@@ -119,18 +130,22 @@ export function withChanges<T>(
 ): SortedList<T> {
   const { put } = changes;
   if (list.length === 0 && put.length > PAGE_ROWS_MAX && isAscending(put, keyOf))
-    return new PagedList(cut(put));
+    return new PagedList(splitPage(put));
+
   const pages = pagesOf(list);
   const next = [...pages];
   let isSame = true;
-  const byPage = Map.groupBy(editsOf(changes, keyOf), ([key]) => pageOf(pages, key, keyOf));
-  // From the end, so that the pages before keep their places.
-  for (const [at, edits] of [...byPage].reverse()) {
-    const page = edited(pages[at]!, edits, keyOf);
-    if (page === pages[at]) continue;
-    next.splice(at, 1, ...cut(page));
+  const byPage = Map.groupBy(toSortedEdits(changes, keyOf), ([key]) =>
+    findPageIndex(pages, key, keyOf),
+  );
+  // The pages are replaced from the end, so that the indexes of earlier ones stay valid.
+  for (const [pageIndex, edits] of [...byPage].reverse()) {
+    const page = applyEdits(pages[pageIndex]!, edits, keyOf);
+    if (page === pages[pageIndex]) continue;
+    next.splice(pageIndex, 1, ...splitPage(page));
     isSame = false;
   }
+
   if (isSame) return list;
   return next.length > 1 ? new PagedList(next) : (next[0] ?? []);
 }
@@ -139,48 +154,51 @@ function isAscending<T>(rows: readonly T[], keyOf: KeyOf<T>): boolean {
   return rows.every((row, i) => i === 0 || keyOf(rows[i - 1]!) < keyOf(row));
 }
 
-/** The same for a list that has to stay an array. It is copied as a whole. */
+/** Like `withChanges`, for a list that must stay an array. It is copied as a whole. */
 export function arrayWithChanges<T>(
   list: readonly T[],
   changes: ListChanges<T>,
   keyOf: KeyOf<T>,
 ): readonly T[] {
-  return edited(list, editsOf(changes, keyOf), keyOf);
+  return applyEdits(list, toSortedEdits(changes, keyOf), keyOf);
 }
 
-/** Without a row the key is removed. */
+/** An undefined row removes the key. */
 type Edit<T> = readonly [key: string, row: T | undefined];
 
-/** In the order of their keys. */
-function editsOf<T>({ removed, put }: ListChanges<T>, keyOf: KeyOf<T>): Edit<T>[] {
+/** Converts changes to edits, sorted by key. */
+function toSortedEdits<T>({ removed, put }: ListChanges<T>, keyOf: KeyOf<T>): Edit<T>[] {
   const wanted = new Map<string, T | undefined>(removed.map((key) => [key, undefined]));
   for (const row of put) wanted.set(keyOf(row), row);
   return [...wanted].sort((a, b) => (a[0] < b[0] ? -1 : 1));
 }
 
-/** The same page if the edits change nothing. */
-function edited<T>(page: Page<T>, edits: readonly Edit<T>[], keyOf: KeyOf<T>): Page<T> {
+/** Applies sorted edits to a page. Returns the same page if they change nothing. */
+function applyEdits<T>(page: Page<T>, edits: readonly Edit<T>[], keyOf: KeyOf<T>): Page<T> {
   const next: T[] = [];
   let from = 0;
   for (const [key, row] of edits) {
-    const at = placeOf(page, key, keyOf);
-    const old = at < page.length && keyOf(page[at]!) === key ? page[at] : undefined;
+    const index = placeOf(page, key, keyOf);
+    const old = index < page.length && keyOf(page[index]!) === key ? page[index] : undefined;
     if (old === row) continue;
-    while (from < at) next.push(page[from++]!);
+    while (from < index) next.push(page[from++]!);
     if (row !== undefined) next.push(row);
     if (old !== undefined) from += 1;
   }
   return from + next.length === 0 ? page : next.concat(page.slice(from));
 }
 
-function cut<T>(page: Page<T>): Page<T>[] {
+function splitPage<T>(page: Page<T>): Page<T>[] {
   if (page.length <= PAGE_ROWS_MAX) return page.length === 0 ? [] : [page];
   const count = Math.floor(page.length / (PAGE_ROWS_MAX / 2));
   const startOf = (i: number): number => Math.floor((i * page.length) / count);
   return Array.from({ length: count }, (_, i) => page.slice(startOf(i), startOf(i + 1)));
 }
 
-/** Gives the rows that pass `test`, of one version of a list after the other. Only new rows are tested. */
+/**
+ * Returns a function that filters successive versions of a list, and gives the passing rows by key.
+ * It tests only the rows that have changed since its last call.
+ */
 export function createFilter<T>(
   keyOf: KeyOf<T>,
   test: (row: T) => boolean,
@@ -201,12 +219,18 @@ export function createFilter<T>(
 
 /** Rows with the same description. */
 export interface Kind<T> {
-  /** It may have left the list since, so only what is described may be read. */
+  /**
+   * One such row. It may have left the list since, so read only the fields that its description
+   * covers.
+   */
   readonly sample: T;
   readonly count: number;
 }
 
-/** Counts the kinds of rows, of one version of a list after the other. Only rows that come or go are described. */
+/**
+ * Returns a function that counts the kinds of rows in successive versions of a list. It describes
+ * only the rows that were added or removed since its last call.
+ */
 export function createKindCounter<T>(
   keyOf: KeyOf<T>,
   describe: (row: T) => string,
@@ -221,12 +245,12 @@ export function createKindCounter<T>(
 
   let before: readonly T[] = [];
   return (list) => {
-    const places = alignRows(before, list, keyOf);
+    const oldIndexes = alignRows(before, list, keyOf);
     let next = 0;
     for (let i = 0; i < list.length; i += 1) {
-      const place = places[i]!;
-      if (place < 0) add(list[i]!, 1);
-      for (; next <= place; next += 1) if (next < place) add(before[next]!, -1);
+      const oldIndex = oldIndexes[i]!;
+      if (oldIndex < 0) add(list[i]!, 1);
+      for (; next <= oldIndex; next += 1) if (next < oldIndex) add(before[next]!, -1);
     }
     for (; next < before.length; next += 1) add(before[next]!, -1);
 
@@ -235,7 +259,10 @@ export function createKindCounter<T>(
   };
 }
 
-/** Gives what `select` finds in each page of a list. A page that versions share is searched once. */
+/**
+ * Returns a function that runs `select` on each page of a list, and joins the results. A page that
+ * versions share is searched only once.
+ */
 export function createPageSearch<T, Found>(
   select: (rows: readonly T[]) => readonly Found[],
 ): (list: SortedList<T>) => Found[] {
@@ -245,7 +272,7 @@ export function createPageSearch<T, Found>(
 
 export function findRow<T>(list: SortedList<T>, key: string, keyOf: KeyOf<T>): T | undefined {
   const pages = pagesOf(list);
-  const page = pages[pageOf(pages, key, keyOf)]!;
+  const page = pages[findPageIndex(pages, key, keyOf)]!;
   const row = page[placeOf(page, key, keyOf)];
   return row !== undefined && keyOf(row) === key ? row : undefined;
 }
@@ -253,15 +280,15 @@ export function findRow<T>(list: SortedList<T>, key: string, keyOf: KeyOf<T>): T
 /** The rows whose keys are greater than `key`. */
 export function* rowsAfter<T>(list: SortedList<T>, key: string, keyOf: KeyOf<T>): Generator<T> {
   const pages = pagesOf(list);
-  for (const page of pages.slice(pageOf(pages, key, keyOf))) {
-    for (let at = placeOf(page, key, keyOf); at < page.length; at += 1) {
-      if (keyOf(page[at]!) !== key) yield page[at]!;
+  for (const page of pages.slice(findPageIndex(pages, key, keyOf))) {
+    for (let index = placeOf(page, key, keyOf); index < page.length; index += 1) {
+      if (keyOf(page[index]!) !== key) yield page[index]!;
     }
   }
 }
 
-/** Index of the page that a key belongs into. */
-function pageOf<T>(pages: readonly Page<T>[], key: string, keyOf: KeyOf<T>): number {
+/** Returns the index of the page in which a key belongs. */
+function findPageIndex<T>(pages: readonly Page<T>[], key: string, keyOf: KeyOf<T>): number {
   if (pages.length === 1) return 0;
   const lastKeyOf = (page: Page<T>): string => keyOf(page[page.length - 1]!);
   return Math.min(pages.length - 1, placeOf(pages, key, lastKeyOf));

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A map that never changes, in the order of its keys. A change makes a new version, which shares all other pages with
- * the old one (sorted-list.ts). So a change, and the comparison of two versions, cost the same for any size.
+ * An immutable map in the order of its keys. A change creates a new version, which shares all
+ * untouched pages with the old one (sorted-list.ts). So a change, or the comparison of two
+ * versions, reads only the rows of the changed pages.
  *
- * Any two maps can be compared. A cache that follows `changesSince` is therefore right whatever version it saw last,
- * such as that of a refused change.
+ * Any two maps can be compared. A cache that is updated with `changesSince` is therefore correct
+ * whichever version it saw last, even that of a refused change.
  */
 import { changesOf, findRow, rowsAfter, type SortedList, withChanges } from "./sorted-list.ts";
 
@@ -38,7 +39,10 @@ export class SortedMap<T> implements ReadonlyMap<string, T> {
     return this.get(key) !== undefined;
   }
 
-  /** The same map if it has these very values already. The last change of a key counts. */
+  /**
+   * Returns the map with the changes applied, or this map if it has these very values already. If a
+   * key is changed twice, the last change wins.
+   */
   with(changes: Iterable<MapChange<T>>): SortedMap<T> {
     const removed: string[] = [];
     const put: Entry<T>[] = [];
@@ -51,7 +55,7 @@ export class SortedMap<T> implements ReadonlyMap<string, T> {
     return list === this.list ? this : new SortedMap(list);
   }
 
-  /** What makes this map of `before`. Values are compared by identity. */
+  /** Returns the changes that turn `before` into this map. Values are compared by identity. */
   changesSince(before: SortedMap<T>): MapChange<T>[] {
     const { removed, put } = changesOf(before.list, this.list, keyOfEntry);
     return [

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Names of resources of a staged revision, which stand beside those of the same name in force:
- * `www-eu~12` is pool `www-eu` as revision 12 has it. Ids of the configuration contain no `~`.
+ * Builds and parses the ids of the resources of a staged revision, that is, one that is being
+ * rolled out. They exist beside the resources in force, so they get a suffix: `www-eu~12` is the
+ * pool `www-eu` of revision 12. Ids of the configuration contain no `~`.
  */
 
 const MARK = "~";
@@ -10,7 +11,10 @@ export function stagedId(id: string, revision: number): string {
   return `${id}${MARK}${revision}`;
 }
 
-/** The id in the configuration, of `pool~12` and of `pool~12/endpoint` too; others stay as they are. */
+/**
+ * Removes the suffix from an id such as `pool~12` or `pool~12/endpoint`. Other ids are returned
+ * unchanged.
+ */
 export function plainId(id: string): string {
   return id.includes(MARK) ? id.replace(/~\d+(?=\/|$)/g, "") : id;
 }

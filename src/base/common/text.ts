@@ -6,7 +6,10 @@
 
 export type Encoding = "utf-8" | "utf-16le" | "utf-16be";
 
-/** By the byte-order mark; without one, by the zeros in two ASCII characters at the beginning. */
+/**
+ * Detects the encoding by the byte-order mark. Without one, UTF-16 shows in the zero octets of two
+ * leading ASCII characters.
+ */
 export function encodingOf(octets: Uint8Array): Encoding {
   const [a = 0, b = 0, c = a, d = b] = octets;
   if (octets.length < 2) return "utf-8";
@@ -16,15 +19,15 @@ export function encodingOf(octets: Uint8Array): Encoding {
 }
 
 /**
- * The text without its mark. A lone carriage return becomes a newline, so that lines are the same for
- * all who count them; no character changes its place.
+ * Decodes a file, without its byte-order mark. A lone carriage return becomes a newline, so that
+ * all readers count lines alike. No character changes its offset.
  */
 export function textOf(octets: Uint8Array): string {
   const text = new TextDecoder(encodingOf(octets)).decode(octets);
   return text.includes("\r") ? text.replace(/\r(?!\n)/g, "\n") : text;
 }
 
-/** Whole groups only, with their padding. */
+/** Accepts only complete groups of four characters, with their padding. */
 export function isBase64(text: string): boolean {
   return /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/.test(text);
 }

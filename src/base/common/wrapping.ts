@@ -1,16 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Times in shared memory. They have 32 bits, so milliseconds wrap after 49.7 days, and microseconds after
- * 71.6 minutes. The compiler refuses `+`, `-` and `<` on them: only the functions here calculate.
+ * Arithmetic on the times in shared memory. They have 32 bits, so milliseconds wrap after 49.7
+ * days, and microseconds after 71.6 minutes. The compiler refuses `+`, `-` and `<` on their types,
+ * so all calculations use these functions.
  *
- * A time that is stored for a whole lap would look new. So its owner sweeps it before that
- * (docs/internals/wraps.md). Twin: native/src/wrapping.hh.
+ * A time that stays stored until the clock has wrapped would look recent. So the code that owns it
+ * must clear it before that (docs/internals/wraps.md). Twin: native/src/wrapping.hh.
  */
 
 declare const milliseconds: unique symbol;
 declare const microseconds: unique symbol;
 
-/** Always numbers at run time. A time of src/base/system/clock.ts may stand for one. */
+/**
+ * At run time these are always numbers; the symbol only forbids arithmetic. A time of
+ * src/base/system/clock.ts may be used as one.
+ */
 export type WrappedMs = number | typeof milliseconds;
 export type WrappedMicros = number | typeof microseconds;
 
@@ -24,7 +28,7 @@ export function elapsedMs(since: WrappedMs, now: WrappedMs): number {
   return ((now as number) - (since as number)) >>> 0;
 }
 
-/** Equal for all times in one step of 2^bits milliseconds. */
+/** Returns the number of the interval of 2^bits milliseconds that contains the time. */
 export function toStep(time: WrappedMs, bits: number): number {
   return (time as number) >>> bits;
 }
