@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Peer addresses as the runtime gives them (text) into the octets that the kernels read.
+ * Converts the addresses of peers from the text that Node.js gives into the octets that the kernels
+ * read. It also has the types of bound and listening addresses.
  *
- * Why not the strict reader of src/steering/geo/prefix.ts: this runs for every packet, on text that the
- * runtime itself made, and must not allocate. It trusts its input, which no operator can write.
+ * The strict parser of src/steering/geo/prefix.ts is not used, because this runs for every packet
+ * and must not allocate. It trusts its input, which comes from the runtime and never from an
+ * operator.
  */
 
 /**
- * Writes the address as 4 or 16 octets at `at` of `out`; gives its family, 4 or 6. An IPv4-mapped
- * IPv6 address stays IPv6: the kernel takes embedded addresses out itself. A zone (`%eth0`) ends it.
+ * Writes the address as 4 or 16 octets to `out` at `at`, and returns its family. An IPv4-mapped
+ * IPv6 address stays IPv6, because the kernel extracts embedded addresses itself. A zone index
+ * (`%eth0`) is ignored.
  */
 export function writeAddress(text: string, out: Uint8Array, at: number): 4 | 6 {
   const size = text.length;
@@ -23,6 +26,7 @@ export function writeAddress(text: string, out: Uint8Array, at: number): 4 | 6 {
     } else if (c >= 0x30 && c <= 0x39) value = value * 10 + c - 0x30;
     else return writeV6(text, out, at);
   }
+
   if (octet !== 3) return writeV6(text, out, at);
   out[at + 3] = value;
   return 4;
@@ -30,12 +34,15 @@ export function writeAddress(text: string, out: Uint8Array, at: number): 4 | 6 {
 
 function writeV6(text: string, out: Uint8Array, at: number): 6 {
   let octets = 0;
+  // The number of octets before `::`, or -1 without one.
   let gap = -1;
   let value = 0;
   let digits = 0;
   let groupStart = 0;
   const size = text.length;
+
   for (let i = 0; i <= size && octets < 16; i += 1) {
+    // The end of the text counts as `%`, which also ends an address.
     const c = i < size ? text.charCodeAt(i) : 0x25;
     if (c === 0x3a || c === 0x25) {
       if (digits > 0) {
@@ -49,7 +56,7 @@ function writeV6(text: string, out: Uint8Array, at: number): 6 {
       if (text.charCodeAt(i + 1) === 0x3a) gap = octets;
       groupStart = i + 1;
     } else if (c === 0x2e) {
-      writeAddress(tail(text, groupStart), out, at + octets);
+      writeAddress(sliceDottedQuad(text, groupStart), out, at + octets);
       octets += 4;
       break;
     } else {
@@ -57,18 +64,19 @@ function writeV6(text: string, out: Uint8Array, at: number): 6 {
       digits += 1;
     }
   }
-  if (gap >= 0) spread(out, at, gap, octets);
+
+  if (gap >= 0) expandGap(out, at, gap, octets);
   return 6;
 }
 
-/** The dotted end of a mixed form, without a zone. */
-function tail(text: string, from: number): string {
+/** Returns the dotted quad at the end of an IPv6 address, without the zone index. */
+function sliceDottedQuad(text: string, from: number): string {
   const zone = text.indexOf("%");
   return text.slice(from, zone < 0 ? undefined : zone);
 }
 
-/** Moves the groups behind `::` to the end and zeroes what it stood for. */
-function spread(out: Uint8Array, at: number, gap: number, octets: number): void {
+/** Moves the groups after `::` to the end, and fills the gap with zeros. */
+function expandGap(out: Uint8Array, at: number, gap: number, octets: number): void {
   const moved = octets - gap;
   out.copyWithin(at + 16 - moved, at + gap, at + octets);
   out.fill(0, at + gap, at + 16 - moved);
@@ -78,7 +86,7 @@ export function includesAddress(
   list: readonly BoundAddress[],
   { host, port }: BoundAddress,
 ): boolean {
-  return list.some((one) => one.host === host && one.port === port);
+  return list.some((bound) => bound.host === host && bound.port === port);
 }
 
 /** Whether it is a link-local address with its interface, such as `fe80::53%eth0`. */
@@ -97,8 +105,11 @@ export interface ListenAddress {
   readonly host: string;
   readonly port: number;
   readonly family: 4 | 6;
-  /** A socket that another process has bound there: it is taken over, and nothing is bound. */
+  /**
+   * A socket that another process has bound to this address. It is taken over instead of binding a
+   * new one.
+   */
   readonly descriptor?: number;
-  /** Of TLS and HTTPS: connections come from balancers, with a PROXY header. */
+  /** For TLS and HTTPS: connections come from load balancers, with a PROXY header. */
   readonly isProxied?: true;
 }

@@ -1,18 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Repeats a change that has met another one. */
+/**
+ * A retry loop with random, growing pauses, for a change that may conflict with concurrent ones.
+ * Use it as `for await (const _ of attempts({ count: 20 }))`, and leave the loop on success.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 
 const PAUSE_MS_MAX = 100;
 
 /**
- * Yields once for each attempt, until a limit is reached. The pauses between them are random and grow, so
- * writers that keep meeting each other spread out.
+ * Yields once for each attempt, until `count` attempts are made or `ms` have passed. The random
+ * pauses spread out writers that keep conflicting.
  */
 export async function* attempts({ count = Infinity, ms = Infinity }): AsyncGenerator<void> {
   const until = performance.now() + ms;
-  for (let made = 1; ; made += 1) {
+  for (let attempt = 1; ; attempt += 1) {
     yield;
-    if (made >= count || performance.now() >= until) return;
-    await pause(Math.random() * Math.min(2 ** made, PAUSE_MS_MAX));
+    if (attempt >= count || performance.now() >= until) return;
+    await pause(Math.random() * Math.min(2 ** attempt, PAUSE_MS_MAX));
   }
 }

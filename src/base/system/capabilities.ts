@@ -5,16 +5,20 @@
  * A service has them as ambient capabilities, which every child inherits (capabilities(7)). The server
  * cannot give these up, since the next version needs them in an upgrade. So setpriv(1) drops them in the child.
  *
- * Only CAP_NET_RAW is passed on, and only to probes: `ping` needs it, and no unit of ours grants it by itself.
+ * Only CAP_NET_RAW is passed on, and only to probes, because `ping` needs it. None of Azimuth's
+ * systemd units grants it by default.
  */
 import { existsSync, readFileSync } from "node:fs";
 
 const SETPRIV = ["/usr/bin/setpriv", "/bin/setpriv"];
 
-/** The number of capabilities(7). */
+/** Its number in capabilities(7). */
 export const CAP_NET_RAW = 13;
 
-/** What to start instead of `program`, so that it has at most those in `kept`. Throws if there are capabilities that cannot be dropped. */
+/**
+ * Returns the program and arguments to start instead, so that the child has at most the
+ * capabilities in `kept`. Throws if others cannot be dropped.
+ */
 export function dropCapabilities(
   program: string,
   args: readonly string[],

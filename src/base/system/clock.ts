@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Milliseconds of CLOCK_MONOTONIC. They never wrap here; shared memory keeps their low 32 bits
- * (src/base/common/wrapping.ts).
+ * The monotonic clock that all threads share, in milliseconds of CLOCK_MONOTONIC. The values never
+ * wrap here; shared memory keeps their low 32 bits (src/base/common/wrapping.ts).
  *
  * All readers share the buckets of the rate limiter, in both languages, so all must use the same
  * clock. `performance.now()` counts from the start of each thread. A restarted thread would be

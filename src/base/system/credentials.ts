@@ -20,7 +20,10 @@ export function findCredentialSource(path: string, keysFolder = KEYS_FOLDER): st
   return findInSubfolders(keysFolder, name) ?? join(keysFolder, name);
 }
 
-/** The file to read for `path`: the key file while systemd has made no copy, as for a stopped service. */
+/**
+ * Returns the file to read for `path`. That is the key file itself if systemd has made no copy, as
+ * while the service is stopped.
+ */
 export function locateCredential(path: string): string {
   if (!CREDENTIAL.test(path) || existsSync(path)) return path;
 

@@ -3,14 +3,20 @@
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-/** It needs no account. Its licence, CC BY 4.0, asks for the credit in THIRD-PARTY-NOTICES.txt. */
+/**
+ * This database needs no account. Its licence, CC BY 4.0, requires the credit in
+ * THIRD-PARTY-NOTICES.txt.
+ */
 const DATABASE = "@ip-location-db/geo-whois-asn-country-mmdb/geo-whois-asn-country.mmdb";
 
 export function defaultCountryFile(): string {
   return fileURLToPath(import.meta.resolve(DATABASE));
 }
 
-/** The database of this program in place of that of a removed installation; else `file`. */
+/**
+ * If `file` is the bundled database of an installation that was removed, returns that of this one.
+ * Otherwise returns `file`.
+ */
 export function movedCountryFile(file: string): string {
   return file.endsWith(`/${DATABASE}`) && !existsSync(file) ? defaultCountryFile() : file;
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The file descriptors of sockets that Node has opened, for a process that takes them over. Node
- * has no documented way to read them. If a version of Node changes the undocumented one, the result
- * is -1, and the socket is not handed over.
+ * Reads the file descriptors of sockets that Node.js has opened, so that a new process can take
+ * them over in an upgrade. Node.js has no documented way to do this. If a version changes the
+ * undocumented one, the result is -1, and the socket is not handed over.
  */
 import type { Socket } from "node:dgram";
 import type { Server, Socket as TcpSocket } from "node:net";

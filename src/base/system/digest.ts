@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** SHA-256 from the runtime's crypto library, which the shell passes to the core. */
+/**
+ * SHA-256 from the crypto library of Node.js. Pure code, which may not import that library, gets
+ * this function as an argument.
+ */
 import { hash } from "node:crypto";
 
 /** 32 octets. */

@@ -21,18 +21,18 @@ import { requireRoom } from "./budget/room.ts";
 import { locateCredential } from "./credentials.ts";
 
 /**
- * Octets of one file at most, and of a zone with all that it includes: beyond 2 GiB no text can
- * become a table, whose memory has less (TABLE_SIZE_MAX).
+ * The most octets of one file, and of a zone with all its includes. More than 2 GiB of text cannot
+ * fit into a table, whose memory is smaller (TABLE_SIZE_MAX).
  */
 export const FILE_SIZE_MAX = 0x7fff_ffff;
-/** One read call, octets. */
+/** The most octets of one read call. */
 const CHUNK_SIZE = 64 * 1024 * 1024;
 
 /** Why a file was not read. */
 export interface ReadFailure {
-  /** In words for people. */
+  /** The reason, worded for the operator. */
   readonly reason: string;
-  /** That of the system, such as ENOENT, if it was the system that refused. */
+  /** The code of the system, such as ENOENT, if a system call has failed. */
   readonly code?: string | undefined;
 }
 
@@ -41,51 +41,59 @@ const describeFailure = (error: unknown): ReadFailure => ({
   code: (error as NodeJS.ErrnoException).code,
 });
 
-/** As `tryReadRegular`, for a caller that only reports a failure. */
+/** Like `tryReadRegular`, but returns only the reason of a failure. */
 export function readRegular(...request: Parameters<typeof tryReadRegular>): Uint8Array | string {
   const read = tryReadRegular(...request);
   return "reason" in read ? read.reason : read;
 }
 
 /**
- * The octets of a regular file, or why there are none. `refuse` sees each part
- * of a large file, and where it stands, before the rest is read, and may say why that is not worth
- * it. `onOpen` gets what the file was before it was read.
+ * Reads a regular file, or returns why it cannot. `refuse` is called with each part of a large file
+ * and its offset, and can end the reading by returning a reason. `onOpen` gets the file's status
+ * before it is read.
  */
 export function tryReadRegular(
   file: string,
   sizeMax: number = FILE_SIZE_MAX,
   refuse: (part: Uint8Array, at: number) => string | null = () => null,
-  onOpen: (found: BigIntStats) => void = () => {},
+  onOpen: (stats: BigIntStats) => void = () => {},
 ): Uint8Array | ReadFailure {
   let fd: number;
   let size = 0;
   try {
-    fd = openRegular(file, (found) => {
-      size = Number(found.size);
-      onOpen(found);
+    fd = openRegular(file, (stats) => {
+      size = Number(stats.size);
+      onOpen(stats);
     });
   } catch (error) {
     return describeFailure(error);
   }
+
   try {
     if (size > sizeMax) return { reason: `it has ${size} bytes, but the maximum is ${sizeMax}` };
     requireRoom(size);
-    // One octet more than it had shows whether it has grown meanwhile.
+
+    // The buffer has one octet more than the file, which shows whether the file has grown
+    // meanwhile.
     let octets = new Uint8Array(size + 1);
-    let at = 0;
+    let offset = 0;
     for (;;) {
-      const room = Math.min(CHUNK_SIZE, octets.length - at);
-      const got = readSync(fd, octets, at, room, null);
-      if (got === 0) return octets.subarray(0, at);
-      const refusal = got < size ? refuse(octets.subarray(at, at + got), at) : null;
+      const room = Math.min(CHUNK_SIZE, octets.length - offset);
+      const readSize = readSync(fd, octets, offset, room, null);
+      if (readSize === 0) return octets.subarray(0, offset);
+
+      const refusal =
+        readSize < size ? refuse(octets.subarray(offset, offset + readSize), offset) : null;
       if (refusal !== null) return { reason: refusal };
-      at += got;
-      if (at > sizeMax) return { reason: `it has more than ${sizeMax} bytes` };
-      // A file with a size gives less than was asked for only at its end.
-      if (at === size && got < room) return octets.subarray(0, at);
-      if (at < octets.length) continue;
-      const larger = new Uint8Array(Math.min(sizeMax + 1, at * 2 + 4096));
+
+      offset += readSize;
+      if (offset > sizeMax) return { reason: `it has more than ${sizeMax} bytes` };
+      // A short read at the expected size is the end of the file, which saves another call.
+      if (offset === size && readSize < room) return octets.subarray(0, offset);
+      if (offset < octets.length) continue;
+
+      // The file has grown, or has reported no size.
+      const larger = new Uint8Array(Math.min(sizeMax + 1, offset * 2 + 4096));
       larger.set(octets);
       octets = larger;
     }
@@ -96,16 +104,16 @@ export function tryReadRegular(
   }
 }
 
-/** Opens a regular file for reading and never waits. Throws for everything else. */
-export function openRegular(file: string, onOpen: (found: BigIntStats) => void = () => {}): number {
+/** Opens a regular file for reading, without ever blocking. Throws for any other kind of file. */
+export function openRegular(file: string, onOpen: (stats: BigIntStats) => void = () => {}): number {
   const fd = openSync(locateCredential(file), constants.O_RDONLY | constants.O_NONBLOCK);
   try {
-    const found = fstatSync(fd, { bigint: true });
-    if (found.isFile()) {
-      onOpen(found);
+    const stats = fstatSync(fd, { bigint: true });
+    if (stats.isFile()) {
+      onOpen(stats);
       return fd;
     }
-    throw new Error(found.isDirectory() ? "a folder, not a file" : "a pipe or device, not a file");
+    throw new Error(stats.isDirectory() ? "a folder, not a file" : "a pipe or device, not a file");
   } catch (error) {
     closeSync(fd);
     throw error;
@@ -121,7 +129,7 @@ export function sizeOf(file: string): number {
   }
 }
 
-/** The first octets of a file. Those that cannot be read are zero. */
+/** Returns the first octets of a file. Those that cannot be read are zero. */
 export function readFileStart(path: string, size: number): Buffer {
   const start = Buffer.alloc(size);
   try {

@@ -9,9 +9,13 @@ import { mkdirSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { reasonOf } from "../common/reason.ts";
 
-/** `mode` is that of the last one alone. Throws an error with words for people if the folder is not there afterwards. */
+/**
+ * `mode` applies only to the last folder. Throws an error for the operator if the folder does not
+ * exist afterwards.
+ */
 export function makeFolder(path: string, mode = 0o777): void {
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) return;
+
   const parent = dirname(path);
   if (parent !== path) makeFolder(parent);
   try {

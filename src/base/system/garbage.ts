@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Frees the memory of a large job at once.
+ * Forces garbage collections, so that memory goes back to the system after the start and after
+ * large jobs. Most functions here choose a moment at which the collection delays no client.
  *
  * An idle thread never collects garbage, and the engine does not count the shared memory that its
  * handles keep alive. After a zone of a million records, an idle thread would keep 100 MiB. A
@@ -13,10 +14,16 @@ import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { isMemoryTight } from "./heap.ts";
 
-/** The engine's own function; `last-resort` repeats until nothing more is found, and returns free pages. */
+/**
+ * V8's `gc` function. `last-resort` repeats until nothing more is found, and returns free pages to
+ * the system.
+ */
 type Collect = (options: { type: "major"; flavor: "last-resort" | "regular" }) => void;
 
-/** `last-resort` takes four passes, and for a larger heap holds up its thread for seconds. Bytes. */
+/**
+ * Above this many bytes, `last-resort` is not used: its four passes would block the thread for
+ * seconds.
+ */
 const LARGE_HEAP_SIZE = 256 * 1024 * 1024;
 
 let collect: Collect | null = null;
@@ -29,53 +36,55 @@ export function collectGarbage(): void {
 }
 
 /**
- * The flag is taken back at once. While it is set, the engine rejects all cached code, even that of Node's own
- * modules, and each new thread has to compile them.
+ * Gets V8's `gc` function. The flag is cleared again at once: while it is set, V8 rejects all
+ * cached code, even that of Node's own modules, and each new thread has to compile them.
  */
 function obtainCollector(): Collect {
   setFlagsFromString("--expose-gc");
-  const found = runInNewContext("globalThis.gc") as Collect | undefined;
+  const collector = runInNewContext("globalThis.gc") as Collect | undefined;
   setFlagsFromString("--no-expose-gc");
 
-  // Flags are shared, so another thread may have taken it back too early.
-  return found ?? obtainCollector();
+  // Flags are shared, so another thread may have cleared this one too early.
+  return collector ?? obtainCollector();
 }
 
 /**
- * For threads that start after this call. The engine would mark their idle heaps again 8 s after each
- * collection, for up to 100 ms, and find nothing. On a shared processor that delays answers.
+ * Turns off V8's collections in idle threads that start after this call. V8 would mark their heaps
+ * again 8 s after each collection, for up to 100 ms, and find nothing. On a shared processor that
+ * delays answers.
  */
 export function stopIdleCollections(): void {
   setFlagsFromString("--no-memory-reducer");
 }
 
-let later: NodeJS.Timeout | null = null;
+let laterTimer: NodeJS.Timeout | null = null;
 
-/** The same after a while, once for all calls meanwhile. */
+/** Collects after a delay. Calls during the delay are ignored. */
 export function collectLater(afterMs: number, done: () => void = () => {}): void {
-  if (later !== null) return;
-  later = setTimeout(() => {
-    later = null;
+  if (laterTimer !== null) return;
+  laterTimer = setTimeout(() => {
+    laterTimer = null;
     collectGarbage();
     done();
   }, afterMs).unref();
 }
 
-/** By then a thread has begun what it needs, and commands that only try something out have ended. Milliseconds. */
+/** After this time a thread has finished starting, and short commands have ended. */
 const START_MS = 2500;
 
 /**
- * Gives back what the start of this thread left behind: modules that were read and compiled fill some
- * 8 MiB, which a thread with little to do would keep for good. That takes as long as ten thousand
- * answers, so a busy server does it later. Then `done` is called.
+ * Frees the garbage of this thread's start, and then calls `done`. Reading and compiling modules
+ * leaves some 8 MiB, which a thread with little to do would keep forever. The collection takes as
+ * long as ten thousand answers, so a busy server postpones it.
  */
 export function collectAfterStart(done: () => void = () => {}): void {
   setTimeout(collectWhenCalm, START_MS, done).unref();
 }
 
 /**
- * The same for a thread that must not be late. A collection waits for the engine's helpers, which have a low
- * priority. On a busy processor that takes seconds, also if other programs keep it busy.
+ * Like `collectAfterStart`, for a thread that must not be delayed. A collection waits for V8's
+ * helper threads, which have a low priority. On a busy processor that takes seconds, even if other
+ * programs cause the load.
  */
 export function collectAfterStartIfIdle(): void {
   const collectIfIdle = (): void =>
@@ -83,14 +92,15 @@ export function collectAfterStartIfIdle(): void {
   setTimeout(whenCalm, START_MS, collectIfIdle).unref();
 }
 
-/** Of the machine, for each processor. */
+/** The highest load average per processor at which the machine counts as idle. */
 const IDLE_LOAD = 0.5;
 
 const isMachineIdle = (): boolean => loadavg()[0]! <= IDLE_LOAD * availableParallelism();
 
 /**
- * The same for a thread whose clients would wait for the collection. It also needs a time in which
- * `countRequests` has not changed, so a thread that is never without requests keeps its garbage.
+ * Like `collectAfterStartIfIdle`, for a thread whose clients would wait for the collection. It also
+ * requires a period in which `countRequests` does not change, so a thread that always has requests
+ * keeps its garbage.
  */
 export function collectInPause(countRequests: () => number): void {
   const before = countRequests();
@@ -103,24 +113,28 @@ export function collectInPause(countRequests: () => number): void {
 
 let awaitingCalm: (() => void)[] = [];
 
-/** One collection for all calls until the process is calm, and the machine not overloaded. */
+/**
+ * Collects once the process is calm and the machine is not overloaded. All calls until then share
+ * that collection.
+ */
 export function collectWhenCalm(done: () => void): void {
   if (awaitingCalm.push(done) > 1) return;
   const collectForAll = (): void => {
-    const all = awaitingCalm;
+    const callbacks = awaitingCalm;
     awaitingCalm = [];
     collectGarbage();
-    for (const one of all) one();
+    for (const callback of callbacks) callback();
   };
   afterOverload(() => whenCalm(collectForAll));
 }
 
-/** How often an overloaded machine is looked at, and how long it may delay a collection. Milliseconds. */
+/** How often an overloaded machine is checked, and for how long it may delay a collection. */
 const OVERLOAD_MS = { step: 10_000, max: 180_000 } as const;
 
 /**
- * The collections after a start cost a fifth as much as the start, and on an overloaded machine they hold up
- * their threads for seconds. The delay is limited, since such a machine may need the memory too.
+ * Calls `work` once the machine is not overloaded. The collections after a start cost a fifth as
+ * much as the start, and on an overloaded machine they block their threads for seconds. The delay
+ * is limited, because such a machine may need the memory too.
  */
 function afterOverload(work: () => void, waitedMs = 0): void {
   // The load is that of the whole machine, also in a container.
@@ -129,9 +143,9 @@ function afterOverload(work: () => void, waitedMs = 0): void {
   else setTimeout(afterOverload, OVERLOAD_MS.step, work, waitedMs + OVERLOAD_MS.step).unref();
 }
 
-/** How long the load is watched: at first, and at most. Milliseconds. */
+/** The period over which the processor use is measured: at first, and at most. */
 const WATCH_MS = { min: 500, max: 4000 } as const;
-/** Part of its processors that a calm process uses at most. */
+/** The largest share of its processors that a calm process uses. */
 const CALM_RATIO = 0.3;
 
 /** Calls `work` once, as soon as the process leaves most of its processors unused. */
@@ -144,11 +158,11 @@ export function whenCalm(work: () => void, watchMs: number = WATCH_MS.min): void
   }, watchMs).unref();
 }
 
-/** Octets of garbage that are worth a collection, and how long their job may go on. */
+/** The least garbage that is worth a collection, and the delay that lets its job finish. */
 const WORTH_SIZE_MIN = 8 * 1024 * 1024;
 const WORTH_AFTER_MS = 1000;
 
-/** For a job that leaves about so many octets behind. */
+/** Schedules a collection if a job leaves enough garbage. `size` is an estimate in octets. */
 export function collectIfLarge(size: number, done?: () => void): void {
   if (size >= WORTH_SIZE_MIN) collectLater(WORTH_AFTER_MS, done);
 }
@@ -158,13 +172,19 @@ export function freeBuffers(...views: readonly ArrayBufferView[]): void {
   for (const { buffer } of views) if (buffer.byteLength > 0) (buffer as ArrayBuffer).transfer(0);
 }
 
-const LOOK_MS = 10_000;
-/** Parts of its time that a thread works: above the first it is busy, below the second at rest. */
+const BURST_CHECK_MS = 10_000;
+/**
+ * Shares of its time that a thread works: above the first it is busy, below the second it is at
+ * rest.
+ */
 const WORK_RATIO = { busy: 0.1, rest: 0.05 } as const;
 /** Growth of a heap that is worth a collection. */
 const WORTH_RATIO = 1.25;
 
-/** Collects when this thread comes to rest after work that has grown its heap, which would stay that large. */
+/**
+ * Collects when this thread comes to rest after work that has grown its heap. The heap would
+ * otherwise stay that large.
+ */
 export function collectAfterBursts(done: () => void = () => {}): void {
   const measureHeap = (): number => getHeapStatistics().total_physical_size;
   let collectedSize = 0;
@@ -186,5 +206,5 @@ export function collectAfterBursts(done: () => void = () => {}): void {
       });
     }
     before = performance.eventLoopUtilization();
-  }, LOOK_MS).unref();
+  }, BURST_CHECK_MS).unref();
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Bounds the garbage in the heaps of all threads. The engine sizes each heap as if it were alone on the machine:
- * up to 192 MiB for new objects, and four times the live data for old ones.
+ * Limits the garbage in the heaps of all threads. By default V8 sizes each heap as if it were alone
+ * on the machine: up to 192 MiB for new objects, and four times the live data for old ones.
  *
  * Invariant
  *   never-fatal  These bounds only make collections more frequent. Live data may fill all of the memory.
@@ -10,7 +10,7 @@ import { totalmem } from "node:os";
 import { setFlagsFromString } from "node:v8";
 import type { ResourceLimits } from "node:worker_threads";
 
-/** Up to this much memory, saving it matters more than saving collections. Bytes. */
+/** With at most this many bytes of memory, saving memory matters more than avoiding collections. */
 const TIGHT_SIZE = 1024 ** 3;
 
 const BOUNDS = {
@@ -26,7 +26,10 @@ const measureSize = (): number => Math.min(process.constrainedMemory() || Infini
 
 export const isMemoryTight = (): boolean => measureSize() <= TIGHT_SIZE;
 
-/** From this much memory on, the limit of the engine for old objects is far above what a thread needs. Bytes. */
+/**
+ * From this many bytes of memory on, V8's default limit for old objects is far above what a thread
+ * needs.
+ */
 const AMPLE_SIZE = 4 * 1024 ** 3;
 
 const chooseBounds = () => (isMemoryTight() ? BOUNDS.tight : BOUNDS.roomy);
@@ -37,13 +40,14 @@ export function sizeHeap(kind: ThreadKind): ResourceLimits {
   const size = measureSize();
   if (size >= AMPLE_SIZE) return { maxYoungGenerationSizeMb };
 
-  // The engine would end the thread at half of the memory, while the budget counts on all of it.
+  // By default V8 would end the thread at half of the memory, while the memory budget counts on all
+  // of it.
   return { maxYoungGenerationSizeMb, maxOldGenerationSizeMb: Math.round(size / 2 ** 20) };
 }
 
 /**
- * For all threads, from their next collection on. Call it after the start: with another flag the engine
- * rejects the cached code of Node.js, which costs each new thread 20 ms.
+ * Limits the growth of all heaps, from their next collection on. Call it after the start: once a
+ * flag is changed, V8 rejects the cached code of Node.js, which costs each new thread 20 ms.
  */
 export function limitHeapGrowth(): void {
   setFlagsFromString(`--heap-growing-percent=${chooseBounds().growthPercent}`);

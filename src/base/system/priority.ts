@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Threads that prepare answers get a lower priority than threads that answer.
+ * Lowers the priority of background threads (transfers, control, compilers), so that the threads
+ * that answer queries come first.
  *
  * On a busy or small machine they share processors. A thread with a higher nice value still gets all
  * the processor time that is left, and a fixed share when queries leave none. Without privileges a
@@ -13,11 +14,14 @@ import { access, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 
-/** Answers slow requests: a quarter of a processor that an answering thread keeps busy. */
+/**
+ * Added to the nice value of the transfer thread. It then gets a quarter of a processor that an
+ * answering thread keeps busy.
+ */
 export const NICE_TRANSFER = 5;
-/** Decides and serves people: a seventh of it. */
+/** For the control thread, which also serves the API: a seventh of such a processor. */
 export const NICE_CONTROL = 8;
-/** Compiles and collects garbage: a twenty-fifth. Five such threads may run at once. */
+/** For compiling and collecting garbage: a twenty-fifth. Five such threads may run at once. */
 export const NICE_COMPILE = 14;
 
 const TASKS = "/proc/self/task";
@@ -40,35 +44,35 @@ export function setKeepPriorities(keep: boolean): void {
   setEnvironmentData(KEEP, keep);
 }
 
-/** Makes this thread nicer than the process is, by `more`. */
+/** Sets the nice value of this thread to that of the process plus `more`. */
 export function giveWay(more: number): void {
-  if (process.platform === "linux") lower(0, more);
+  if (process.platform === "linux") raiseNiceValue(0, more);
 }
 
-/** The same for the engine's own threads. */
+/** Lowers the priority of the threads of V8 and libuv. */
 export function engineGivesWay(): void {
   // Starts the threads of libuv, which would otherwise take the priority of their first user.
   access(TASKS, () => {});
-  for (const task of tasks()) {
-    const more = ENGINE_THREADS.get(nameOf(task));
-    if (more !== undefined) lower(task, more);
+  for (const task of listTasks()) {
+    const more = ENGINE_THREADS.get(readTaskName(task));
+    if (more !== undefined) raiseNiceValue(task, more);
   }
 }
 
 /**
- * The same for the thread that `start` creates. It could do so itself only after Node.js has started in
- * it and imported its program, which is most of the work of many a thread.
+ * Lowers the priority of the thread that `start` creates. The thread could do so itself only after
+ * Node.js has started in it and imported its program, which for many threads is most of their work.
  */
 export function startGivingWay<T>(more: number, start: () => T): T {
-  const before = new Set(tasks());
+  const before = new Set(listTasks());
   const thread = start();
-  const [task, other] = tasks().filter((one) => !before.has(one));
+  const [task, other] = listTasks().filter((id) => !before.has(id));
   // Another thread may have created one at the same time.
-  if (task !== undefined && other === undefined) lower(task, more);
+  if (task !== undefined && other === undefined) raiseNiceValue(task, more);
   return thread;
 }
 
-/** The number by which the system knows this thread; 0 without /proc. */
+/** Returns the kernel's id of this thread, or 0 without /proc. */
 export function ownTask(): number {
   try {
     return Number(readlinkSync("/proc/thread-self").split("/").at(-1));
@@ -77,7 +81,9 @@ export function ownTask(): number {
   }
 }
 
-/** How long a thread has waited for a processor since its start; 0 if that is not known. Milliseconds. */
+/**
+ * Returns how long a thread has waited for a processor since its start, or 0 if that is unknown.
+ */
 export function waitedMsOf(task: number): number {
   try {
     return Number(readFileSync(`${TASKS}/${task}/schedstat`, "latin1").split(" ")[1]) / 1e6;
@@ -86,14 +92,19 @@ export function waitedMsOf(task: number): number {
   }
 }
 
-/** The same with the waiting of V8's threads, for which a thread waits whenever it collects garbage. */
+/**
+ * Like `waitedMsOf`, plus the waiting time of V8's helper threads, for which a thread waits
+ * whenever it collects garbage.
+ */
 export function starvedMsOf(task: number): number {
-  const helpers = tasks().filter((one) => nameOf(one).endsWith("V8Worker"));
-  return [task, ...helpers].reduce((sum, one) => sum + waitedMsOf(one), 0);
+  const helpers = listTasks().filter((id) => readTaskName(id).endsWith("V8Worker"));
+  return [task, ...helpers].reduce((sum, id) => sum + waitedMsOf(id), 0);
 }
 
-/** None without /proc, as in some sandboxes. */
-function tasks(): readonly number[] {
+/**
+ * Lists the ids of all threads of this process. There are none without /proc, as in some sandboxes.
+ */
+function listTasks(): readonly number[] {
   try {
     return readdirSync(TASKS).map(Number);
   } catch {
@@ -101,20 +112,20 @@ function tasks(): readonly number[] {
   }
 }
 
-function nameOf(task: number): string {
+function readTaskName(task: number): string {
   try {
     return readFileSync(`${TASKS}/${task}/comm`, "utf8").trimEnd();
   } catch {
-    // It has ended.
+    // The thread has ended.
     return "";
   }
 }
 
-function lower(task: number, more: number): void {
+function raiseNiceValue(task: number, more: number): void {
   if (getEnvironmentData(KEEP) === true) return;
   try {
     setPriority(task, Math.min(getPriority(process.pid) + more, 19));
   } catch {
-    // A sandbox may forbid it; it is a matter of latency alone.
+    // A sandbox may forbid this. It affects only latency.
   }
 }

@@ -3,7 +3,7 @@
  * Writes a file that a client sends to disk, part by part, and compares its digest.
  *
  * Invariant
- *   R1  A client that stops sending, sends too slowly, or sends without end is given up.
+ *   R1  The upload is aborted if the client stops sending, sends too slowly, or sends without end.
  */
 import { createHash } from "node:crypto";
 import { open } from "node:fs/promises";
@@ -14,14 +14,17 @@ import { makeFolder } from "./folder.ts";
 
 export interface ReceiveLimits {
   readonly sizeMax: number;
-  /** Between two parts, and for the whole file. */
+  /** The longest wait between two parts, and the time limit for the whole file. */
   readonly idleMs: number;
   readonly wholeMs: number;
 }
 
 const LIMITS: ReceiveLimits = { sizeMax: FILE_SIZE_MAX, idleMs: 30_000, wholeMs: 1_800_000 };
 
-/** Null, or why it is not as it was sent. The caller removes the file. Never rejects. */
+/**
+ * Returns null if the file has arrived intact, or else the reason. It never rejects. The caller
+ * removes the file.
+ */
 export async function receiveFile(
   content: AsyncIterable<Uint8Array>,
   file: string,
@@ -33,12 +36,12 @@ export async function receiveFile(
     const handle = await open(file, "w", 0o600);
     try {
       const sum = createHash("sha256");
-      for await (const part of limited(content, limits)) {
+      for await (const part of readWithinLimits(content, limits)) {
         sum.update(part);
         await handle.writeFile(part);
       }
-      const found = sum.digest("hex");
-      return found === sha256 ? null : `the received data has the SHA-256 digest ${found}`;
+      const digest = sum.digest("hex");
+      return digest === sha256 ? null : `the received data has the SHA-256 digest ${digest}`;
     } finally {
       await handle.close();
     }
@@ -47,8 +50,11 @@ export async function receiveFile(
   }
 }
 
-/** R1. The rest is not read, but the connection stays open for a reply. */
-async function* limited(
+/**
+ * Yields the parts, and throws if a limit is exceeded (R1). The rest is then not read, but the
+ * connection stays open for a reply.
+ */
+async function* readWithinLimits(
   content: AsyncIterable<Uint8Array>,
   { sizeMax, idleMs, wholeMs }: ReceiveLimits,
 ): AsyncGenerator<Uint8Array> {
@@ -56,7 +62,7 @@ async function* limited(
   const endAt = performance.now() + wholeMs;
   let size = 0;
   for (;;) {
-    const part = await inTime(parts.next(), Math.min(idleMs, endAt - performance.now()));
+    const part = await withTimeout(parts.next(), Math.min(idleMs, endAt - performance.now()));
     if (part.done === true) return;
     size += part.value.length;
     if (size > sizeMax) throw new Error(`it has more than ${sizeMax} bytes`);
@@ -64,14 +70,14 @@ async function* limited(
   }
 }
 
-async function inTime<T>(wanted: Promise<T>, ms: number): Promise<T> {
-  const late = Promise.withResolvers<never>();
+async function withTimeout<T>(promise: Promise<T>, ms: number): Promise<T> {
+  const timeout = Promise.withResolvers<never>();
   const timer = setTimeout(
-    () => late.reject(new Error("the rest of the file did not arrive in time")),
+    () => timeout.reject(new Error("the rest of the file did not arrive in time")),
     ms,
   );
   try {
-    return await Promise.race([wanted, late.promise]);
+    return await Promise.race([promise, timeout.promise]);
   } finally {
     clearTimeout(timer);
   }

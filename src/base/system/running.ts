@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Whether there is a process of this number, of whichever user. */
+/** Whether a process with this id exists, whichever user it belongs to. */
 export function isRunning(pid: number): boolean {
   try {
     return process.kill(pid, 0);
   } catch (error) {
-    // Without the right to send it a signal it is there all the same.
+    // EPERM means that the process exists, but may not be signalled.
     return (error as NodeJS.ErrnoException).code === "EPERM";
   }
 }

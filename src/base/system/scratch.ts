@@ -35,7 +35,7 @@ export function hasTemporaryFolder(): boolean {
 
 /** Removes the folders that a killed server has left: the system does not clean a state folder. */
 export function sweepScratchFolders(stateFolder: string): void {
-  for (const name of readdirSync(stateFolder).filter((one) => one.startsWith(PREFIX))) {
+  for (const name of readdirSync(stateFolder).filter((entry) => entry.startsWith(PREFIX))) {
     try {
       rmSync(join(stateFolder, name), { recursive: true, force: true });
     } catch {

@@ -4,8 +4,9 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 /**
- * The version of the files, which another installation may have replaced while this program runs. From the
- * nearest package.json above this file: the same for sources and for compiled output.
+ * Reads the version of the installed files, which an upgrade may have replaced while this program
+ * runs. It uses the nearest package.json above this file, which works for sources and for compiled
+ * output.
  */
 export function findVersion(): string {
   let folder = import.meta.dirname;

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides when work may begin: at once if its need fits beside the other work, and otherwise by itself.
+ * Decides when a piece of work may begin under the memory budget. It begins at once if its
+ * estimated need fits beside the running work. Otherwise it waits until it can run alone. Running
+ * work is recorded in a slot of the ledger, which all threads share (ledger.ts).
  *
- * Example: with 330 MiB of room, four imports of 250 MiB each run one after the other. A change of one record needs
- * next to nothing, and passes them.
+ * For example, with 330 MiB of room, four imports of 250 MiB each run one after the other. A change
+ * of one record needs next to nothing, and overtakes them.
  *
  * Invariants
  *   no-deadlock   Work waits only for work of its own or a later stage. Earlier stages may be waiting for it.
@@ -25,30 +27,40 @@ import { sendSignal } from "./signals.ts";
 /** All sizes are octets. */
 export interface Demand {
   readonly stage: Stage;
-  /** The expected growth of the process. Other work leaves that much alone. */
+  /** The expected growth of the process. That much is reserved for this work. */
   readonly need: number;
   /** The work is refused if not even this fits. The default is `need`. */
   readonly needMin?: number;
   /** It begins only when no other large work runs. */
   readonly runsAlone?: boolean;
-  /** It passes the work that waits in this thread, and begins without a slot if all are taken. */
+  /**
+   * It overtakes the work that waits in this thread, and begins without a slot if all are taken.
+   */
   readonly isUrgent?: boolean | undefined;
   /** The default is no limit. */
   readonly waitMsMax?: number;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Work with a smaller need does not wait for other work to end, and holds up none. */
+/** Work with a smaller need neither waits for other work nor delays it. */
 export const LARGE_NEED = 4 * MIB;
 
-/** The estimates of jobs lean low. */
+/**
+ * The estimates of jobs tend to be low, so garbage is collected first unless this multiple fits.
+ */
 const JOB_MARGIN = 1.5;
 
 const POLL_MS = 50;
-/** By then idle threads have ended, and collected memory is back with the system. */
+/**
+ * The wait after a collection. By then idle threads have ended, and the system has the freed memory
+ * back.
+ */
 const SETTLE_MS = 2000;
 
-/** The function of each waiter begins its work if it can, and returns whether the wait is over. */
+/**
+ * The work that waits in this thread. Each function begins its work if it can, and returns whether
+ * the wait is over.
+ */
 let waiters: (() => boolean)[] = [];
 let timer: NodeJS.Timeout | undefined;
 
@@ -61,7 +73,7 @@ export async function admit(ledger: Ledger, demand: Demand): Promise<number | nu
   const slot = await awaitTurn(ledger, demand);
   // Small work may use half of the reserve, so a full server can still be changed.
   const measureOwnRoom = () => measureRoom() + (need < LARGE_NEED ? measureReserve(ledger) / 2 : 0);
-  // A job that begins beside garbage may reach the limit before its stop has an effect.
+  // A job that begins before garbage is collected may reach the limit before it can be stopped.
   const isLargeJob = stage === "job" && need >= LARGE_NEED && !demand.isUrgent;
   const wanted = isLargeJob ? JOB_MARGIN * need : needMin;
   if (wanted <= measureOwnRoom()) return slot;
@@ -80,26 +92,32 @@ export function release(ledger: Ledger, slot: number | null): void {
   if (waiters.length > 0) setImmediate(serveWaiters);
 }
 
-/** The room that is left when the running work of this and later stages has taken what it needs. */
-export function measureUnreserved(ledger: Ledger, stage: Stage, own: number | null): number {
+/**
+ * Returns the room that is left once the running work of this and later stages has taken all that
+ * it needs.
+ */
+export function measureUnreserved(ledger: Ledger, stage: Stage, ownSlot: number | null): number {
   const available = measureAvailable(ledger);
-  const others = listOthers(ledger, stage, own);
+  const others = listOthers(ledger, stage, ownSlot);
   const reserved = others.reduce((sum, slot) => sum + ledger.readSize(slot, "need"), 0);
 
-  // What they have taken so far is missing from the available memory already.
+  // The memory that they have taken so far is already missing from the available memory.
   const atStart = others.map((slot) => ledger.readSize(slot, "availableAtStart"));
   const taken = Math.max(available, ...atStart) - available;
   return available - Math.max(0, reserved - taken) - measureReserve(ledger);
 }
 
-function listOthers(ledger: Ledger, stage: Stage, own: number | null): number[] {
-  const isOther = (slot: number): boolean => slot >= SLOTS[stage][0] && slot !== own;
+function listOthers(ledger: Ledger, stage: Stage, ownSlot: number | null): number[] {
+  const isOther = (slot: number): boolean => slot >= SLOTS[stage][0] && slot !== ownSlot;
   return ledger.listSlots(SlotState.RUNNING).filter(isOther);
 }
 
 let collectedAt = -Infinity;
 
-/** Has all threads collect their garbage, and waits for the result unless `isEnough` holds earlier. */
+/**
+ * Makes all threads collect their garbage. Waits SETTLE_MS for the result, or until `isEnough` is
+ * true.
+ */
 export async function awaitCollection(isEnough: () => boolean = () => false): Promise<void> {
   // Thousands of zones may lack memory at once, and share a collection.
   if (performance.now() > collectedAt + SETTLE_MS) {
@@ -129,12 +147,15 @@ function awaitTurn(ledger: Ledger, demand: Demand): Promise<number | null> {
 
     if (isUrgent) waiters.unshift(waiter);
     else waiters.push(waiter);
-    // Other threads end their work without a message.
+    // The waiters are polled, because other threads end their work without a message.
     timer ??= setTimeout(serveWaiters, POLL_MS);
   });
 }
 
-/** Only so many are asked in a turn, since each costs a measurement. The others follow in order. */
+/**
+ * Only this many waiters are tried at a time, because each costs a measurement. The others follow
+ * in order.
+ */
 const SERVED_MAX = 64;
 
 function serveWaiters(): void {
@@ -143,7 +164,7 @@ function serveWaiters(): void {
   timer = waiters.length === 0 ? undefined : setTimeout(serveWaiters, POLL_MS);
 }
 
-/** The slot, null for work without one, or undefined if the work has to wait. */
+/** Returns the slot, null if the work begins without one, or undefined if it has to wait. */
 function tryToBegin(ledger: Ledger, demand: Demand): number | null | undefined {
   const { stage, need, runsAlone = false, isUrgent = false } = demand;
   // Hundreds of small changes may be under way. Jobs always take a slot, since their size may be hidden.
@@ -153,7 +174,8 @@ function tryToBegin(ledger: Ledger, demand: Demand): number | null | undefined {
   if (slot === null && !isUrgent) return undefined;
   if (need < LARGE_NEED && !runsAlone) return slot;
 
-  // The reservation comes before the look at the others, so two threads cannot both overlook each other.
+  // The slot is reserved before the others are examined, so that two threads cannot both overlook
+  // each other.
   const isLarge = (other: number): boolean => ledger.readSize(other, "need") >= LARGE_NEED;
   const isAlone = !listOthers(ledger, stage, slot).some(isLarge);
   if (isAlone || (!runsAlone && need <= measureUnreserved(ledger, stage, slot))) return slot;
@@ -162,7 +184,7 @@ function tryToBegin(ledger: Ledger, demand: Demand): number | null | undefined {
   return undefined;
 }
 
-/** Null if all slots of the stage are taken. */
+/** Claims a slot for running work. Returns null if all slots of the stage are taken. */
 export function reserve(ledger: Ledger, stage: Stage, need: number): number | null {
   const slot = ledger.claim(stage);
   if (slot === null) return null;

@@ -12,7 +12,7 @@ import { dirname, join } from "node:path";
 export interface AvailableMemory {
   /** The size of the machine or cgroup that has the least memory left. */
   readonly limit: number;
-  /** Includes cached files, which the kernel gives up, and free swap. */
+  /** Includes free swap, and cached files, which the kernel can evict. */
   readonly available: number;
 }
 
@@ -24,7 +24,9 @@ const FILES = {
 
 type Version = keyof typeof FILES;
 
-/** Returns a function that measures. It throws if /proc cannot be read. Tests give another `root`. */
+/**
+ * Returns a function that measures, and throws if /proc cannot be read. Tests pass another `root`.
+ */
 export function createMemoryMeter(root = "/"): () => AvailableMemory {
   const { version, folders } = findCgroups(root);
 
@@ -58,7 +60,10 @@ function findCgroups(root: string): { version: Version; folders: readonly string
   while (paths.at(-1) !== dirname(paths.at(-1)!)) paths.push(dirname(paths.at(-1)!));
 
   const folders = paths.map((path) => join(mount, path));
-  return { version, folders: folders.filter((one) => existsSync(join(one, FILES[version].usage))) };
+  return {
+    version,
+    folders: folders.filter((folder) => existsSync(join(folder, FILES[version].usage))),
+  };
 }
 
 function measureUsage(folder: string, version: Version): number {
@@ -85,7 +90,7 @@ function measureSwap(folder: string, version: Version, limit: number): number {
   return Math.max(0, readLimit(folder, "memory.memsw.limit_in_bytes") - limit - used);
 }
 
-/** Infinite if the file says `max`, or does not exist. */
+/** Returns Infinity if the file contains `max`, or does not exist. */
 function readLimit(folder: string, name: string): number {
   const file = join(folder, name);
   const value = existsSync(file) ? Number(readFileSync(file, "latin1")) : Number.NaN;

@@ -1,28 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Frees the garbage of this thread when work of any thread waits for memory. */
+/**
+ * Runs a garbage collection in this thread on the signal `collect`, which any thread sends when its
+ * work waits for memory.
+ */
 import { collectGarbage } from "../garbage.ts";
 import { findLedger } from "./ledger.ts";
 import { onSignal } from "./signals.ts";
 
-/** The guard asks several times a second. A pause keeps the collections of a large heap from taking up its thread. */
+/**
+ * The memory guard signals several times a second. After a collection the thread pauses for at
+ * least `msMin`, and `ratio` times its duration, so that collections do not take up all its time.
+ */
 const PAUSE = { msMin: 1000, ratio: 4 } as const;
 
-/** `afterwards` returns what the collection has freed to the system. */
+/** `afterwards` runs after each collection, and hands the freed memory back to the system. */
 export function collectOnDemand(afterwards: () => void): void {
   if (findLedger() === null) return;
 
-  let nextAt = 0;
+  let nextAllowedAtMs = 0;
   onSignal("collect", () => {
-    if (performance.now() < nextAt) return;
-    nextAt = Infinity;
-    // The signal may come from the middle of this thread's own work.
+    if (performance.now() < nextAllowedAtMs) return;
+    nextAllowedAtMs = Infinity;
+    // The collection is deferred, because the signal may come from the middle of this thread's own
+    // work.
     setImmediate(() => {
       const startedAt = performance.now();
       collectGarbage();
       afterwards();
 
       const now = performance.now();
-      nextAt = now + Math.max(PAUSE.msMin, PAUSE.ratio * (now - startedAt));
+      nextAllowedAtMs = now + Math.max(PAUSE.msMin, PAUSE.ratio * (now - startedAt));
     });
   });
 }

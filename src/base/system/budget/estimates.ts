@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * By how many octets each kind of work makes the process grow, garbage included. The factors follow the peaks that
+ * Estimates by how many octets each kind of work makes the process grow, garbage included. The
+ * memory budget admits work by these figures. The factors follow the peaks that
  * `bench/memory/budget.ts --needs` measures on a server with 1 GiB.
  *
- * An estimate that is too low costs a stop by the guard, and one that is too high refuses work that would fit. So those
- * of jobs, which can be stopped, lean low. Those of changes lean high, since a stored change has to be served.
+ * If an estimate is too low, the memory guard has to stop the work. If it is too high, work is
+ * refused that would fit. So estimates tend to be low for jobs, which can be stopped, and high for
+ * changes, because a stored change has to be served.
  */
 
 import type { Volume } from "../../common/volume.ts";
@@ -45,11 +47,11 @@ export const estimateObjects = ({ records, octets }: Volume): number => 1000 * r
 const estimateThreads = (records: number, octetsMax: number): number =>
   Math.min(octetsMax, 10_000 * records);
 
-/** Makes a zone from the records of a request, stores it and serves it. */
+/** Making a zone from the records of a request, storing it and serving it. */
 export const estimateNewZone = ({ records, octets }: Volume): number =>
   estimateThreads(records, 50 * MIB) + 4000 * records + 12 * octets;
 
-/** Checks a change of records, stores it with its history, and serves it. */
+/** Checking a change of records, storing it with its history, and serving it. */
 export const estimateChange = ({ records, octets }: Volume): number =>
   estimateThreads(records, 90 * MIB) + 9000 * records + 14 * octets;
 
@@ -65,7 +67,10 @@ export const estimateConfiguration = (textOctets: number): number => 35 * textOc
 /** The slower parser, which finds the places of errors. */
 export const estimateYamlTree = (textOctets: number): number => 110 * textOctets;
 
-/** So many more zones, however small: what the threads keep of each, and the work of adding it. */
+/**
+ * Adding this many zones, however small: the state that the threads keep for each, and the work of
+ * adding it.
+ */
 export const estimateZones = (count: number): number => 3000 * count;
 
 /** Reading a catalog zone with so many names. */

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The memory in which all threads of a server see its work, and the last measurement of available memory.
+ * The ledger of the memory budget: shared memory in which all threads of a server record their
+ * running work and its need. It also holds the last measurement of available memory, and the
+ * setbacks (work that has failed before).
  *
- * It has slots of a fixed size. The file `work.record` has a copy of those with a name, so the next process knows
- * what was running. That file is never forced to disk and never grows: a killed process leaves it complete, and
- * a full disk does not matter.
+ * Each piece of work has a slot of fixed size. Slots with a name are copied to the file
+ * `work.record`, so that the next process knows what was running. That file is never synced and
+ * never grows, so a killed process leaves it complete, and a full disk does not matter.
  *
  * Invariants
  *   no-lock       A slot is claimed by one atomic exchange, so a thread that is terminated blocks no other.
@@ -13,7 +15,9 @@
 import { closeSync, openSync, writeSync } from "node:fs";
 import { getEnvironmentData, setEnvironmentData, threadId } from "node:worker_threads";
 
-/** Work contains only work of later stages: a request makes a change, which needs jobs. */
+/**
+ * Work may start only work of a later stage: a request (`intake`) makes a change, which needs jobs.
+ */
 export const STAGES = ["intake", "change", "job"] as const;
 export type Stage = (typeof STAGES)[number];
 
@@ -26,13 +30,13 @@ export interface WorkName {
   readonly input: string;
 }
 
-/** Work that did not come to its end. */
+/** Work that did not finish. */
 export interface Setback extends WorkName {
-  /** How often in a row the process or its thread ended while it ran. */
+  /** How many times in a row the process or its thread ended while this work ran. */
   readonly ends: number;
   /** The octets that it needs at least, if it was stopped for a lack of memory. Otherwise 0. */
   readonly need: number;
-  /** The limit of memory at that time. Octets. */
+  /** The memory limit at that time, in octets. */
   readonly limit: number;
 }
 
@@ -40,7 +44,10 @@ export interface Setback extends WorkName {
 export const SlotState = { FREE: 0, CLAIMED: 1, RUNNING: 2, SETBACK: 3 } as const;
 
 export const SLOT_SIZE = 512;
-/** The slots of running work come first. Those of the stage `job` cannot be taken by other stages. */
+/**
+ * The ranges of slots, as [first, end). Those of running work come first. Each stage has its own,
+ * so that others cannot take the slots of jobs.
+ */
 export const SLOTS = {
   intake: [0, 48],
   change: [48, 64],
@@ -51,7 +58,7 @@ export const SLOT_COUNT = SLOTS.setback[1];
 
 /** Offsets in a slot, in octets. */
 const SLOT = { state: 0, thread: 4, need: 8, availableAtStart: 16, text: 24 } as const;
-/** Offsets behind the slots. */
+/** The offsets of the global fields, which follow the slots at HEAD_AT. */
 const HEAD = { limit: 0, available: 8, resident: 16, recordPath: 24, incidents: 4200 } as const;
 const HEAD_AT = SLOT_COUNT * SLOT_SIZE;
 const HEAD_SIZE = 16_384;
@@ -89,8 +96,8 @@ export class Ledger {
   claim(range: keyof typeof SLOTS): number | null {
     const [first, end] = SLOTS[range];
     for (let slot = first as number; slot < end; slot += 1) {
-      const at = (slot * SLOT_SIZE + SLOT.state) / 4;
-      if (Atomics.compareExchange(this.#words, at, SlotState.FREE, SlotState.CLAIMED) !== 0)
+      const stateIndex = (slot * SLOT_SIZE + SLOT.state) / 4;
+      if (Atomics.compareExchange(this.#words, stateIndex, SlotState.FREE, SlotState.CLAIMED) !== 0)
         continue;
 
       this.#words[(slot * SLOT_SIZE + SLOT.thread) / 4] = threadId;
@@ -132,18 +139,25 @@ export class Ledger {
     return parseOrNull(this.#readText(slot * SLOT_SIZE + SLOT.text));
   }
 
-  /** Gives the slot a name and a state, also in the record. The caller keeps the texts short enough. */
+  /**
+   * Sets the name and state of a slot, and copies it to `work.record`. A name that does not fit is
+   * dropped, so the caller must keep it short.
+   */
   setEntry(slot: number, state: number, entry: WorkName): void {
     const text = JSON.stringify(entry);
     const fits = Buffer.byteLength(text) <= SLOT_SIZE - SLOT.text - 2;
     this.#writeText(slot * SLOT_SIZE + SLOT.text, fits ? text : "");
     this.setState(slot, state);
-    this.#record(slot, this.viewSlots().subarray(slot * SLOT_SIZE, (slot + 1) * SLOT_SIZE));
+    this.#writeToRecordFile(
+      slot,
+      this.viewSlots().subarray(slot * SLOT_SIZE, (slot + 1) * SLOT_SIZE),
+    );
   }
 
   free(slot: number): void {
-    // The record comes first, because another thread may claim a free slot at once.
-    if (this.#readText(slot * SLOT_SIZE + SLOT.text) !== "") this.#record(slot, new Uint8Array(4));
+    // The file is cleared first, because another thread may claim a free slot at once.
+    if (this.#readText(slot * SLOT_SIZE + SLOT.text) !== "")
+      this.#writeToRecordFile(slot, new Uint8Array(4));
     this.setState(slot, SlotState.FREE);
   }
 
@@ -152,7 +166,7 @@ export class Ledger {
     return this.#octets.subarray(0, HEAD_AT);
   }
 
-  /** Later changes are written to this file too; "" ends that. */
+  /** Later changes are also written to this file. "" turns that off. */
   setRecordPath(path: string): void {
     this.#writeText(HEAD_AT + HEAD.recordPath, path);
   }
@@ -161,13 +175,13 @@ export class Ledger {
     return parseOrNull(this.#readText(HEAD_AT + HEAD.incidents)) ?? [];
   }
 
-  /** For the main thread alone. */
+  /** Only the main thread may call this. */
   setIncidents(incidents: readonly object[]): void {
     this.#writeText(HEAD_AT + HEAD.incidents, JSON.stringify(incidents));
   }
 
   /** The file is opened for each write: a shared descriptor could be closed and reused meanwhile. */
-  #record(slot: number, octets: Uint8Array): void {
+  #writeToRecordFile(slot: number, octets: Uint8Array): void {
     const path = this.#readText(HEAD_AT + HEAD.recordPath);
     if (path === "") return;
 
@@ -179,7 +193,8 @@ export class Ledger {
         closeSync(descriptor);
       }
     } catch {
-      // The work goes on without a record. Other reports name a state folder that cannot be written.
+      // The work continues without a record. Other code reports a state folder that cannot be
+      // written.
     }
   }
 
@@ -195,7 +210,7 @@ export class Ledger {
 
 let shared: Ledger | null | undefined;
 
-/** The ledger of this process; null if it is no server. */
+/** Returns the ledger of this process, or null if the process is not a server. */
 export function findLedger(): Ledger | null {
   if (shared !== undefined) return shared;
 

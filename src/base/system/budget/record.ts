@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the file `work.record` of the state folder, and finds in it how the last process ended. The file has the
- * slots of the ledger, and then one octet that is set while a server runs.
+ * Reads and writes the file `work.record` in the state folder. It shows a starting server whether
+ * the previous process stopped cleanly, and which work was running if not. The file has the slots
+ * of the ledger, followed by one octet that is set while a server runs.
  */
 import { closeSync, constants, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
@@ -21,7 +22,7 @@ export interface Incident {
   readonly running: readonly string[];
 }
 
-/** An incident names so many pieces of work at most. */
+/** The most pieces of work that an incident lists. */
 const NAMED_MAX = 10;
 
 export function noteIncident(ledger: Ledger, kind: Incident["kind"], work: readonly WorkName[]) {
@@ -41,21 +42,24 @@ export function readRecord(ledger: Ledger, stateFolder: string): Incident | null
   const octets = readOrNull(join(stateFolder, RECORD_NAME));
   if (octets?.length !== RUNNING_MARK_AT + 1) return null;
 
-  const earlier = new Ledger();
-  earlier.viewSlots().set(octets.subarray(0, RUNNING_MARK_AT));
-  for (const slot of earlier.listSlots(SlotState.SETBACK)) {
-    const setback = earlier.readEntry<Setback>(slot);
-    // A new process may have more room, so a shortage is tried again.
+  const previousLedger = new Ledger();
+  previousLedger.viewSlots().set(octets.subarray(0, RUNNING_MARK_AT));
+  for (const slot of previousLedger.listSlots(SlotState.SETBACK)) {
+    const setback = previousLedger.readEntry<Setback>(slot);
+    // A new process may have more room, so setbacks from a shortage of memory are not taken over.
     if (setback !== null && setback.ends > 0) saveSetback(ledger, setback);
   }
   if (octets[RUNNING_MARK_AT] === 0) return null;
 
-  const running = listRunning(earlier);
+  const running = listRunning(previousLedger);
   for (const name of running) countEnd(ledger, name);
   return noteIncident(ledger, "unclean-end", running);
 }
 
-/** From now on the file follows the ledger, or, after a clean stop, no longer does. Throws if it cannot be written. */
+/**
+ * Writes the whole file. With `isRunning`, later changes of the ledger are copied to it; without,
+ * it marks a clean stop. Throws if it cannot be written.
+ */
 export function writeRecord(ledger: Ledger, stateFolder: string, isRunning: boolean): void {
   const path = join(stateFolder, RECORD_NAME);
   ledger.setRecordPath(isRunning ? path : "");

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Remembers the work that did not come to its end, so that a failure does not repeat.
+ * Remembers setbacks: work that did not finish, because memory ran out or because the process or
+ * its thread ended. This keeps a failure from repeating, also across restarts.
  *
- * Work that was running when the process or its thread ended is a suspect, and runs by itself next time. That keeps
- * innocent work from a second end, after which work is set aside. A setback is forgotten when the work ends by
- * itself, when its input changes, when the server gets more memory, or when the operator asks again.
+ * Work that was running at such an end is suspected of causing it, and runs alone the next time, so
+ * that innocent work is not blamed twice. After a second end, the work is set aside, that is,
+ * refused. A setback is forgotten when the work finishes, when its input changes, when the server
+ * gets more memory, or when the operator requests the work again.
  */
 import {
   findLedger,
@@ -24,12 +26,15 @@ export function listSetbacks(): readonly Setback[] {
   return ledger === null ? [] : listEntries(ledger).map(({ setback }) => setback);
 }
 
-/** The setback that applies to this work. One of the same subject that applies no longer is forgotten. */
+/**
+ * Returns the setback that applies to this work. One of the same subject is forgotten if the input
+ * has changed or the memory limit has risen.
+ */
 export function findSetback(ledger: Ledger, name: WorkName): Setback | null {
-  const found = listEntries(ledger).find(({ setback }) => isSameSubject(setback, name));
-  if (found === undefined) return null;
+  const entry = listEntries(ledger).find(({ setback }) => isSameSubject(setback, name));
+  if (entry === undefined) return null;
 
-  const { slot, setback } = found;
+  const { slot, setback } = entry;
   if (setback.input === name.input && ledger.readFigure("limit") <= setback.limit) return setback;
   ledger.free(slot);
   return null;
@@ -56,13 +61,13 @@ export function forgetSetback(ledger: Ledger, name: WorkName): void {
     if (isSameSubject(setback, name)) ledger.free(slot);
 }
 
-/** The operator asks again, for one subject or for all. Returns what is forgotten. */
+/** Forgets the setbacks of one subject, or all, at the operator's request. Returns them. */
 export function forgetSetbacks(subject?: string): readonly Setback[] {
-  const asked = listSetbacks().filter(
+  const matching = listSetbacks().filter(
     (setback) => (subject ?? setback.subject) === setback.subject,
   );
-  for (const setback of asked) forgetSetback(findLedger()!, setback);
-  return asked;
+  for (const setback of matching) forgetSetback(findLedger()!, setback);
+  return matching;
 }
 
 const isSameSubject = (a: WorkName, b: WorkName): boolean =>

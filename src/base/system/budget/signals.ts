@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The messages about memory that reach all threads with work. They keep no thread alive. */
+/**
+ * Broadcasts the two signals of the memory budget to all threads that listen. The channel keeps no
+ * thread alive.
+ */
 import { BroadcastChannel } from "node:worker_threads";
 
 /** `stop`: end all work that can be stopped. `collect`: free garbage, because work waits for memory. */
@@ -21,7 +24,7 @@ function deliver(signal: Signal): void {
   for (const listener of [...listeners[signal]]) listener();
 }
 
-/** Reaches this thread too. */
+/** Sends a signal to all threads, including this one. */
 export function sendSignal(signal: Signal): void {
   openChannel().postMessage(signal);
   deliver(signal);

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs work whose size an input decides: it waits for memory, is on record while it runs, and is refused if it does
- * not fit or has ended the server twice (docs/internals/decisions/0046-memory-budget.md).
+ * The entry point of the memory budget: runs work whose size depends on its input, such as a zone
+ * build. The work waits until its estimated need fits, and is recorded in the ledger while it runs.
+ * It is refused if it cannot fit, or was running at two failures of the server
+ * (docs/internals/decisions/0046-memory-budget.md).
  *
- * Estimates only decide the order, and refuse early what is too large. The main thread measures, and stops the
- * work that an estimate has missed (src/app/server/memory-guard.ts).
+ * Estimates only decide the order, and refuse early what is too large. The main thread measures the
+ * real use, and stops work that exceeds the memory (src/app/server/memory-guard.ts).
  */
 
 import {
@@ -23,7 +25,7 @@ import { findSetback, forgetSetback, SET_ASIDE_ENDS, saveSetback } from "./setba
 import { onSignal } from "./signals.ts";
 
 export interface WorkOrder extends Demand {
-  /** Work without a name is not on record, unless it gets one later. */
+  /** Only work with a name is written to `work.record`. It can get one later, by `rename`. */
   readonly name?: WorkName | undefined;
 }
 
@@ -31,7 +33,7 @@ export interface WorkOrder extends Demand {
 export interface RunningWork {
   /** Aborted by the signal of the order, and when memory runs out. */
   readonly signal: AbortSignal;
-  /** Puts it on record under this name. */
+  /** Records the work under this name. */
   rename(name: WorkName): void;
   /** Throws if work of this name may not run now. */
   check(name: WorkName): void;
@@ -39,31 +41,40 @@ export interface RunningWork {
   grow(need: number): void;
 }
 
-/** How long a client waits for its turn. Milliseconds. */
+/** How long a client's request waits for memory. */
 export const REQUEST_WAIT_MS = 60_000;
 
 /** Characters of a subject on record; a slot has no room for more. */
 const SUBJECT_LENGTH_MAX = 255;
-/** A need on record is a lower bound, so the work is tried again only with that much more room. */
+/**
+ * A recorded need is a lower bound, so the work is tried again only with this multiple of it as
+ * room.
+ */
 const RETRY_MARGIN = 1.1;
 
 /**
- * The order for a job that a request waits for, and that changes nothing. Each is asked for anew, so its input never
- * counts as the same.
+ * Creates the order for a job that a request waits for, and that changes nothing. Its input is the
+ * present time, so no earlier setback applies to it.
  */
 export function orderComparison(subject: string): WorkOrder {
   const name = { kind: "", subject, input: String(Date.now()) };
   return { name, stage: "job", need: COMPARISON_NEED, waitMsMax: REQUEST_WAIT_MS };
 }
 
-/** The order for a change of a zone by a request. Its need stands for its input. */
+/**
+ * Creates the order for a change of a zone by a request. Its need serves as the identity of its
+ * input.
+ */
 export function orderChange(apex: string, need: number): WorkOrder {
   const name =
     need < LARGE_NEED ? undefined : { kind: "a change of", subject: apex, input: String(need) };
   return { name, stage: "change", need, waitMsMax: REQUEST_WAIT_MS };
 }
 
-/** For work that cannot be stopped. Resolves with the function that ends it, or rejects with a refusal. */
+/**
+ * Begins work that cannot be stopped. Resolves with a function to call at its end, or rejects with
+ * a refusal.
+ */
 export async function beginWork(order: WorkOrder): Promise<() => void> {
   const ledger = findLedger();
   if (ledger === null) return () => {};
@@ -73,15 +84,16 @@ export async function beginWork(order: WorkOrder): Promise<() => void> {
   return () => attempt.end();
 }
 
-/** The same around `work`. */
+/** Runs `work` between `beginWork` and its end. */
 export async function withWork<T>(order: WorkOrder, work: () => Promise<T>): Promise<T> {
   const end = await beginWork(order);
   return work().finally(end);
 }
 
 /**
- * For work that ends at its signal, and can begin again. After a lack of memory it gets a second attempt by itself,
- * since other work or garbage may have been the cause. Rejects with a refusal, or with the error of `work`.
+ * Runs work that stops when its signal is aborted, and can begin again. After a lack of memory it
+ * gets a second attempt alone, because other work or garbage may have been the cause. Rejects with
+ * a refusal, or with the error of `work`.
  */
 export async function runStoppable<T>(
   order: WorkOrder,
@@ -120,8 +132,8 @@ class Attempt implements RunningWork {
   #roomAtStart = 0;
   #runsAlone: boolean;
   #hasBegun = false;
-  /** A setback has refused it, which therefore stays as it is. */
-  #isRepetition = false;
+  /** A setback has refused this attempt. That setback must then stay unchanged. */
+  #isRefusedBySetback = false;
 
   constructor(ledger: Ledger, order: WorkOrder) {
     this.#ledger = ledger;
@@ -151,7 +163,7 @@ class Attempt implements RunningWork {
     try {
       return await work(this);
     } catch (error) {
-      throw this.#explain(error);
+      throw this.#toTotalShortage(error);
     } finally {
       removeListener();
       this.end();
@@ -159,7 +171,7 @@ class Attempt implements RunningWork {
   }
 
   end(): void {
-    if (this.#name !== null && !this.#isRepetition) forgetSetback(this.#ledger, this.#name);
+    if (this.#name !== null && !this.#isRefusedBySetback) forgetSetback(this.#ledger, this.#name);
     release(this.#ledger, this.#slot);
     this.#slot = null;
   }
@@ -191,29 +203,34 @@ class Attempt implements RunningWork {
     if (this.#name !== null) this.rename(this.#name);
   }
 
+  /** Whether a second attempt may succeed after this error. */
   deservesAnother(error: unknown): boolean {
     const refusal = findRefusal(error);
-    if (!this.#hasBegun || this.#isRepetition || refusal === null) return false;
+    if (!this.#hasBegun || this.#isRefusedBySetback || refusal === null) return false;
     return refusal.kind !== "shortage" || refusal.need < this.#ledger.readFigure("limit");
   }
 
   /** Saves a shortage, so that the same input is not tried again with the same memory. Returns the error. */
   remember(error: unknown): unknown {
     const refusal = findRefusal(error);
-    if (refusal?.kind !== "shortage" || this.#name === null || this.#isRepetition) return error;
+    if (refusal?.kind !== "shortage" || this.#name === null || this.#isRefusedBySetback)
+      return error;
 
     const limit = this.#ledger.readFigure("limit");
     saveSetback(this.#ledger, { ...this.#name, ends: 0, need: refusal.need, limit });
     return error;
   }
 
-  /** A shortage within the work knows only what was missing then. This one has the need of the whole work. */
-  #explain(error: unknown): unknown {
+  /**
+   * A shortage thrown inside the work has only the need of one step. This converts it to the need
+   * of the whole work.
+   */
+  #toTotalShortage(error: unknown): unknown {
     const room = this.#roomAtStart;
     if (this.#stop.signal.aborted) return createShortage(room, room);
 
     const refusal = findRefusal(error);
-    if (refusal?.kind !== "shortage" || this.#isRepetition) return error;
+    if (refusal?.kind !== "shortage" || this.#isRefusedBySetback) return error;
     return createShortage(room + refusal.need - refusal.room, room);
   }
 
@@ -223,8 +240,8 @@ class Attempt implements RunningWork {
     if (setback === null) return null;
 
     const room = Math.max(0, this.#roomAtStart, measureRoom());
-    this.#isRepetition = setback.ends >= SET_ASIDE_ENDS || RETRY_MARGIN * setback.need > room;
-    if (!this.#isRepetition) return setback;
+    this.#isRefusedBySetback = setback.ends >= SET_ASIDE_ENDS || RETRY_MARGIN * setback.need > room;
+    if (!this.#isRefusedBySetback) return setback;
     if (setback.ends < SET_ASIDE_ENDS) throw createShortage(setback.need, room);
 
     throw createRefusal(
