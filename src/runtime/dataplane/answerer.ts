@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The kernel of a data-plane thread behind one interface: the TypeScript kernel or the native one.
- * The main thread has decided which (src/app/server/data-plane.ts).
+ * Gives a data-plane thread one interface to its kernel, the code that turns a query into an
+ * answer. There are two kernels, one in TypeScript and one in C++, and the main thread chooses
+ * between them (src/app/server/data-plane.ts). A kernel works in a slab, a buffer with one slot for
+ * each packet, and writes the answer over the query.
  */
 import { setFlagsFromString } from "node:v8";
 import { PACKET_SLOT_SIZE_OUT } from "../../base/layout/gen/slab.ts";
@@ -19,28 +21,38 @@ import { loadNative, type NativeKernelHandle } from "./native.ts";
 import { createNativeKernel } from "./native-kernel.ts";
 
 export interface Answerer {
-  /** Where answers come from: the observed root, 0 while there is none. */
+  /**
+   * Offset of the root of the table that answers come from. The caller keeps it current; 0 while
+   * there is no table.
+   */
   root: number;
-  /** The slot at octet `at` of the slab; gives the octets of its answer, 0 for none. */
+  /**
+   * Answers the slot at offset `at` of the slab. Returns the size of the answer in octets, or 0 for
+   * none.
+   */
   readonly answer: (slab: TableViews, at: number) => number;
-  /** `count` slots, the first at octet `first`, each `stride` octets after the one before. */
+  /**
+   * Answers `count` slots, the first at offset `first`, each `stride` octets after the one before.
+   */
   readonly answerBatch: (slab: TableViews, first: number, stride: number, count: number) => void;
   /** Answers the slot at octet `at`, whose verdict is SLOW, when the slow path does not take it. */
   readonly refuseSlow: (slab: TableViews, at: number) => number;
   /**
-   * For samples: to be called soon after answers have left, `agoMs` before. A pump that
-   * gives the event loop a turn after each batch need not.
+   * Lets query sampling record that the last answers were sent `agoMs` ago. A pump calls it soon
+   * after sending, unless it yields to the event loop after each batch.
    */
   readonly sent?: (agoMs: number) => void;
-  /** What a native pump calls without a way through JavaScript; null if it must come this way. */
+  /**
+   * The C++ kernel, which a native pump calls directly; null if calls must go through JavaScript.
+   */
   readonly native: NativeKernelHandle | null;
 }
 
-/** Can also tell where the time went. */
+/** An answerer that can also measure the stages of an answer, for traces. */
 export interface TimedAnswerer extends Answerer {
   /**
-   * As `answer`. `times` gets milliseconds from the beginning to the end of each stage (src/serving/answer/scratch.ts);
-   * what was 0 stays so where there was no such stage.
+   * Like `answer`, and writes to `times` the milliseconds from the start to the end of each stage
+   * (src/serving/answer/scratch.ts). The entry of a stage that did not run stays 0.
    */
   readonly answerTimed: (slab: TableViews, at: number, times: Float64Array) => number;
 }
@@ -51,68 +63,75 @@ export function createAnswerer(
   memory: KernelMemory,
   options: KernelOptions,
 ): TimedAnswerer {
-  if (kind === "native") return createNative(memory, options);
+  if (kind === "native") return createNativeAnswerer(memory, options);
+
   inlineMore();
   const kernel = createKernel(memory, options);
+
   const answerer: TimedAnswerer = {
     root: 0,
-    answerTimed(slab, at, times) {
+    answerTimed(slab, slotOffset, times) {
       const begin = performance.now();
       kernel.mark = (stage) => {
         if (times[stage] === 0) times[stage] = performance.now() - begin;
       };
-      const size = answerer.answer(slab, at);
+      const size = answerer.answer(slab, slotOffset);
       kernel.mark = null;
       return size;
     },
-    answer: (slab, at) => {
+    answer: (slab, slotOffset) => {
       kernel.root = answerer.root;
       observeSettings(kernel.settings);
-      return answer(kernel, slab, at);
+      return answer(kernel, slab, slotOffset);
     },
     answerBatch: (slab, first, stride, count) => {
       kernel.root = answerer.root;
       answerBatch(kernel, slab, first, stride, count);
     },
-    refuseSlow: (slab, at) => refuseSlow(kernel, slab, at),
+    refuseSlow: (slab, slotOffset) => refuseSlow(kernel, slab, slotOffset),
     native: null,
   };
+
   return answerer;
 }
 
 /**
- * Has V8 make larger functions in this process. An answer of the TypeScript kernel is one call of many
- * small functions, and by default no more than 920 bytes of byte code are put into one function, which
- * is less than an answer takes. Only for this kernel: everything else takes longer to be compiled so.
+ * Lets V8 inline more code, in the whole process. An answer of the TypeScript kernel calls many
+ * small functions, and needs more than the default limit of 920 bytes of inlined bytecode per
+ * function. Only that kernel sets the flag, because it slows the compilation of all other code.
  */
 export function inlineMore(): void {
   setFlagsFromString("--max-inlined-bytecode-size-cumulative=4000");
 }
 
-function createNative(memory: KernelMemory, options: KernelOptions): TimedAnswerer {
+function createNativeAnswerer(memory: KernelMemory, options: KernelOptions): TimedAnswerer {
   const loaded = loadNative();
   if (loaded.addon === null)
     throw new Error(`the native addon cannot be used to answer queries: ${loaded.reason}`);
+
   const kernel = createNativeKernel(loaded.addon, memory, options);
-  const refuser = createKernel(memory, options);
+  // Slow requests are refused by a TypeScript kernel on the same memories.
+  const refusingKernel = createKernel(memory, options);
+
   const answerer: TimedAnswerer = {
     root: 0,
-    answerTimed(slab, at, times) {
-      kernel.answerTimed(answerer.root, slab.u8, at, times);
-      return slab.u32[(at + PACKET_SLOT_SIZE_OUT) >> 2]!;
+    answerTimed(slab, slotOffset, times) {
+      kernel.answerTimed(answerer.root, slab.u8, slotOffset, times);
+      return slab.u32[(slotOffset + PACKET_SLOT_SIZE_OUT) >> 2]!;
     },
-    answer: (slab, at) => {
-      kernel.answerBatch(answerer.root, slab.u8, at, 0, 1);
-      return slab.u32[(at + PACKET_SLOT_SIZE_OUT) >> 2]!;
+    answer: (slab, slotOffset) => {
+      kernel.answerBatch(answerer.root, slab.u8, slotOffset, 0, 1);
+      return slab.u32[(slotOffset + PACKET_SLOT_SIZE_OUT) >> 2]!;
     },
     answerBatch: (slab, first, stride, count) => {
       kernel.answerBatch(answerer.root, slab.u8, first, stride, count);
     },
-    refuseSlow: (slab, at) => {
-      observeSettings(refuser.settings);
-      return refuseSlow(refuser, slab, at);
+    refuseSlow: (slab, slotOffset) => {
+      observeSettings(refusingKernel.settings);
+      return refuseSlow(refusingKernel, slab, slotOffset);
     },
     native: kernel.handle,
   };
+
   return answerer;
 }

@@ -8,6 +8,7 @@ import { HISTOGRAM_WORDS } from "../../base/layout/gen/counters.ts";
 
 export type CounterValues = Readonly<Record<string, number>>;
 
+/** The name of each word of a counter block, in order. */
 const NAMES: readonly string[] = [
   ...Object.keys(counters),
   ...Object.keys(histograms).flatMap((name) =>
@@ -15,7 +16,7 @@ const NAMES: readonly string[] = [
   ),
 ];
 
-/** Those that are not zero, less what was there `before`. */
+/** Returns each counter minus its value in `before`. Results of zero are left out. */
 export function readCounters(words: Float64Array, before: CounterValues = {}): CounterValues {
   const values: Record<string, number> = {};
   for (const [i, name] of NAMES.entries()) {
@@ -25,7 +26,10 @@ export function readCounters(words: Float64Array, before: CounterValues = {}): C
   return values;
 }
 
-/** For the owner of the block, or before it has one. Unknown names are left out. */
+/**
+ * Adds the values to a counter block, and ignores unknown names. Only the thread that owns the
+ * block may call this, or any thread before the block has an owner.
+ */
 export function addCounters(words: Float64Array, values: CounterValues): void {
   for (const [i, name] of NAMES.entries()) {
     const value = values[name] ?? 0;

@@ -10,25 +10,34 @@ import { writeAddress } from "../../base/system/address.ts";
 import type { IcmpSocket, OpenIcmp } from "../../steering/plugins/probe.ts";
 import { type LoadedNative, loadNative, type NativeIcmpHandle } from "./native.ts";
 
-/** Octets: the longest IPv4 header, and more than a reply to a probe has. */
+/**
+ * Size of the receive buffer in octets: room for the longest IPv4 header and the reply to a probe.
+ */
 const PACKET_SIZE_MAX = 128;
 
 const NO_RIGHTS =
   "ICMP probes need a group in net.ipv4.ping_group_range, or the capability CAP_NET_RAW";
 
+/**
+ * Returns a function that opens an ICMP socket. It returns a string if the addon or the permission
+ * is missing, and an Error for other failures.
+ */
 export function createIcmp(native: LoadedNative = loadNative()): OpenIcmp {
   return (family) => {
     if (native.addon === null) return `ICMP probes need the native addon, but ${native.reason}`;
+
     const handle = new native.addon.IcmpSocket();
-    if (handle.open(family, false) === 0) return socketOf(handle, false);
+    if (handle.open(family, false) === 0) return wrapIcmpHandle(handle, false);
+
     const errno = handle.open(family, true);
-    if (errno === 0) return socketOf(handle, family === 4);
-    const error = errorOf(errno);
+    if (errno === 0) return wrapIcmpHandle(handle, family === 4);
+
+    const error = errorFromErrno(errno);
     return error.code === "EPERM" || error.code === "EACCES" ? NO_RIGHTS : error;
   };
 }
 
-/** Why this process cannot send ICMP probes; null if it can. */
+/** Returns the reason why this process cannot send ICMP probes, or null if it can. */
 export function icmpObstacle(open = createIcmp()): string | null {
   const socket = open(4);
   if (typeof socket === "string") return socket;
@@ -37,27 +46,28 @@ export function icmpObstacle(open = createIcmp()): string | null {
 }
 
 /** Only a raw IPv4 socket delivers the IP header. */
-function socketOf(handle: NativeIcmpHandle, hasHeader: boolean): IcmpSocket {
-  const to = new Uint8Array(16);
+function wrapIcmpHandle(handle: NativeIcmpHandle, hasIpHeader: boolean): IcmpSocket {
+  const destination = new Uint8Array(16);
   const packet = new Uint8Array(PACKET_SIZE_MAX);
   const age = new Float64Array(1);
+
   return {
     send(address, message) {
-      writeAddress(address, to, 0);
-      const errno = handle.send(to, message);
-      return errno === 0 ? null : errorOf(errno);
+      writeAddress(address, destination, 0);
+      const errno = handle.send(destination, message);
+      return errno === 0 ? null : errorFromErrno(errno);
     },
     receive() {
       const size = handle.receive(packet, age);
       if (size < 0) return null;
-      const start = hasHeader ? (packet[0]! & 0x0f) * 4 : 0;
+      const start = hasIpHeader ? (packet[0]! & 0x0f) * 4 : 0;
       return { message: packet.subarray(start, size), ageMs: age[0]! };
     },
     close: () => handle.close(),
   };
 }
 
-function errorOf(errno: number): NodeJS.ErrnoException {
+function errorFromErrno(errno: number): NodeJS.ErrnoException {
   const code = getSystemErrorName(-errno);
   return Object.assign(new Error(code), { code });
 }

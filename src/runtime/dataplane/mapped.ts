@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Memories shared with a BPF program in the operating system's kernel: the pages of BPF maps lie
- * under the buffers of table, plans, control block, settings, rate limits and overload. Code that
- * reads or writes these buffers does not notice.
+ * Creates the shared memories of a server that uses XDP, so that the BPF program in the Linux
+ * kernel can read them too. The pages of a BPF map are mapped over each buffer: table, plans,
+ * control block, settings, rate limits and overload. Code that uses these buffers needs no change.
  *
  * Why not a copy for the program: every word would have to be written twice, and the copy would
  * need an order of its own. Instead the program is one more reader, and sees a publication at the
@@ -28,7 +28,10 @@ import { type MemoryMaps } from "./memory.ts";
 import type { NativeAddon } from "./native.ts";
 import { OVERLOAD_MEMORY_SIZE } from "./overload.ts";
 
-/** The one part of WebAssembly that is wanted; its types are those of browsers. */
+/**
+ * The only part of WebAssembly that is needed. It is typed here because TypeScript declares it only
+ * for browsers.
+ */
 const { Memory: PagedMemory } = (
   globalThis as unknown as {
     WebAssembly: {
@@ -42,15 +45,18 @@ const { Memory: PagedMemory } = (
 ).WebAssembly;
 
 const MIB = 1024 * 1024;
-/** Octets of a page of WebAssembly. */
-const PAGE = 65_536;
-/** Of plan memory, as native/src/xdp_maps.hh has it: 419,430 rows. */
+/** Size of a WebAssembly page in octets. */
+const WASM_PAGE_SIZE = 65_536;
+/** Size of plan memory: 419,430 rows. It must match native/src/xdp_maps.hh. */
 const PLANS_MIB = 32;
 
-type Seen = Pick<SharedMemory, keyof MemoryMaps | "maps">;
+type BpfMemory = Pick<SharedMemory, keyof MemoryMaps | "maps">;
 
-/** Makes the memories that a program sees, for createMemory; or says why it cannot. */
-export function createSeenMemory(addon: NativeAddon, tableMiB: number): Seen | string {
+/**
+ * Creates the memories that the BPF program shares, to be passed to `createMemory`. Returns a
+ * message on failure.
+ */
+export function createSeenMemory(addon: NativeAddon, tableMiB: number): BpfMemory | string {
   const sizes = {
     table: tableMiB * MIB,
     plans: PLANS_MIB * MIB,
@@ -59,24 +65,27 @@ export function createSeenMemory(addon: NativeAddon, tableMiB: number): Seen | s
     limits: LIMIT_MEMORY_WORDS * 4,
     overload: OVERLOAD_MEMORY_SIZE,
   };
+
   const buffers = new Map<string, SharedArrayBuffer>();
   const maps = new Map<string, number>();
   for (const [name, size] of Object.entries(sizes)) {
-    const pages = Math.ceil(size / PAGE);
+    const pages = Math.ceil(size / WASM_PAGE_SIZE);
     const { buffer } = new PagedMemory({ initial: pages, maximum: pages, shared: true });
     const map = addon.layMemory(new Uint8Array(buffer), `azimuth_${name}`, 0);
     if (map < 0) {
-      for (const one of maps.values()) closeSync(one);
+      for (const descriptor of maps.values()) closeSync(descriptor);
       const code = getSystemErrorName(map);
       const remedy =
         code === "ENOMEM"
           ? "lower node.limits.tableMiB"
           : "allow the system call bpf, as docs/xdp.md shows";
-      return `cannot create a BPF map of ${pages * PAGE} bytes: ${code}; ${remedy}`;
+      return `cannot create a BPF map of ${pages * WASM_PAGE_SIZE} bytes: ${code}; ${remedy}`;
     }
+
     buffers.set(name, buffer);
     maps.set(name, map);
   }
+
   return {
     ...(Object.fromEntries(buffers) as Record<keyof MemoryMaps, SharedArrayBuffer>),
     maps: Object.fromEntries(maps) as unknown as MemoryMaps,

@@ -19,7 +19,7 @@ import { CONTROL_MEMORY_SIZE, initControl } from "../../serving/table/publish.ts
 import { type TableViews, tableViews } from "../../serving/table/reader.ts";
 import { OVERLOAD_MEMORY_SIZE } from "./overload.ts";
 
-/** The shared buffers, as they travel to a thread in its workerData. */
+/** The shared buffers, as they are passed to a thread in its workerData. */
 export interface SharedMemory {
   readonly table: SharedArrayBuffer;
   readonly plans: SharedArrayBuffer;
@@ -30,13 +30,13 @@ export interface SharedMemory {
   readonly limits: SharedArrayBuffer;
   /** The cache of forwarded zones. */
   readonly forwarded: SharedArrayBuffer;
-  /** Regular resolvers, and samples of queries. */
+  /** The filter of regular resolvers, and samples of queries (overload.ts). */
   readonly overload: SharedArrayBuffer;
-  /** Null unless some of them are seen by a program in the system's kernel (mapped.ts). */
+  /** Null unless the buffers are shared with the XDP program (mapped.ts). */
   readonly maps?: MemoryMaps | null;
 }
 
-/** The same as views. */
+/** Typed-array views of the shared buffers. */
 export interface Memory {
   readonly shared: SharedMemory;
   readonly table: TableViews;
@@ -49,42 +49,51 @@ export interface Memory {
 }
 
 /**
- * Makes all memories; `tableMiB` is rounded to what Refs can reach. `seen` are those that were made
- * for a program in the system's kernel.
+ * Allocates all memories. `tableMiB` is capped at the largest size that references in the table can
+ * address. `bpfMemory` has the buffers that were already created for the XDP program (mapped.ts).
  */
-export function createMemory(tableMiB: number, seen: Partial<SharedMemory> = {}): Memory {
+export function createMemory(tableMiB: number, bpfMemory: Partial<SharedMemory> = {}): Memory {
   const size = Math.min(tableMiB * 1024 * 1024, TABLE_SIZE_MAX);
   const memory = mapMemory({
-    table: seen.table ?? new SharedArrayBuffer(size - (size % 64)),
-    plans: seen.plans ?? new SharedArrayBuffer(PLAN_ROWS_MAX * PLAN_ROW_SIZE),
-    control: seen.control ?? new SharedArrayBuffer(CONTROL_MEMORY_SIZE),
+    table: bpfMemory.table ?? new SharedArrayBuffer(size - (size % 64)),
+    plans: bpfMemory.plans ?? new SharedArrayBuffer(PLAN_ROWS_MAX * PLAN_ROW_SIZE),
+    control: bpfMemory.control ?? new SharedArrayBuffer(CONTROL_MEMORY_SIZE),
     counters: new SharedArrayBuffer(USUAL_READERS * READER_WORDS * 8),
-    settings: seen.settings ?? new SharedArrayBuffer(SETTINGS_SIZE),
-    limits: seen.limits ?? new SharedArrayBuffer(LIMIT_MEMORY_WORDS * 4),
+    settings: bpfMemory.settings ?? new SharedArrayBuffer(SETTINGS_SIZE),
+    limits: bpfMemory.limits ?? new SharedArrayBuffer(LIMIT_MEMORY_WORDS * 4),
     forwarded: new SharedArrayBuffer(FORWARD_MEMORY_SIZE),
-    overload: seen.overload ?? new SharedArrayBuffer(OVERLOAD_MEMORY_SIZE),
-    maps: seen.maps ?? null,
+    overload: bpfMemory.overload ?? new SharedArrayBuffer(OVERLOAD_MEMORY_SIZE),
+    maps: bpfMemory.maps ?? null,
   });
   initControl(memory.control);
   return memory;
 }
 
-/** The counters of a reader take 8 MiB of address space, and Linux refuses to fork a process that has too much. */
+/**
+ * Readers (threads that answer queries) that get counters by default. Each takes 8 MiB of address
+ * space, and Linux refuses to fork a process that has too much.
+ */
 const USUAL_READERS = 16;
 
-/** With counters for so many readers. To be called before any of them counts. */
+/**
+ * Returns the memory with counters for at least `readers` readers. Call it before any reader
+ * counts.
+ */
 export function withReaders(memory: Memory, readers: number): Memory {
   if (readers <= countReaders(memory.shared)) return memory;
   const counters = new SharedArrayBuffer(readers * READER_WORDS * 8);
   return { ...memory, shared: { ...memory.shared, counters } };
 }
 
-/** Those that have counters. */
+/** Returns the number of readers that have a counter block. */
 export function countReaders({ counters }: SharedMemory): number {
   return counters.byteLength / (READER_WORDS * 8);
 }
 
-/** Views of memories that another thread made. One that a program sees fills whole pages. */
+/**
+ * Creates the views of shared buffers. Lengths are explicit, because a buffer shared with XDP is
+ * rounded up to whole pages.
+ */
 export function mapMemory(shared: SharedMemory): Memory {
   const { plans } = shared;
   return {
@@ -99,7 +108,7 @@ export function mapMemory(shared: SharedMemory): Memory {
   };
 }
 
-/** Rows that plan memory has room for. */
+/** Returns the number of rows that fit in plan memory. */
 export function planRowsOf(plans: ArrayBufferLike): number {
   return Math.floor(plans.byteLength / PLAN_ROW_SIZE);
 }
@@ -112,7 +121,7 @@ export function counterBlock(shared: SharedMemory, reader: number): Float64Array
   return new Float64Array(shared.counters, reader * READER_WORDS * 8, READER_WORDS);
 }
 
-/** Descriptors of the maps, good in every thread of the process. */
+/** File descriptors of the BPF maps, valid in every thread of the process. */
 export interface MemoryMaps {
   readonly table: number;
   readonly plans: number;

@@ -11,10 +11,11 @@ import { PACK_PLACE_SIZE } from "../../base/layout/gen/transfer.ts";
 import { LIMIT, MESSAGE_SLACK, type PackShard, SHARD } from "../../serving/transfer/pack-shard.ts";
 import { loadCurrentNative } from "./native-sources.ts";
 
-/** Null without an addon. */
+/** Returns the addon's function that packs a shard into a message, or null without an addon. */
 export function nativePacker(): PackShard | null {
   const { addon } = loadCurrentNative();
   if (addon === null) return null;
+
   return ({ u8 }, message, place) => {
     assert(place.byteLength === PACK_PLACE_SIZE, "a place is whole");
     assert(place[SHARD]! < u8.length, "the shard lies in the table");

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Has the addon read runs of usual records from the messages of an AXFR. It writes them straight into the
- * input of the compiler and into the text of the zone, and stops in front of any other record.
+ * Speeds up an incoming AXFR: the addon reads a run of consecutive records of common kinds from a
+ * message. It writes them directly into the input of the zone compiler and into the text of the
+ * zone, and stops before any record that it cannot handle.
  *
  * Other side: native/src/zones/record_run.hh.
  */
@@ -12,21 +13,21 @@ import type { LineWriter } from "../../dns/zone/line-writer.ts";
 import { type Collector, markRecord } from "../../dns/zone/received.ts";
 import type { NativeAddon } from "./native.ts";
 
-/** The words of `Place`. */
+/** Indices into `place`, the positions that the addon reads and updates (`Place` in C++). */
 const [MESSAGE_AT, RECORDS_LEFT, TEXT_SIZE, TEXT_STOP, OCTETS_SIZE, RECORD_COUNT] = [
   0, 1, 2, 3, 4, 5,
 ];
 const place = new Uint32Array(6);
 
 /**
- * Takes up to `countMax` records from `at` on. A run also ends at the next mark of the collector, and where
- * its arrays are full: the next record that is collected by itself makes them grow.
+ * Reads up to `countMax` records from `offset` on. A run also ends at the next mark of the
+ * collector, or when its arrays are full. They grow with the next record that TypeScript collects.
  */
 export function readNativeRun(
   addon: Pick<NativeAddon, "readRecords">,
   { lines, collector }: { readonly lines: LineWriter; readonly collector: Collector },
   message: Uint8Array,
-  at: number,
+  offset: number,
   countMax: number,
 ): RecordRun {
   const { sink } = lines;
@@ -34,7 +35,7 @@ export function readNativeRun(
   const textAt = lines.size();
   reserve(sink, 2 * PIECE_SIZE);
 
-  place[MESSAGE_AT] = at;
+  place[MESSAGE_AT] = offset;
   place[RECORDS_LEFT] = countMax;
   place[TEXT_SIZE] = sink.at;
   place[TEXT_STOP] = sink.at + (textAt < nextMarkAt ? nextMarkAt - textAt : PIECE_SIZE);

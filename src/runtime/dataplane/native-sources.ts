@@ -12,27 +12,31 @@ import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { type LoadedNative, loadNative, type NativeAddon, refuse } from "./native.ts";
 
-/** Beside the addon: what the last build was made of. */
+/** A file next to the addon that records the inputs of the last build. */
 export const STAMP_NAME = ".inputs.json";
 
-/** Digest of what the addon is compiled from; throws where `root` is no checkout. */
+/** Returns a digest of the addon's sources. Throws if `root` is not a checkout. */
 export function sourcesDigest(root: string): string {
   const hash = createHash("sha256");
-  const put = (path: string): void => {
+  const hashFile = (path: string): void => {
     const content = readFileSync(join(root, path));
     hash.update(`${path} ${content.length}\n`).update(content);
   };
-  put("CMakeLists.txt");
+
+  hashFile("CMakeLists.txt");
   for (const folder of ["native/gen", "native/src"]) {
     const entries = readdirSync(join(root, folder), { recursive: true, withFileTypes: true });
     const files = entries.filter((entry) => !entry.isDirectory());
     const paths = files.map(({ parentPath, name }) => relative(root, join(parentPath, name)));
-    for (const path of paths.sort()) put(path);
+    for (const path of paths.sort()) hashFile(path);
   }
+
   return hash.digest("hex");
 }
 
-/** The addon for the server: as loadNative gives it, but none that was built from other sources. */
+/**
+ * Like `loadNative`, but refuses an addon built from other sources, unless AZIMUTH_NATIVE names it.
+ */
 export function loadCurrentNative(): LoadedNative {
   const loaded = loadNative();
   const isChosen = (process.env["AZIMUTH_NATIVE"] ?? "") !== "";
@@ -40,12 +44,12 @@ export function loadCurrentNative(): LoadedNative {
   return refuse(`${loaded.file} was built from other sources: run npm run build:native`);
 }
 
-let current: LoadedNative | undefined;
+let cachedNative: LoadedNative | undefined;
 
-/** The same for frequent callers: it is looked for once in a thread. */
+/** Like `loadCurrentNative`, but searches only once per thread. For frequent callers. */
 export function currentAddon(): NativeAddon | null {
-  current ??= loadCurrentNative();
-  return current.addon;
+  cachedNative ??= loadCurrentNative();
+  return cachedNative.addon;
 }
 
 /** Whether the addon `file`, `<checkout>/native/build/azimuth.node`, was built from other sources. */

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds and loads the addon, or returns the reason why there is none; checks the arguments of its
- * functions.
+ * Finds and loads the C++ addon, or returns the reason why there is none. It also declares the
+ * addon's types, and opens its UDP pump: the loop that receives queries, has them answered and
+ * sends the answers.
  *
  * Arguments are checked here and not in C++, because here an error can be explained. The C++ side
  * trusts them.
@@ -15,7 +16,7 @@
  *       SharedArrayBuffer.
  *   A4  Nothing is loaded that is neither in this package nor in the one for its platform.
  *
- * `AZIMUTH_NATIVE`: `off` goes without, a path takes that file and no other.
+ * `AZIMUTH_NATIVE=off` disables the addon, and a path in that variable loads exactly that file.
  * Other side: native/src/addon/addon.cc.
  */
 import { existsSync } from "node:fs";
@@ -33,30 +34,44 @@ import { CONTROL_MEMORY_SIZE } from "../../serving/table/publish.ts";
 import { OVERLOAD_MEMORY_SIZE } from "./overload.ts";
 import type { StreamClasses } from "./stream/native-pump.ts";
 
-/** Where a built addon may lie, from the top of the package: a checkout, then an image. */
-const PLACES = ["native/build/azimuth.node", "native/prebuilt/azimuth.node"];
+/**
+ * Paths of a built addon, relative to the package root: in a checkout, then in a container image.
+ */
+const ADDON_PATHS = ["native/build/azimuth.node", "native/prebuilt/azimuth.node"];
 
-/** The package that npm installs beside ours (docs/internals/packaging.md). Of GNU's C library alone. */
+/**
+ * The package with the prebuilt addon, which npm installs next to this one
+ * (docs/internals/packaging.md). It exists only for glibc.
+ */
 export const PLATFORM_PACKAGE = `@azimuth-dns/native-${process.platform}-${process.arch}-gnu`;
 
-/** Longest wait that fits what poll takes. */
+/** The longest timeout that poll(2) accepts. */
 const WAIT_MS_MAX = 0x7fffffff;
 
 /** What the addon exports. */
 export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
   readonly layoutFingerprint: () => number;
-  /** Number of the processor at that place of those this thread may use, going round; -1: unknown. */
+  /**
+   * Returns the number of the `index`th CPU that this thread may use, wrapping around; -1 if
+   * unknown.
+   */
   readonly cpuAt: (index: number) => number;
-  /** Keeps this thread on a processor; 0 or an errno. */
+  /** Pins this thread to a CPU. Returns 0 or an errno. */
   readonly pinThread: (cpu: number) => number;
-  /** Gives free memory of the C library back to the system, for all threads; whether there was any. */
+  /**
+   * Releases the C library's free memory to the system, for all threads. Returns whether there was
+   * any.
+   */
   readonly trimMemory: () => boolean;
   /**
-   * Octets of the slab of a pump. Of what lies beyond the first batch, memory is only taken when the
-   * pump is late.
+   * Size in octets of a pump's slab, its buffer of packet slots. Pages beyond the first batch are
+   * touched only when the pump falls behind.
    */
   readonly slabSize: number;
-  /** Octet of the slab where the slots begin that a turn kept, and how many there can be. */
+  /**
+   * Offset in the slab of the slots that a turn set aside for the slow path. `slowMax` is their
+   * largest number.
+   */
   readonly slowAt: number;
   readonly slowMax: number;
   readonly Pump: new (
@@ -68,9 +83,9 @@ export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
     settings: NativeSettings,
   ) => NativePumpHandle;
   /**
-   * Starts a program with these arguments, the first of which is its path, without a copy of this process.
-   * It has a socket to this one as descriptor 3, then those given. Gives its number and our end, or an
-   * errno.
+   * Starts a program without forking this process. `args[0]` is its path. The child gets a socket
+   * to this process as descriptor 3, followed by `descriptors`. Returns its process id and this end
+   * of the socket, or an errno.
    */
   readonly startProgram: (
     args: readonly string[],
@@ -92,7 +107,10 @@ export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
   ) => readonly [fault: number, segment: number, at: number];
   /** For src/runtime/dataplane/native-packer.ts, which checks arguments. */
   readonly packShard: (table: Uint8Array, message: Uint8Array, place: Uint32Array) => number;
-  /** For src/reconciler/compile/stamps.ts; "" where Node.js is to be asked. */
+  /**
+   * For src/reconciler/compile/stamps.ts. An empty stamp means that the caller must stat that file
+   * with Node.js.
+   */
   readonly stampFiles: (files: readonly string[]) => string[];
   /** For src/runtime/dataplane/native-runs.ts. */
   readonly readRecords: (
@@ -103,9 +121,9 @@ export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
     records: Uint32Array,
     place: Uint32Array,
   ) => void;
-  /** For src/runtime/dataplane/sync-files.ts; native/src/addon/file_sync.hh says what it does. */
+  /** For src/runtime/dataplane/sync-files.ts; described in native/src/addon/file_sync.hh. */
   readonly syncFiles: (descriptors: Int32Array) => Promise<number> | number;
-  /** For src/runtime/keys/ecdsa.ts; native/src/addon/ecdsa.hh says what it does. */
+  /** For src/runtime/keys/ecdsa.ts; described in native/src/addon/ecdsa.hh. */
   readonly signEcdsa: (
     pkcs8: Uint8Array,
     hashBits: number,
@@ -113,9 +131,12 @@ export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
     ends: Uint32Array,
     out: Uint8Array,
   ) => boolean;
-  /** For src/reconciler/compile/native-zones.ts, which makes the room that it writes to. */
+  /** For src/reconciler/compile/native-zones.ts, which allocates the output buffers. */
   readonly ZoneCompiler: { new (): NativeZoneCompiler; readonly zoneSizeMax: number };
-  /** The program at XDP and its ground, for src/runtime/dataplane/xdp/program.ts and mapped.ts, which check arguments. */
+  /**
+   * This and the next three serve XDP. Their callers, src/runtime/dataplane/xdp/program.ts and
+   * mapped.ts, check the arguments.
+   */
   readonly layMemory: (memory: Uint8Array, name: string, octets: number) => number;
   readonly waitForRuns: () => number;
   readonly detachLink: (link: number) => number;
@@ -134,13 +155,13 @@ export interface NativeAddon extends StreamClasses<NativeKernelHandle> {
   ) => NativeKernelHandle;
 }
 
-/** A kernel as the addon made it; its pump takes it as it is. */
+/** The addon's kernel object, which can be passed directly to its pump. */
 export interface NativeKernelHandle {
   answerBatch(root: number, slab: Uint8Array, first: number, stride: number, count: number): void;
   answerTimed(root: number, slab: Uint8Array, at: number, times: Float64Array): void;
 }
 
-/** native/src/addon/icmp.cc says what each does. */
+/** Described in native/src/addon/icmp.cc. */
 export interface NativeIcmpHandle {
   open(family: 4 | 6, isRaw: boolean): number;
   send(address: Uint8Array, packet: Uint8Array): number;
@@ -148,7 +169,7 @@ export interface NativeIcmpHandle {
   close(): void;
 }
 
-/** native/src/addon/zone_handle.hh says what each does. */
+/** Described in native/src/addon/zone_handle.hh. */
 interface NativeZoneCompiler {
   compileText(apex: string, text: string, octets: Uint8Array, place: Uint32Array): void;
   compileFile(
@@ -159,7 +180,7 @@ interface NativeZoneCompiler {
   ): string | undefined;
 }
 
-/** native/src/addon/xdp_handle.hh says what each gives. */
+/** Described in native/src/addon/xdp_handle.hh. */
 export interface NativeXdpHandle {
   load(
     table: number,
@@ -218,7 +239,7 @@ interface NativePumpHandle {
   close(): void;
 }
 
-/** Loaded, or why not. */
+/** The loaded addon, or the reason why there is none. */
 export type LoadedNative =
   | { readonly addon: NativeAddon; readonly file: string }
   | {
@@ -231,56 +252,60 @@ export type LoadedNative =
 /** Loads the addon. `choice` is the value of AZIMUTH_NATIVE. Each thread loads for itself. */
 export function loadNative(choice = process.env["AZIMUTH_NATIVE"] ?? ""): LoadedNative {
   if (choice === "off") return { addon: null, reason: "AZIMUTH_NATIVE=off is set" };
+
   const file = choice === "" ? findAddon(import.meta.dirname) : resolve(choice);
   if (file === null) {
-    return { addon: null, reason: absence(import.meta.dirname) };
+    return { addon: null, reason: explainMissingAddon(import.meta.dirname) };
   }
+
   try {
     return checkAddon(createRequire(import.meta.url)(file), file);
   } catch (error) {
-    // Another C library, another processor, no such file.
+    // For example, it was built for another C library or processor, or the file is missing.
     const firstLine = (error as Error).message.split("\n")[0];
     return refuse(`${file} cannot be loaded: ${firstLine}`);
   }
 }
 
-/** An addon that is there, and why it is not taken. */
+/** Builds the result for an addon that exists but cannot be used. */
 export function refuse(reason: string): LoadedNative {
   return { addon: null, reason, isRefused: true };
 }
 
-/** How to get an addon of this version. */
-function remedy(): string {
+/** Tells the operator how to get an addon of this version. */
+function describeRemedy(): string {
   return canBuild(import.meta.dirname)
     ? "run npm run build:native"
     : `install ${PLATFORM_PACKAGE} in the version of azimuth-dns`;
 }
 
-/** Only a checkout can. */
+/** Only a checkout has the build script. */
 function canBuild(folder: string): boolean {
   return existsSync(join(folder, "../../../scripts/build-native.ts"));
 }
 
-/** Why there is no addon. */
-function absence(folder: string): string {
+function explainMissingAddon(folder: string): string {
   if (!canBuild(folder)) {
     return `the package ${PLATFORM_PACKAGE} is not installed`;
   }
-  const made = `${PLACES[0]} (created by npm run build:native)`;
-  return `neither ${made} nor the package ${PLATFORM_PACKAGE} exists`;
+  const builtAddon = `${ADDON_PATHS[0]} (created by npm run build:native)`;
+  return `neither ${builtAddon} nor the package ${PLATFORM_PACKAGE} exists`;
 }
 
 /**
- * The addon for a module in the folder `from`, or null. First what lies in its own package, up to
- * the folder with package.json: the same for sources and for compiled output. What was built there
- * goes before what was installed.
+ * Returns the path of the addon for a module in the folder `from`, or null. It first searches the
+ * parent folders up to the one with package.json, which works for sources and for compiled output.
+ * So a locally built addon takes precedence over the installed platform package.
  */
 export function findAddon(from: string): string | null {
   for (let folder = from; ; folder = dirname(folder)) {
-    const file = PLACES.map((place) => join(folder, place)).find((one) => existsSync(one));
+    const file = ADDON_PATHS.map((addonPath) => join(folder, addonPath)).find((path) =>
+      existsSync(path),
+    );
     if (file !== undefined) return file;
     if (existsSync(join(folder, "package.json")) || dirname(folder) === folder) break;
   }
+
   try {
     return createRequire(join(from, "native.js")).resolve(PLATFORM_PACKAGE);
   } catch {
@@ -288,11 +313,13 @@ export function findAddon(from: string): string | null {
   }
 }
 
+/** Accepts a module only if it has every export and the memory layout of this version (A2). */
 function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative {
   const { layoutFingerprint, cpuAt, pinThread, slabSize, slowAt, slowMax, Pump, Kernel } = exported;
   const { layMemory, packShard, sendNotice, startProgram, trimMemory, waitForRuns, Xdp } = exported;
   const { Sessions, StreamPump, signEcdsa, stampFiles, verifyImage, ZoneCompiler } = exported;
   const { createMemoryFile, detachLink, IcmpSocket, readRecords, syncFiles } = exported;
+
   if (
     typeof layoutFingerprint !== "function" ||
     typeof cpuAt !== "function" ||
@@ -321,12 +348,16 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
     typeof waitForRuns !== "function" ||
     typeof Xdp !== "function"
   ) {
-    return refuse(`${file} is not the addon of this program, or it is too old: ${remedy()}`);
+    return refuse(
+      `${file} is not the addon of this program, or it is too old: ${describeRemedy()}`,
+    );
   }
-  const found = layoutFingerprint();
-  if (found !== FINGERPRINT) {
-    return refuse(`${file} was built for another version of the program: ${remedy()}`);
+
+  const fingerprint = layoutFingerprint();
+  if (fingerprint !== FINGERPRINT) {
+    return refuse(`${file} was built for another version of the program: ${describeRemedy()}`);
   }
+
   return {
     addon: {
       layoutFingerprint,
@@ -361,12 +392,15 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
 }
 
 /**
- * Answers `count` slots of the slab, from slot `first` on, out of the table at `root`. What it throws
- * ends the turn.
+ * Answers `count` slots of the slab, from slot `first` on, from the table at `root`. An exception
+ * ends the pump's turn.
  */
 export type AnswerSlots = (count: number, root: number, first: number) => void;
 
-/** What a pump works on. The slab is this pump's alone; the counters are those of its reader. */
+/**
+ * The memories of a pump. The slab is private to it; the counters are those of its thread
+ * (`reader`).
+ */
 export interface NativePumpMemory {
   readonly slab: Uint8Array;
   readonly control: Int32Array;
@@ -393,28 +427,38 @@ export interface NativePumpOptions {
 
 export interface NativePump {
   readonly addresses: readonly BoundAddress[];
-  /** Of each address, for a process that takes over. */
+  /** The file descriptor of each address, for a process that takes over. */
   readonly descriptors: readonly number[];
-  /** Binds one more address between two turns, and gives its descriptor. Throws ENOBUFS if it is full. */
+  /**
+   * Binds one more address between two turns, and returns its descriptor. Throws ENOBUFS if the
+   * pump has no room for it.
+   */
   add(address: ListenAddress): number;
   /**
-   * Receives, has answered and sends for one turn; gives the requests received. Blocks: at most
-   * `waitMs` if nothing comes, less if this thread's event loop has something to do; 0 takes what
-   * is there. Throws what `answer` throws; a native kernel is called without a way through
-   * JavaScript. The reader is offline before and after. While `repliesDue` is not 0,
-   * messages of other threads end the turn soon, also if there is traffic.
+   * Runs one turn of receiving, answering and sending, and returns the number of requests received.
+   * If nothing arrives it blocks for at most `waitMs`, or less if the event loop has work; with 0
+   * it does not block. Exceptions of `answer` pass through. A native kernel is called without going
+   * through JavaScript. Outside of this call the reader is offline: it holds no table. While
+   * `repliesDue` is not 0, a message from another thread ends the turn soon, even under traffic.
    */
   run(answer: AnswerSlots | NativeKernelHandle, waitMs: number, repliesDue?: number): number;
   /**
-   * In the call of an answer in JavaScript: copies those of the slots out whose verdict is SLOW, as
-   * far as there is room; they become DROP. A native kernel does so by itself, and refuses the rest.
+   * Called from a JavaScript `answer`: copies the slots with the verdict SLOW aside, as far as
+   * there is room, and changes their verdict to DROP. A native kernel does this itself, and refuses
+   * those that do not fit.
    */
   keepSlow(first: number, count: number): void;
-  /** How many slots lie at `slowAt` since the last turn; `sockets` gets the socket of each. */
+  /**
+   * Returns the number of slots set aside at `slowAt` in the last turn, and writes the socket of
+   * each to `sockets`.
+   */
   takeSlow(sockets: Uint8Array): number;
   /** Milliseconds since the answers of the last batch left. */
   sentAgo(): number;
-  /** Sends one datagram from a socket, to a client as in a slot; 0 or an errno. */
+  /**
+   * Sends one datagram from a socket. `client` has the address format of a slot. Returns 0 or an
+   * errno.
+   */
   send(
     socket: number,
     client: Uint8Array,
@@ -422,7 +466,7 @@ export interface NativePump {
     port: number,
     message: Uint8Array,
   ): number;
-  /** Receives no more: further turns answer what was taken before, and then give 0. */
+  /** Stops receiving. Further turns answer the queries already received, and then return 0. */
   finish(): void;
   /** Closes the sockets. What was not received is lost. */
   close(): void;
@@ -446,11 +490,13 @@ export function openNativePump(
   assert(settings.byteLength === SETTINGS_SIZE, "the settings are whole");
   assert(isBetween(reader, 0, WORKERS_MAX - 1), "the reader has words in the control block");
   assert(isBetween(bufferOctets, 0, 0x3fffffff), "buffers are counted in octets");
+
   const { incomingCpu = -1, spreadWorkers = 0, busyPollMicros = 0, spinMicros = 0 } = options;
   assert(isBetween(incomingCpu, -1, 0xffff), "a CPU has a number");
   assert(isBetween(spreadWorkers, 0, WORKERS_MAX), "a group has no more sockets than readers");
   assert(isBetween(busyPollMicros, 0, 1_000_000), "a socket is polled for a second at most");
   assert(isBetween(spinMicros, 0, 1_000_000), "a pump spins for a second at most");
+
   const handle = new addon.Pump(slab, control, counters, overload, settings, {
     reader,
     bufferOctets,
@@ -460,6 +506,7 @@ export function openNativePump(
     busyPollMicros,
     spinMicros,
   });
+
   let addresses: readonly BoundAddress[];
   try {
     addresses = listen.map((address) => bindAddress(handle, address));
@@ -467,14 +514,15 @@ export function openNativePump(
     handle.close();
     throw error;
   }
-  let count = addresses.length;
+
+  let socketCount = addresses.length;
   return {
     addresses,
     descriptors: addresses.map((_, i) => handle.descriptor(i)),
     add(address) {
       bindAddress(handle, address);
-      count += 1;
-      return handle.descriptor(count - 1);
+      socketCount += 1;
+      return handle.descriptor(socketCount - 1);
     },
     run: (answer, waitMs, repliesDue = 0) => {
       const isAnswer = typeof answer === "function" || answer instanceof addon.Kernel;
@@ -498,17 +546,19 @@ function isBetween(value: number, min: number, max: number): boolean {
   return Number.isInteger(value) && value >= min && value <= max;
 }
 
-/** Binds an address, or takes the socket over that is bound there. */
+/** Binds an address, or adopts the inherited socket that is already bound to it. */
 function bindAddress(handle: NativePumpHandle, address: ListenAddress): BoundAddress {
   const { host, port, family, descriptor = null } = address;
   assert(isBetween(port, 0, 65_535), "a port has 16 bits");
   const octets = new Uint8Array(16);
   assert(writeAddress(host, octets, 0) === family, "an address is of the family it says");
+
   const bound = descriptor === null ? handle.add(octets, family, port) : handle.adopt(descriptor);
   if (typeof bound === "number") return { host, port: bound };
+
   const [errno, syscall] = bound;
   const code = getSystemErrorName(-errno);
-  const where = family === 6 ? `[${host}]:${port}` : `${host}:${port}`;
-  const error = new Error(`${syscall} ${code} ${where}`);
+  const hostAndPort = family === 6 ? `[${host}]:${port}` : `${host}:${port}`;
+  const error = new Error(`${syscall} ${code} ${hostAndPort}`);
   throw Object.assign(error, { code, errno: -errno, syscall, address: host, port });
 }

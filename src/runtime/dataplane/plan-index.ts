@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the shared row (src/serving/table/shared-rows.ts) for each region of a policy. Equal plans get the same one. */
+/**
+ * Deduplicates the plans of a large configuration. A plan describes how one policy answers one
+ * region, and takes a row of plan memory. Equal plans share one row
+ * (src/serving/table/shared-rows.ts), and this file finds that row, or appends it.
+ */
 
 import { hashText, mixHash } from "../../base/common/hash.ts";
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
@@ -8,21 +12,23 @@ import { isSameRow } from "../../steering/planning/plan-contents.ts";
 import type { PlanRule } from "../../steering/rules/row-values.ts";
 import { regionTally, type TallyShape } from "./tallies.ts";
 
-interface Ruled {
+interface PolicyWithRule {
   readonly rule: PlanRule;
   readonly tallies: TallyShape | null;
 }
 
-/** By the hash of the content. After a collision the next hash is tried. */
-type ByContent = Map<number, { readonly content: RowContent; readonly row: number }>;
+/** Shared rows by the hash of their content. After a collision the next hash is tried. */
+type RowsByContent = Map<number, { readonly content: RowContent; readonly row: number }>;
 
-/** By rule and tally. */
-export type KnownRows = Map<string, Map<number, ByContent>>;
+/**
+ * The rows appended so far: by rule, then by tally (the row's answer counters), then by content.
+ */
+export type KnownRows = Map<string, Map<number, RowsByContent>>;
 
-/** Gives a new row; null if there is none. */
-type Append = (content: RowContent, tally: number) => number | null;
+/** Appends a shared row and returns its number, or null if there is no room. */
+type AppendRow = (content: RowContent, tally: number) => number | null;
 
-/** Equal for equal rules. */
+/** Returns a key that is equal for equal rules. */
 const describeRule = remembered((rule: object): string => JSON.stringify(rule));
 
 function hashContent({ ttlSecs, entries, branches }: RowContent): number {
@@ -34,30 +40,33 @@ function hashContent({ ttlSecs, entries, branches }: RowContent): number {
 }
 
 function findOrAppend(
-  rows: ByContent,
+  rows: RowsByContent,
   content: RowContent,
   tally: number,
-  append: Append,
+  append: AppendRow,
 ): number | null {
   let hash = hashContent(content);
-  for (let found = rows.get(hash); found !== undefined; found = rows.get(++hash))
-    if (isSameRow(found.content, content)) return found.row;
+  for (let entry = rows.get(hash); entry !== undefined; entry = rows.get(++hash))
+    if (isSameRow(entry.content, content)) return entry.row;
 
   const row = append(content, tally);
   if (row !== null) rows.set(hash, { content, row });
   return row;
 }
 
-/** The finder gives null for a plan that has found no row. */
+/**
+ * Returns a function that finds or appends the row of a region of one policy. It returns null if
+ * there is no room.
+ */
 export function createRowFinder(
   known: KnownRows,
-  { rule, tallies }: Ruled,
+  { rule, tallies }: PolicyWithRule,
   contents: readonly RowContent[],
-  append: Append,
+  append: AppendRow,
 ): (region: number) => number | null {
   const byTally = getOrCompute(known, describeRule(rule), () => new Map());
   let lastTally = -1;
-  let byContent: ByContent;
+  let byContent: RowsByContent;
   let lastContent: RowContent;
   let row: number | null = null;
 
@@ -86,23 +95,31 @@ const findFirstRegions = remembered((contents: readonly RowContent[]): Uint16Arr
   return list;
 });
 
-/** By region: the first region that has the same row. Null if regions are counted apart, and so have their own rows. */
-export function findTwinRegions({ tallies }: Ruled, contents: readonly RowContent[]) {
+/**
+ * Returns for each region the first region with the same row. Returns null if regions have separate
+ * counters, and therefore separate rows.
+ */
+export function findTwinRegions({ tallies }: PolicyWithRule, contents: readonly RowContent[]) {
   return (tallies?.parts ?? 1) > 1 ? null : findFirstRegions(contents);
 }
 
-/** Equal policies have one list of plans, and one rule. Gives the first policy that was seen with this list and rule. */
-export function createFirstEqual<Policy extends Ruled>() {
+/**
+ * Returns a function that maps a policy to the first one it was given with the same plans and rule.
+ * Equal policies share both objects, so they are compared by identity.
+ */
+export function createFirstEqual<Policy extends PolicyWithRule>() {
   const findRules = remembered((_: readonly RowContent[]) => new Map<PlanRule, Policy>());
   return (policy: Policy, contents: readonly RowContent[]): Policy =>
     getOrCompute(findRules(contents), policy.rule, () => policy);
 }
 
+/** A policy that uses shared rows, with its plan for each region. */
 export interface Sharer {
-  readonly run: Ruled;
+  readonly run: PolicyWithRule;
   readonly rows: readonly RowContent[];
 }
 
+/** Returns the number of distinct rows that the policies need. */
 export function countSharedRows(policies: readonly Sharer[]): number {
   const known: KnownRows = new Map();
   const findFirstEqual = createFirstEqual();

@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which rows of plan memory the groups and policies of a configuration have. */
+/**
+ * Allocates plan memory for a configuration: it chooses the rows for each group of endpoints and
+ * for each policy, and plan-writer.ts fills them. A policy has one plan for each region. Normally
+ * it gets a run of consecutive rows. In a large configuration it gets an index into rows that equal
+ * plans share. A tally is a set of answer counters (tallies.ts).
+ */
 
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
@@ -38,29 +43,35 @@ import {
   tallyRunFor,
 } from "./tallies.ts";
 
-/** Plain values, so that another thread can write by it. */
+/** Holds only plain values, so that it can be sent to the thread that writes the plans. */
 export interface PlanLayout {
   readonly groups: GroupRows;
   /** By id. */
   readonly policies: ReadonlyMap<string, PolicyRows>;
-  /** Of a large configuration. */
+  /** The rows that policies share; null unless the configuration is large. */
   readonly shared: SharedRows | null;
   readonly tally: TallyRun | null;
   /** The rows of the policies are those of a saved table, and belong to it. */
   readonly isAdopted: boolean;
 }
 
-/** `row` is what the directory has: the first row, or an index into the shared rows. */
+/**
+ * `row` is the value stored in the table's directory: the first row, or the position of an index
+ * into the shared rows.
+ */
 export interface PolicyRows extends RowRun {
   readonly rule: PlanRule;
-  /** Of all policies in the table, by id; null if it has nothing to do with shares. */
+  /**
+   * The number of every policy in the table, by id; null unless this policy has shares or is one of
+   * their branches.
+   */
   readonly numbers: ReadonlyMap<string, number> | null;
   readonly tallies: TallyShape | null;
 }
 
-/** All groups have one run of rows. */
+/** The one run of rows that holds all groups. */
 interface GroupRows extends RowRun {
-  /** What it was made of. */
+  /** The members and seeds as JSON, to detect that the groups are unchanged. */
   readonly key: string;
   readonly forms: readonly GroupForm[];
   /** First row of each group. */
@@ -78,23 +89,25 @@ export const NO_LAYOUT: PlanLayout = {
 interface Allocator {
   readonly plans: Plans;
   readonly tallies: Tallies;
-  /** In force. */
+  /** The layout in force. */
   readonly layout: PlanLayout;
   readonly unsaved: Unsaved;
 }
 
 /**
- * Keeps the rows in force where they fit, and takes empty ones for the rest. After a fault nothing is
- * taken. `adopted`: by policy, its first row in a saved table.
+ * Builds the layout for new plans. It keeps the rows in force where they still fit, and allocates
+ * the rest. After a fault nothing stays allocated. `adopted` has the first row of each policy in a
+ * saved table.
  */
 export function allocatePlans(
-  p: Allocator,
+  allocator: Allocator,
   { groups, policies }: PlansChange,
   steering: BuiltSteering | null | undefined,
   adopted?: ReadonlyMap<string, number>,
 ): PlanLayout | Fault {
-  const groupRows = groupsFor(p, groups, steering?.endpointSeeds ?? []);
-  if (groupRows === null) return fullPlans(`the groups of ${groups.length} pools and POPs`);
+  const groupRows = allocateGroups(allocator, groups, steering?.endpointSeeds ?? []);
+  if (groupRows === null)
+    return createPlansFullFault(`the groups of ${groups.length} pools and POPs`);
 
   const numbers = steering?.policyIndex ?? numberPolicies(policies);
   const isShared =
@@ -103,8 +116,9 @@ export function allocatePlans(
       policies.filter(({ hasTurns }) => !hasTurns),
       ({ rows }) => rows.length,
     );
-  const counted: TalliedPolicy[] = [];
-  const forked = new Set<string>();
+
+  const talliedPolicies: TalliedPolicy[] = [];
+  const policiesWithBranches = new Set<string>();
   for (const { policy: id, rows, copyOf } of policies) {
     const tallied = {
       id,
@@ -112,30 +126,35 @@ export function allocatePlans(
       copyOf,
       number: isShared ? numbers.get(id)! : undefined,
     };
-    if (!isFixed(tallied)) counted.push(tallied);
-    if (isBranch(id)) forked.add(policyOfBranch(id));
+    if (!isFixed(tallied)) talliedPolicies.push(tallied);
+    if (isBranch(id)) policiesWithBranches.add(policyOfBranch(id));
   }
-  const tally = tallyRunFor(p.tallies, counted, [...(steering?.popIndex.keys() ?? [])]);
+  const tally = tallyRunFor(allocator.tallies, talliedPolicies, [
+    ...(steering?.popIndex.keys() ?? []),
+  ]);
 
   const tallies = tally && findTallyShape(tally);
   const findRule = createRuleFinder(numbers);
-  const wantRows = ({ policy, rows, hasTurns, rule }: PolicyPlans): PolicyRows => ({
+  const requestRows = ({ policy, rows, hasTurns, rule }: PolicyPlans): PolicyRows => ({
     row: adopted?.get(policy) ?? (isShared && !hasTurns ? PLAN_INDEX_BASE : 0),
     count: rows.length,
     rule: findRule(rule, tallyOf(tally, policy)),
     tallies,
-    numbers: forked.size > 0 && forked.has(policyOfBranch(policy)) ? numbers : null,
+    numbers:
+      policiesWithBranches.size > 0 && policiesWithBranches.has(policyOfBranch(policy))
+        ? numbers
+        : null,
   });
 
   const layout = { ...NO_LAYOUT, groups: groupRows, tally };
-  if (adopted === undefined) return placePolicies(p, layout, policies, wantRows);
+  if (adopted === undefined) return placePolicies(allocator, layout, policies, requestRows);
 
-  const runs = new Map(policies.map((plans) => [plans.policy, wantRows(plans)]));
-  const shared = findSharedRows(p.plans.words, [...runs.values()]);
+  const runs = new Map(policies.map((plans) => [plans.policy, requestRows(plans)]));
+  const shared = findSharedRows(allocator.plans.words, [...runs.values()]);
   return { ...layout, policies: runs, shared, isAdopted: true };
 }
 
-/** As the table does. */
+/** Numbers the policies in the order of their ids, as the table does. */
 function numberPolicies(policies: readonly PolicyPlans[]): ReadonlyMap<string, number> {
   const ids = policies.map(({ policy }) => policy).sort();
   return new Map(ids.map((id, i) => [id, i]));
@@ -146,57 +165,61 @@ function createRuleFinder(numbers: ReadonlyMap<string, number>) {
   const findByTally = remembered((_: PolicyPlans["rule"]) => new Map<number, PlanRule>());
   return (rule: PolicyPlans["rule"], tally: number): PlanRule => {
     return getOrCompute(findByTally(rule), tally, () => {
-      const { staged, ...itself } = rule;
+      const { staged, ...baseRule } = rule;
       const stage = staged && { policy: numbers.get(staged.policy)!, share: staged.share };
-      return { ...itself, tally, ...(stage && { stage }) };
+      return { ...baseRule, tally, ...(stage && { stage }) };
     });
   };
 }
 
-/** Takes the rows for the policies of a layout. Of the rows that `wantRows` names, it only matters which are indices. */
+/**
+ * Allocates the rows for the policies of a layout. `requestRows` describes what each needs; its
+ * `row` only shows whether the policy uses an index.
+ */
 export function placePolicies(
-  p: Allocator,
+  allocator: Allocator,
   wanted: PlanLayout,
   plans: readonly PolicyPlans[],
-  wantRows = ({ policy }: PolicyPlans): PolicyRows => wanted.policies.get(policy)!,
+  requestRows = ({ policy }: PolicyPlans): PolicyRows => wanted.policies.get(policy)!,
 ): PlanLayout | Fault {
   const runs = new Map<string, PolicyRows>();
   const layout = { ...wanted, policies: runs, shared: null, isAdopted: false };
-  const refuse = (what: string): Fault => {
-    releasePlans(p, layout);
-    return fullPlans(what);
+  const releaseAndFail = (subject: string): Fault => {
+    releasePlans(allocator, layout);
+    return createPlansFullFault(subject);
   };
 
-  // Readers of the old table go on with its groups, whose endpoints have other numbers.
-  const mayKeep = wanted.groups === p.layout.groups && !p.layout.isAdopted;
+  // Rows can be kept only with the same groups: readers of the old table still use the old groups,
+  // whose endpoints have other numbers.
+  const mayKeep = wanted.groups === allocator.layout.groups && !allocator.layout.isAdopted;
   const sharing: (Sharer & { readonly policy: string; readonly run: PolicyRows })[] = [];
   for (const policyPlans of plans) {
     const { policy, rows } = policyPlans;
-    const run = wantRows(policyPlans);
+    const run = requestRows(policyPlans);
     if (isIndex(run.row)) {
       sharing.push({ policy, run, rows });
       continue;
     }
 
-    const present = p.layout.policies.get(policy);
-    if (mayKeep && present !== undefined && canKeep(present, run)) {
-      runs.set(policy, present);
+    const runInForce = allocator.layout.policies.get(policy);
+    if (mayKeep && runInForce !== undefined && canKeepRows(runInForce, run)) {
+      runs.set(policy, runInForce);
       continue;
     }
-    const row = takeRows(p, run.count);
-    if (row === null) return refuse(`the plan rows of policy ${policy}`);
+    const row = takeRows(allocator, run.count);
+    if (row === null) return releaseAndFail(`the plan rows of policy ${policy}`);
     runs.set(policy, { ...run, row });
   }
 
   if (sharing.length === 0) return layout;
 
   const shared = createSharedRows(
-    p.plans.words,
+    allocator.plans.words,
     countPlanRows(sharing, ({ rows }) => rows.length),
     countSharedRows(sharing),
-    (count, filled) => takeRows(p, count, filled),
+    (count, filled) => takeRows(allocator, count, filled),
   );
-  if (shared === null) return refuse(`the plan rows of ${sharing.length} policies`);
+  if (shared === null) return releaseAndFail(`the plan rows of ${sharing.length} policies`);
 
   let index = PLAN_INDEX_BASE + shared.row * PLAN_ROW_WORDS;
   for (const { policy, run, rows } of sharing) {
@@ -207,32 +230,42 @@ export function placePolicies(
   return { ...layout, shared };
 }
 
-function canKeep(present: PolicyRows, { count, tallies, numbers, rule }: PolicyRows): boolean {
-  if (isIndex(present.row) || present.count !== count) return false;
+function canKeepRows(
+  runInForce: PolicyRows,
+  { count, tallies, numbers, rule }: PolicyRows,
+): boolean {
+  if (isIndex(runInForce.row) || runInForce.count !== count) return false;
   // Rows with shares refer to other rows, and may not become plain ones in place (layout/plan.ts O4).
-  if (present.numbers !== null || numbers !== null) return false;
-  return (present.tallies === tallies || rule.tally === 0) && sameValue(present.rule, rule);
+  if (runInForce.numbers !== null || numbers !== null) return false;
+  return (runInForce.tallies === tallies || rule.tally === 0) && sameValue(runInForce.rule, rule);
 }
 
-/** For a thread that only writes plans. The places of the counters would be the larger part of the message. */
+/**
+ * Drops the tally from a layout for a thread that only writes plans, since it would be most of the
+ * message.
+ */
 export function omitTally(layout: PlanLayout): PlanLayout {
   return { ...layout, tally: null };
 }
 
-/** Gives back what was taken for a layout that has not come into force. */
-export function releasePlans(p: Allocator, layout: PlanLayout): void {
-  releaseTallies(p.tallies, layout.tally);
-  const inForce = new Set(runsOf(p.layout));
-  for (const run of runsOf(layout)) if (!inForce.has(run)) releaseRows(p.plans, run.row, run.count);
+/** Frees what was allocated for a layout that did not come into force. */
+export function releasePlans(allocator: Allocator, layout: PlanLayout): void {
+  releaseTallies(allocator.tallies, layout.tally);
+  const inForce = new Set(runsOf(allocator.layout));
+  for (const run of runsOf(layout))
+    if (!inForce.has(run)) releaseRows(allocator.plans, run.row, run.count);
 }
 
-/** The rows that were allocated for it. */
+/** Lists the runs of rows that were allocated for a layout. */
 export function runsOf({ groups, policies, shared, isAdopted }: PlanLayout): readonly RowRun[] {
   const taken = isAdopted ? [] : [...listOwnRuns(policies), ...(shared ? [shared] : [])];
   return [groups, ...taken].filter(({ count }) => count > 0);
 }
 
-/** Every save and cleanup asks for them, and a large configuration has few among its many policies. */
+/**
+ * Cached, because every save and cleanup needs it, and few of a large configuration's many policies
+ * have their own rows.
+ */
 const listOwnRuns = remembered((policies: PlanLayout["policies"]) =>
   [...policies.values()].filter(({ row }) => !isIndex(row)),
 );
@@ -246,37 +279,45 @@ export function rowsOfGroup(form: GroupForm): number {
   return Math.ceil(groupWords(form) / PLAN_ROW_WORDS);
 }
 
-/** The groups in force, if they have the same members; else new ones without weights. */
-function groupsFor(
-  p: Allocator,
+/**
+ * Returns the groups in force if their members are unchanged, or else allocates new ones without
+ * weights. Returns null if plan memory is full.
+ */
+function allocateGroups(
+  allocator: Allocator,
   groups: readonly GroupContent[],
   seeds: readonly number[],
 ): GroupRows | null {
   const members = groups.map((group) =>
-    group.members.map((one) => ({ ...one, seed: (seeds[one.endpoint] ?? 0) | 0 })),
+    group.members.map((member) => ({ ...member, seed: (seeds[member.endpoint] ?? 0) | 0 })),
   );
   const key = JSON.stringify([members, groups.map(({ seed }) => seed)]);
-  if (key === p.layout.groups.key) return p.layout.groups;
-  const forms = members.map((own, i) => formGroup(own, groups[i]!.seed));
+  if (key === allocator.layout.groups.key) return allocator.layout.groups;
+
+  const forms = members.map((groupMembers, i) => formGroup(groupMembers, groups[i]!.seed));
   const sizes = forms.map(rowsOfGroup);
   const count = sizes.reduce((sum, size) => sum + size, 0);
-  const row = count === 0 ? 0 : takeRows(p, count);
+
+  const row = count === 0 ? 0 : takeRows(allocator, count);
   if (row === null) return null;
-  let next = row;
-  const rows = sizes.map((size) => (next += size) - size);
+
+  let nextRow = row;
+  const rows = sizes.map((size) => (nextRow += size) - size);
   forms.forEach((form, i) => {
-    shapeGroup(p.plans.words, rows[i]! * PLAN_ROW_WORDS, form);
+    shapeGroup(allocator.plans.words, rows[i]! * PLAN_ROW_WORDS, form);
   });
   return { row, count, key, forms, rows };
 }
 
-/** The first of `count` rows, as `allocateRows` leaves them; null if plan memory is full. */
-function takeRows(p: Allocator, count: number, filled = 0): number | null {
-  const row = allocateRows(p.plans, count, filled);
-  if (row !== null) noteRows(p.unsaved, row, count);
+/**
+ * Allocates `count` rows, marks them as unsaved and returns the first; null if plan memory is full.
+ */
+function takeRows(allocator: Allocator, count: number, filled = 0): number | null {
+  const row = allocateRows(allocator.plans, count, filled);
+  if (row !== null) noteRows(allocator.unsaved, row, count);
   return row;
 }
 
-function fullPlans(what: string): Fault {
-  return fault("TABLE_FULL", { file: "", line: 0, column: 0 }, `there is no room for ${what}`);
+function createPlansFullFault(subject: string): Fault {
+  return fault("TABLE_FULL", { file: "", line: 0, column: 0 }, `there is no room for ${subject}`);
 }

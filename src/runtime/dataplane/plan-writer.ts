@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes plans into the rows of a layout, while readers use them. One thread at a time does this:
- * the failover thread, or the control thread while there is none.
+ * Writes plans (how a policy answers each region) into the rows that plan-layout.ts has allocated,
+ * while other threads answer from them. There is one writer at a time: the failover thread, or the
+ * control thread while there is no failover thread.
  */
 
 import { remembered } from "../../base/common/remembered.ts";
@@ -38,54 +39,64 @@ import { regionTally } from "./tallies.ts";
 export interface PlanWriter {
   readonly plans: Pick<Plans, "words">;
   layout: PlanLayout;
-  /** By policy with rows of its own: what `putPlans` has written, as long as no row has changed since. */
+  /**
+   * For each policy with its own rows: the plans that `putPlans` last wrote. The entry is deleted
+   * when a row changes.
+   */
   readonly written: Map<string, PolicyPlans["rows"]>;
-  /** Replaced when the table is saved (U5 of publisher.ts). */
+  /**
+   * The changes since the last save. The object is replaced when the table is saved (U5 of
+   * publisher.ts).
+   */
   unsaved: Unsaved;
 }
 
-/** Takes another layout, and brings all of its rows to these plans. */
+/** Switches to a new layout, and writes all groups and plans into it. */
 export function putPlans(
-  w: PlanWriter,
+  writer: PlanWriter,
   layout: PlanLayout,
   { groups, policies }: PlansChange,
 ): void {
-  const before = w.layout;
-  w.layout = layout;
-  for (const policy of w.written.keys()) {
-    const isKept = before.policies.get(policy)?.row === layout.policies.get(policy)?.row;
-    if (!isKept) w.written.delete(policy);
+  const oldLayout = writer.layout;
+  writer.layout = layout;
+
+  for (const policy of writer.written.keys()) {
+    const isKept = oldLayout.policies.get(policy)?.row === layout.policies.get(policy)?.row;
+    if (!isKept) writer.written.delete(policy);
   }
+
   groups.forEach(({ shares }, group) => {
-    writeGroup(w, { group, shares });
+    writeGroup(writer, { group, shares });
   });
-  // New shared rows never have the place of those in force, and are published after they are written.
-  const isUnread = layout.shared?.row !== before.shared?.row;
-  const writeRows = createRowWriter(w, isUnread);
+
+  // New shared rows never overlap those in force, and are published only after they are written.
+  const isUnread = layout.shared?.row !== oldLayout.shared?.row;
+  const writeRows = createRowWriter(writer, isUnread);
   for (const { policy, rows } of policies) {
     const run = layout.policies.get(policy)!;
-    if (w.written.get(policy) !== rows) writeRows(run, rows);
-    // An index is in another place in each layout.
-    if (!isIndex(run.row)) w.written.set(policy, rows);
+    if (writer.written.get(policy) !== rows) writeRows(run, rows);
+    // An index moves with each layout, so it is always rewritten.
+    if (!isIndex(run.row)) writer.written.set(policy, rows);
   }
 }
 
-/** Writes the words of groups and rows that changed; gives how many words that were. */
+/** Writes the groups and rows that changed, and returns the number of changed words. */
 export function writePlans(
-  w: PlanWriter,
+  writer: PlanWriter,
   groups: readonly GroupChange[],
   changes: readonly RowChange[],
 ): number {
-  let words = 0;
-  for (const change of groups) words += writeGroup(w, change);
-  const writeRows = createRowWriter(w);
+  let changedWords = 0;
+  for (const change of groups) changedWords += writeGroup(writer, change);
+
+  const writeRows = createRowWriter(writer);
   for (const { policy, regions, rows } of changes) {
-    const run = w.layout.policies.get(policy);
+    const run = writer.layout.policies.get(policy);
     if (run === undefined) continue;
-    w.written.delete(policy);
-    words += writeRows(run, rows, regions);
+    writer.written.delete(policy);
+    changedWords += writeRows(run, rows, regions);
   }
-  return words;
+  return changedWords;
 }
 
 function writeGroup(
@@ -94,13 +105,17 @@ function writeGroup(
 ): number {
   const form = layout.groups.forms[group];
   if (form === undefined) return 0;
+
   const row = layout.groups.rows[group]!;
-  const words = setGroup(plans.words, row * PLAN_ROW_WORDS, form, shares);
-  if (words > 0) noteRows(unsaved, row, rowsOfGroup(form));
-  return words;
+  const changedWords = setGroup(plans.words, row * PLAN_ROW_WORDS, form, shares);
+  if (changedWords > 0) noteRows(unsaved, row, rowsOfGroup(form));
+  return changedWords;
 }
 
-/** Gives how many words have changed. Without `regions`, all are written. */
+/**
+ * Writes the plans of one policy for `regions`, or for all regions. Returns the number of changed
+ * words.
+ */
 type RowWriter = (
   run: PolicyRows,
   rows: readonly RowContent[],
@@ -108,30 +123,34 @@ type RowWriter = (
 ) => number;
 
 /** `isUnread`: no reader can reach the indices yet. */
-function createRowWriter(w: PlanWriter, isUnread = false): RowWriter {
-  const writeIndex = createIndexWriter(w, isUnread);
-  const { plans, layout, unsaved } = w;
+function createRowWriter(writer: PlanWriter, isUnread = false): RowWriter {
+  const writeIndex = createIndexWriter(writer, isUnread);
+  const { plans, layout, unsaved } = writer;
 
   return (run, rows, regions) => {
     if (isIndex(run.row)) return writeIndex(run, rows, regions);
 
     // Many regions have the same plan (src/steering/rules/planner.ts).
     const encode = remembered((content: RowContent) => encodeRow(layout, run, content));
-    let words = 0;
+    let changedWords = 0;
     for (const region of regions ?? rows.keys()) {
       if (region >= run.count) continue;
       const tally = regionTally(run.tallies, run.rule.tally, region, run.count);
       const changed = storePlan(plans.words, run.row + region, encode(rows[region]!), tally);
       if (changed > 0) noteRows(unsaved, run.row + region, 1);
-      words += changed;
+      changedWords += changed;
     }
-    return words;
+    return changedWords;
   };
 }
 
 /** A thread that takes over from another one knows none of its rows, and appends its own. */
 const findKnownRows = remembered((_: SharedRows): KnownRows => new Map());
 
+/**
+ * Creates the writer for policies that have an index: one word per region, with the number of a
+ * shared row.
+ */
 function createIndexWriter(
   { plans: { words }, layout, unsaved }: PlanWriter,
   isUnread: boolean,
@@ -139,12 +158,15 @@ function createIndexWriter(
   const findFirstEqual = createFirstEqual<PolicyRows>();
   const octets = Buffer.from(words.buffer, words.byteOffset, words.byteLength);
 
-  /** `equal`: the index of the first policy with the same rows, which is written already or is this one. */
+  /**
+   * `equalIndex` is the index of the first policy with the same rows: one already written, or this
+   * one.
+   */
   const writeIndex = (
     run: PolicyRows,
     rows: readonly RowContent[],
     regions: readonly number[] | undefined,
-    equal: number,
+    equalIndex: number,
   ): number => {
     const shared = layout.shared!;
     const findSharedRow = createRowFinder(findKnownRows(shared), run, rows, (content, tally) =>
@@ -160,10 +182,11 @@ function createIndexWriter(
       if (region >= run.count) continue;
 
       const twin: number = twins === null || isFull ? region : twins[region]!;
-      const isWritten = equal !== index || twin < region;
-      const row: number | null = isWritten ? words[equal + twin]! : findSharedRow(region);
+      const isWritten = equalIndex !== index || twin < region;
+      const row: number | null = isWritten ? words[equalIndex + twin]! : findSharedRow(region);
       isFull ||= row === null;
-      // Without a spare row the earlier plan stays, until the publisher renews the run.
+      // Without a spare row the earlier plan stays, until the publisher reallocates the shared
+      // rows.
       if (row === null || row === words[index + region]) continue;
       words[index + region] = row;
       changed += 1;
@@ -173,43 +196,57 @@ function createIndexWriter(
 
   return (run, rows, regions) => {
     const index = run.row - PLAN_INDEX_BASE;
-    const equal = findFirstEqual(run, rows).row - PLAN_INDEX_BASE;
+    const equalIndex = findFirstEqual(run, rows).row - PLAN_INDEX_BASE;
     const changed =
-      equal !== index && regions === undefined && isUnread
-        ? copyIndex(octets, equal, index, Math.min(run.count, rows.length))
-        : writeIndex(run, rows, regions, equal);
+      equalIndex !== index && regions === undefined && isUnread
+        ? copyIndex(octets, equalIndex, index, Math.min(run.count, rows.length))
+        : writeIndex(run, rows, regions, equalIndex);
 
-    // An increment could have an index without its row.
+    // An incremental save could store the index without its new row, so the next save is a full
+    // one.
     if (changed > 0) unsaved.isAll = true;
     return changed;
   };
 }
 
-/** Gives the number of words. It may copy them by octets, so a reader would see half a word. */
+/**
+ * Copies an index and returns the number of words. The copy is not atomic per word, so no reader
+ * may use the target.
+ */
 function copyIndex(octets: Buffer, from: number, to: number, count: number): number {
   return octets.copy(octets, to * 4, from * 4, (from + count) * 4) / 4;
 }
 
 function encodeRow(layout: PlanLayout, run: PolicyRows, content: RowContent): EncodedPlan {
-  const other = content.by && answerRule(content.by, content.branches !== undefined);
-  return encodePlan({ ...run.rule, ...other }, inMemory(layout, run.numbers, content));
+  const ruleOverride = content.by && answerRule(content.by, content.branches !== undefined);
+  return encodePlan(
+    { ...run.rule, ...ruleOverride },
+    resolveReferences(layout, run.numbers, content),
+  );
 }
 
-/** The content with the places of its groups in plan memory. */
-function inMemory(
+/**
+ * Replaces the group numbers and policy ids in a plan with the row and policy numbers that plan
+ * memory stores.
+ */
+function resolveReferences(
   { groups: { rows } }: PlanLayout,
   numbers: PolicyRows["numbers"],
   content: RowContent,
 ): PlanContent {
   const { ttlSecs, state, withheld = 0 } = content;
-  const branches = content.branches?.map((one) => ({ ...one, policy: numbers!.get(one.id)! }));
+  const branches = content.branches?.map((branch) => ({
+    ...branch,
+    policy: numbers!.get(branch.id)!,
+  }));
   if (branches !== undefined) return { ttlSecs, state, withheld, entries: [], branches };
-  const place = (entry: PlanEntry): PlanEntry => ({ ...entry, group: rows[entry.group]! });
+
+  const resolveGroup = (entry: PlanEntry): PlanEntry => ({ ...entry, group: rows[entry.group]! });
   return {
     ttlSecs,
     state,
     withheld,
-    entries: content.entries.map(place),
-    trials: content.trials?.map(place) ?? [],
+    entries: content.entries.map(resolveGroup),
+    trials: content.trials?.map(resolveGroup) ?? [],
   };
 }

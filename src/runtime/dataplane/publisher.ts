@@ -122,24 +122,24 @@ export function planRuns({ layout, orphans }: Hold["rows"]): readonly RowRun[] {
 }
 
 /** Pins the current table, for a reader that needs several turns of the event loop (U4). */
-export function takeHold(p: Publisher, { isWeak = false } = {}): Hold {
+export function takeHold(publisher: Publisher, { isWeak = false } = {}): Hold {
   const hold = {
-    epoch: currentEpoch(p.memory.control),
+    epoch: currentEpoch(publisher.memory.control),
     isWeak,
-    rows: { layout: p.layout, orphans: p.orphans },
+    rows: { layout: publisher.layout, orphans: publisher.orphans },
   };
-  p.holds.add(hold);
+  publisher.holds.add(hold);
   return hold;
 }
 
 /** Releases a hold. Releasing it again has no effect. */
-export function releaseHold(p: Publisher, hold: Hold): void {
-  p.holds.delete(hold);
+export function releaseHold(publisher: Publisher, hold: Hold): void {
+  publisher.holds.delete(hold);
 }
 
 /** False after the hold was released, by its owner or, if it is weak, by `publish`. */
-export function isHeld(p: Publisher, hold: Hold): boolean {
-  return p.holds.has(hold);
+export function isHeld(publisher: Publisher, hold: Hold): boolean {
+  return publisher.holds.has(hold);
 }
 
 /** A change of the table. A change with `plans` must also have `steering`. */
@@ -158,25 +158,29 @@ export interface Published {
 }
 
 /** Publishes the change, or returns the faults and leaves the table as it was (U3). */
-export function publish(p: Publisher, change: Publication): Published | readonly Fault[] {
-  const result = tryPublish(p, change);
+export function publish(publisher: Publisher, change: Publication): Published | readonly Fault[] {
+  const result = tryPublish(publisher, change);
   if ("epoch" in result || !result.some(({ key }) => key === "TABLE_FULL")) return result;
 
   // Memory is full. Free the space that only weak holds keep, and try once more.
-  const weakHolds = [...p.holds].filter(({ isWeak }) => isWeak);
+  const weakHolds = [...publisher.holds].filter(({ isWeak }) => isWeak);
   if (weakHolds.length === 0) return result;
 
-  for (const hold of weakHolds) releaseHold(p, hold);
-  reclaimAll(p);
-  return tryPublish(p, change);
+  for (const hold of weakHolds) releaseHold(publisher, hold);
+  reclaimAll(publisher);
+  return tryPublish(publisher, change);
 }
 
-function tryPublish(p: Publisher, change: Publication): Published | readonly Fault[] {
+function tryPublish(publisher: Publisher, change: Publication): Published | readonly Fault[] {
   const { plans, steering } = change;
 
   // Changes may arrive faster than the periodic cleanup frees their rows, and would fill plan memory.
-  if (plans !== undefined) reclaimAll(p);
-  return publishLayout(p, change, plans === undefined ? null : allocatePlans(p, plans, steering));
+  if (plans !== undefined) reclaimAll(publisher);
+  return publishLayout(
+    publisher,
+    change,
+    plans === undefined ? null : allocatePlans(publisher, plans, steering),
+  );
 }
 
 /** Whether the rows that policies share are running out, so that `renewSharedRows` is due. */
@@ -186,36 +190,37 @@ export function lacksSpareRows({ plans, layout: { shared } }: Publisher): boolea
 
 /** Moves the current plans to new shared rows. The table keeps its digest and its revision. */
 export function renewSharedRows(
-  p: Publisher,
+  publisher: Publisher,
   change: { readonly plans: PlansChange } & Pick<Publication, "fill">,
 ): Published | readonly Fault[] {
-  const newLayout = placePolicies(p, p.layout, change.plans.policies);
-  return publishLayout(p, { ...change, revision: p.image.revision }, newLayout);
+  const newLayout = placePolicies(publisher, publisher.layout, change.plans.policies);
+  return publishLayout(publisher, { ...change, revision: publisher.image.revision }, newLayout);
 }
 
 /** `newLayout` is the rows for the new plans, a fault if they did not fit, or null if the plans stay. */
 function publishLayout(
-  p: Publisher,
+  publisher: Publisher,
   change: Publication,
   newLayout: PlanLayout | Fault | null,
 ): Published | readonly Fault[] {
   if (newLayout !== null && "key" in newLayout) return [newLayout];
 
-  const { control } = p.memory;
-  const { plans, fill = (layout) => putPlans(p, layout, plans!), ...table } = change;
-  const oldLayout = p.layout;
+  const { control } = publisher.memory;
+  const { plans, fill = (layout) => putPlans(publisher, layout, plans!), ...table } = change;
+  const oldLayout = publisher.layout;
   const planRows = newLayout === null ? {} : { planRows: firstRows(newLayout) };
 
   // The header of the saved table records whether rows are shared. Only a full save can change that.
-  if (planRows.planRows && sharesRows(planRows) !== sharesRows(p.image)) p.unsaved.isAll = true;
+  if (planRows.planRows && sharesRows(planRows) !== sharesRows(publisher.image))
+    publisher.unsaved.isAll = true;
 
   // Write the new segments. Readers cannot reach them yet, so a refusal only has to free them (U3).
-  const oldRoot = p.image.directory?.ref ?? 0;
-  const tallies = changeTallies(p.zoneTallies);
-  const applied = applyChange(p.image, { ...table, ...planRows, tallies, digest: sha256 });
+  const oldRoot = publisher.image.directory?.ref ?? 0;
+  const tallies = changeTallies(publisher.zoneTallies);
+  const applied = applyChange(publisher.image, { ...table, ...planRows, tallies, digest: sha256 });
   if (applied.value === null) {
     tallies.undo();
-    if (newLayout !== null) releasePlans(p, newLayout);
+    if (newLayout !== null) releasePlans(publisher, newLayout);
     return applied.faults;
   }
 
@@ -224,20 +229,20 @@ function publishLayout(
   if (newLayout !== null) fill(newLayout);
   const epoch = root === oldRoot ? currentEpoch(control) : publishRoot(control, root);
   Atomics.store(control, CONTROL_BLOCK_STALE_SINCE_SECS >> 2, 0);
-  writeStale(p.memory.settings, 0);
+  writeStale(publisher.memory.settings, 0);
 
   // Retire everything that was replaced. Readers may still be using it (U2).
-  retireAll(p.image, retired, epoch);
-  noteSegments(p.unsaved, placed, retired);
+  retireAll(publisher.image, retired, epoch);
+  noteSegments(publisher.unsaved, placed, retired);
   tallies.keep(epoch);
-  p.steering = change.steering ?? p.steering;
+  publisher.steering = change.steering ?? publisher.steering;
   if (newLayout !== null) {
     const kept = new Set(runsOf(newLayout));
-    const replaced = [...runsOf(oldLayout).filter((run) => !kept.has(run)), ...p.orphans];
-    p.heldRows = [...p.heldRows, ...replaced.map((run) => ({ run, epoch }))];
-    retireUnheldRows(p);
-    p.orphans = [];
-    replaceTallies(p.tallies, newLayout.tally, epoch);
+    const replaced = [...runsOf(oldLayout).filter((run) => !kept.has(run)), ...publisher.orphans];
+    publisher.heldRows = [...publisher.heldRows, ...replaced.map((run) => ({ run, epoch }))];
+    retireUnheldRows(publisher);
+    publisher.orphans = [];
+    replaceTallies(publisher.tallies, newLayout.tally, epoch);
   }
 
   return {
@@ -249,30 +254,30 @@ function publishLayout(
 }
 
 /** Retires the replaced plan rows that no hold needs any more. */
-function retireUnheldRows(p: Publisher): void {
-  if (p.heldRows.length === 0) return;
+function retireUnheldRows(publisher: Publisher): void {
+  if (publisher.heldRows.length === 0) return;
 
-  const held = new Set(p.holds.values().flatMap(({ rows }) => planRuns(rows)));
-  for (const { run, epoch } of p.heldRows)
-    if (!held.has(run)) retireRows(p.plans, run.row, run.count, epoch);
-  p.heldRows = p.heldRows.filter(({ run }) => held.has(run));
+  const held = new Set(publisher.holds.values().flatMap(({ rows }) => planRuns(rows)));
+  for (const { run, epoch } of publisher.heldRows)
+    if (!held.has(run)) retireRows(publisher.plans, run.row, run.count, epoch);
+  publisher.heldRows = publisher.heldRows.filter(({ run }) => held.has(run));
 }
 
 /** Frees all retired memory that no reader and no hold can still reach. */
-export function reclaimAll(p: Publisher): void {
-  let oldestEpoch = minObserved(p.memory.control);
-  retireUnheldRows(p);
-  reclaimRows(p.plans, oldestEpoch);
-  reclaimTallies(p.tallies, oldestEpoch);
+export function reclaimAll(publisher: Publisher): void {
+  let oldestEpoch = minObserved(publisher.memory.control);
+  retireUnheldRows(publisher);
+  reclaimRows(publisher.plans, oldestEpoch);
+  reclaimTallies(publisher.tallies, oldestEpoch);
 
   // A hold pins plan rows one by one (`heldRows`), but pins segments by its epoch, like a slow reader.
-  for (const { epoch } of p.holds) if (epoch < oldestEpoch) oldestEpoch = epoch;
-  reclaim(p.image.arena, oldestEpoch);
-  reclaimZoneTallies(p.zoneTallies, oldestEpoch);
+  for (const { epoch } of publisher.holds) if (epoch < oldestEpoch) oldestEpoch = epoch;
+  reclaim(publisher.image.arena, oldestEpoch);
+  reclaimZoneTallies(publisher.zoneTallies, oldestEpoch);
 }
 
-export function tableUse(p: Publisher): ArenaUse {
-  return arenaUse(p.image.arena);
+export function tableUse(publisher: Publisher): ArenaUse {
+  return arenaUse(publisher.image.arena);
 }
 
 /**
@@ -280,9 +285,13 @@ export function tableUse(p: Publisher): ArenaUse {
  * publication. Only the groups get new rows. Returns false, and changes no row, if `plans` have a
  * different shape or plan memory is full.
  */
-export function adoptPlans(p: Publisher, plans: PlansChange, steering: BuiltSteering): boolean {
+export function adoptPlans(
+  publisher: Publisher,
+  plans: PlansChange,
+  steering: BuiltSteering,
+): boolean {
   const firstRowByPolicy = new Map(
-    [...steering.policyIndex].map(([id, i]) => [id, p.image.planRows[i]!]),
+    [...steering.policyIndex].map(([id, i]) => [id, publisher.image.planRows[i]!]),
   );
 
   // A row must never switch between groups and branches: a reader could take one for the other
@@ -291,14 +300,14 @@ export function adoptPlans(p: Publisher, plans: PlansChange, steering: BuiltStee
     isIndex(firstRowByPolicy.get(policy)!) ||
     contents.every(({ branches }, region) => {
       const base = (firstRowByPolicy.get(policy)! + region) * PLAN_ROW_WORDS;
-      return hasBranches(p.plans.words, base) === (branches !== undefined);
+      return hasBranches(publisher.plans.words, base) === (branches !== undefined);
     });
   if (!plans.policies.every(isSameKind)) return false;
 
-  const layout = allocatePlans(p, plans, steering, firstRowByPolicy);
+  const layout = allocatePlans(publisher, plans, steering, firstRowByPolicy);
   if ("key" in layout) return false;
 
-  p.layout = layout;
-  replaceTallies(p.tallies, layout.tally, currentEpoch(p.memory.control));
+  publisher.layout = layout;
+  replaceTallies(publisher.tallies, layout.tally, currentEpoch(publisher.memory.control));
   return true;
 }

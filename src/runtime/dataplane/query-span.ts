@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Records a sampled query as spans: one from its receipt until its answer is sent, with the
- * question and the result, and within it one for each stage.
+ * Turns a sampled query into OpenTelemetry spans. One span lasts from receipt until the answer is
+ * sent, and carries the question and the result. It has a child span for each stage.
  */
 import { addressText } from "../../base/common/address.ts";
 import { HEADER_SIZE } from "../../base/layout/limits.ts";
@@ -19,17 +19,21 @@ const TRANSPORTS: ReadonlyMap<number, string> = new Map(
   Object.entries(transports).map(([name, number]) => [number, name.toLowerCase()]),
 );
 
+/** Returns a function that exports the spans of a sample over OTLP. */
 export function sendQuerySpans(settings: OtlpSettings): (sample: TimedSample) => void {
   const log = createLog({ thread: "spans", level: settings.logLevel ?? "info" });
   const { span } = createOtlpSender(settings, log);
   return (sample) => {
-    for (const one of querySpans(sample)) span(one);
+    for (const querySpan of querySpans(sample)) span(querySpan);
   };
 }
 
-/** The whole, then its stages: each begins where the one before has ended. */
+/**
+ * Returns the span of the whole query, then those of its stages. Each stage begins where the
+ * previous one ended.
+ */
 export function querySpans(sample: TimedSample): readonly Span[] {
-  const whole = wholeSpan(sample);
+  const root = buildRootSpan(sample);
   const { beganAt, foundAt, pickedAt, sentAt, answer } = sample;
   const ends: readonly (readonly [string, number | null])[] = [
     ["receive", beganAt],
@@ -37,18 +41,19 @@ export function querySpans(sample: TimedSample): readonly Span[] {
     ["pick", pickedAt],
     ["send", answer === null ? null : sentAt],
   ];
+
   let startMs = sample.receivedAt;
   const stages = ends.flatMap(([name, endMs]): Span[] => {
     if (endMs === null) return [];
-    const own = { ...contextIn(whole), parentSpanId: whole.spanId, isServer: false };
-    const span = { ...own, name, startMs, endMs, attributes: {}, error: "" };
+    const context = { ...contextIn(root), parentSpanId: root.spanId, isServer: false };
+    const span = { ...context, name, startMs, endMs, attributes: {}, error: "" };
     startMs = endMs;
     return [span];
   });
-  return [whole, ...stages];
+  return [root, ...stages];
 }
 
-function wholeSpan(sample: TimedSample): Span {
+function buildRootSpan(sample: TimedSample): Span {
   const { answer, family, client, receivedAt, sentAt, transport } = sample;
   const rcode = answer === null ? "" : rcodeText(answer[3]! & 0xf);
   return {
@@ -59,7 +64,7 @@ function wholeSpan(sample: TimedSample): Span {
     startMs: receivedAt,
     endMs: sentAt,
     attributes: {
-      ...questionOf(sample.query),
+      ...describeQuestion(sample.query),
       ...(answer === null
         ? {}
         : { "dns.response_code": rcode, "dns.response.size": answer.length }),
@@ -70,8 +75,10 @@ function wholeSpan(sample: TimedSample): Span {
   };
 }
 
-/** Nothing for a message without a whole question. */
-function questionOf(query: Uint8Array): Labels {
+/**
+ * Returns the name and type of the question as attributes, or none if the question is incomplete.
+ */
+function describeQuestion(query: Uint8Array): Labels {
   const size = nameSize(query, HEADER_SIZE, query.length);
   const end = HEADER_SIZE + size;
   if (size <= 0 || end + 4 > query.length) return {};

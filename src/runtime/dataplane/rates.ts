@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Answers per second by policy and run of regions, over the last half minute.
+ * Computes answers per second over the last half minute, for each policy and each run of
+ * consecutive regions.
  *
- * The tallies are copied every ten seconds, unless nothing was asked. Rates are computed only on
- * request, as the difference between the tallies and the oldest copy.
+ * A snapshot of the answer counters (tallies.ts) is taken every ten seconds; without new answers
+ * the previous counts are reused. Rates are computed only on request, as the difference between the
+ * counters and the oldest snapshot.
  */
 import { answersByRun, steeredAnswers, type Tallies, type TallyRun } from "./tallies.ts";
 
 export interface PolicyRates {
-  /** Number of its regions. */
+  /** Number of the policy's regions. */
   readonly regions: number;
   /** By run of regions. */
   readonly perSecond: Float64Array;
@@ -17,72 +19,92 @@ export interface PolicyRates {
 }
 
 export interface Rates {
-  /** To be called often. */
+  /** Takes a snapshot if one is due. Call it often. */
   tick(now: number): void;
-  /** Lacks policies that are not counted, or only for a moment so far. */
+  /**
+   * Returns the rates by policy id. It omits policies that are not counted, or have been counted
+   * for under a second.
+   */
   read(now: number): ReadonlyMap<string, PolicyRates>;
 }
 
-interface Mark {
+interface Snapshot {
   readonly at: number;
+  /** The total of steered answers. */
   readonly steered: number;
-  /** All lists one after the other: one object, however many policies there are. */
+  /** The counts of all policies in one array, to avoid an object per policy. */
   readonly counts: Float64Array;
 }
 
-/** Milliseconds. */
-const MARK_MS = 10_000;
-const MARKS_MAX = 4;
-/** A shorter time gives no rate. Milliseconds. */
+const SNAPSHOT_INTERVAL_MS = 10_000;
+const SNAPSHOTS_MAX = 4;
+/** A shorter time span gives no rate. */
 const SPAN_MIN_MS = 1000;
-/** For so long the rates of the former configuration are better than new ones. Milliseconds. */
-const FORMER_MS = 5000;
+/**
+ * For this long after a change, the rates of the previous configuration are more accurate than new
+ * ones.
+ */
+const PREVIOUS_RATES_MS = 5000;
 
 export function createRates(tallies: Tallies, readers: number): Rates {
   let run: TallyRun | null = null;
-  let marks: readonly Mark[] = [];
-  let former: ReadonlyMap<string, PolicyRates> = new Map();
-  const mark = (at: number): Mark => {
-    const [steered, last] = [steeredAnswers(tallies, readers), marks.at(-1)];
+  let snapshots: readonly Snapshot[] = [];
+  let previousRates: ReadonlyMap<string, PolicyRates> = new Map();
+
+  const takeSnapshot = (at: number): Snapshot => {
+    const [steered, last] = [steeredAnswers(tallies, readers), snapshots.at(-1)];
     const counts = last?.steered === steered ? last.counts : answersByRun(tallies, readers);
     return { at, steered, counts };
   };
+
   const tick = (now: number): void => {
+    // A new configuration has other counters, so its snapshots start afresh.
     if (run !== tallies.present) {
-      if (marks.length > 1) former = ratesBetween(run, marks[0]!, marks.at(-1)!);
-      [run, marks] = [tallies.present, []];
+      if (snapshots.length > 1) previousRates = computeRates(run, snapshots[0]!, snapshots.at(-1)!);
+      [run, snapshots] = [tallies.present, []];
     }
-    const last = marks.at(-1);
-    if (last === undefined || now >= last.at + MARK_MS) {
-      marks = [...marks, mark(now)].slice(-MARKS_MAX);
+
+    const last = snapshots.at(-1);
+    if (last === undefined || now >= last.at + SNAPSHOT_INTERVAL_MS) {
+      snapshots = [...snapshots, takeSnapshot(now)].slice(-SNAPSHOTS_MAX);
     } else if (last.steered === 0 && steeredAnswers(tallies, readers) === 0) {
       // The time before the first query does not count.
-      marks = [{ ...last, at: now }];
+      snapshots = [{ ...last, at: now }];
     }
   };
+
   return {
     tick,
     read(now) {
       tick(now);
-      const first = marks[0]!;
-      if (now - first.at >= FORMER_MS) former = new Map();
+      const first = snapshots[0]!;
+      if (now - first.at >= PREVIOUS_RATES_MS) previousRates = new Map();
+
       const isKnown = now - first.at >= SPAN_MIN_MS || steeredAnswers(tallies, readers) === 0;
-      const rates = isKnown ? ratesBetween(run, first, mark(now)) : new Map();
-      for (const [id, old] of former) {
-        if (run?.policies.get(id)?.regions === old.regions) rates.set(id, old);
+      const rates = isKnown ? computeRates(run, first, takeSnapshot(now)) : new Map();
+      for (const [id, policyRates] of previousRates) {
+        if (run?.policies.get(id)?.regions === policyRates.regions) rates.set(id, policyRates);
       }
+
       return rates;
     },
   };
 }
 
-function ratesBetween(run: TallyRun | null, from: Mark, to: Mark): Map<string, PolicyRates> {
+function computeRates(
+  run: TallyRun | null,
+  from: Snapshot,
+  to: Snapshot,
+): Map<string, PolicyRates> {
   const secs = Math.max(1, to.at - from.at) / 1000;
-  const all = to.counts.map((count, i) => (count - from.counts[i]!) / secs);
+  const allRates = to.counts.map((count, i) => (count - from.counts[i]!) / secs);
   return new Map(
     Array.from(run?.policies ?? [], ([id, { regions, copyOf, at, size }]) => {
       const { length } = run!.pops;
-      return [id, { regions, copyOf, perSecond: all.subarray(at / length, (at + size) / length) }];
+      return [
+        id,
+        { regions, copyOf, perSecond: allRates.subarray(at / length, (at + size) / length) },
+      ];
     }),
   );
 }

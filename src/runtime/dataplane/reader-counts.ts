@@ -12,7 +12,9 @@ import {
 import { counterBlock, type Memory } from "./memory.ts";
 import type { ReaderInfo } from "./threads.ts";
 
-/** The readers of a process, as the control thread gets them. */
+/**
+ * The readers (threads that answer queries) of a process, as they are passed to the control thread.
+ */
 export interface Readers {
   readonly readers: readonly ReaderInfo[];
   readonly transferReader: number;
@@ -20,7 +22,7 @@ export interface Readers {
   readonly xdpReader: number | null;
 }
 
-/** All readers that have counters of the data plane. */
+/** Lists all readers that have data-plane counters. */
 export function countingReaders(input: Readers): readonly ReaderInfo[] {
   const { readers, transferReader, xdpReader } = input;
   return [
@@ -32,16 +34,20 @@ export function countingReaders(input: Readers): readonly ReaderInfo[] {
 
 /** One more than the highest number of a reader with counters. */
 export function readersEnd(input: Readers): number {
-  return countingReaders(input).reduce((most, { reader }) => Math.max(most, reader + 1), 0);
+  return countingReaders(input).reduce((end, { reader }) => Math.max(end, reader + 1), 0);
 }
 
+/** Returns the queries that a reader has received over all transports. */
 export function queriesOf(memory: Memory, reader: number): number {
   const words = counterBlock(memory.shared, reader);
   const encrypted = words[COUNTER_QUERIES_TLS]! + words[COUNTER_QUERIES_HTTPS]!;
   return words[COUNTER_QUERIES_UDP]! + words[COUNTER_QUERIES_TCP]! + encrypted;
 }
 
-/** Gives a function for the sums of some readers, by the value of the one label of a metric. */
+/**
+ * For a metric with one label: returns a function that sums its counters over `readers`, for each
+ * value of the label.
+ */
 export function followMetric(
   memory: Memory,
   readers: readonly number[],
@@ -55,7 +61,10 @@ export function followMetric(
     words.map(({ name, word }) => [name, blocks.reduce((sum, block) => sum + block[word]!, 0)]);
 }
 
-/** Of all threads together: a count for each bound, and one for what is above all. */
+/**
+ * Sums the histograms of answer times over all threads: a count for each bound, and one for longer
+ * times.
+ */
 export function allAnswerTimes(memory: Memory, readers: readonly ReaderInfo[]): Float64Array {
   const sums = new Float64Array(HISTOGRAM_WORDS - 1);
   for (const { reader } of readers) {

@@ -10,46 +10,51 @@ import { createSocket, type Socket } from "node:dgram";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import type { ListenAddress } from "../../base/system/address.ts";
 
-// None keeps the process alive: a start that fails need not release them.
+// The sockets do not keep the process alive, so a failed start need not release them.
 
-/** UDP of a port that is free for TCP is rarely taken. */
+/** A port that is free for TCP is rarely taken for UDP, so a few tries suffice. */
 const TRIES = 20;
 
 export interface Reserved {
-  /** Those given, each with a port. */
+  /** The requested addresses, with each port 0 replaced by the chosen port. */
   readonly addresses: readonly ListenAddress[];
   /**
-   * To be called when the first thread has bound, and before a second one does: the system numbers the
-   * sockets of a port, and moves the last one to the place of one that is closed.
+   * Call this after the first thread has bound, and before a second one does. The kernel numbers
+   * the sockets of a port, and moves the last one into the place of one that is closed.
    */
   releaseUdp(): void;
   releaseTcp(): void;
 }
 
 export async function reservePorts(wanted: readonly ListenAddress[]): Promise<Reserved> {
-  const udp: Socket[] = [];
-  const tcp: Server[] = [];
-  const release = (sockets: (Socket | Server)[]) => (): void => {
+  const udpSockets: Socket[] = [];
+  const tcpServers: Server[] = [];
+  const createReleaser = (sockets: (Socket | Server)[]) => (): void => {
     for (const socket of sockets.splice(0)) socket.close();
   };
-  const reserved = { releaseUdp: release(udp), releaseTcp: release(tcp) };
-  const choose = async (address: ListenAddress): Promise<ListenAddress> => {
+  const reserved = {
+    releaseUdp: createReleaser(udpSockets),
+    releaseTcp: createReleaser(tcpServers),
+  };
+
+  const choosePort = async (address: ListenAddress): Promise<ListenAddress> => {
     for (let tries = 1; ; tries += 1) {
-      const server = await listen(address);
-      tcp.push(server);
+      const server = await listenTcp(address);
+      tcpServers.push(server);
       const chosen = { ...address, port: (server.address() as AddressInfo).port };
       try {
-        udp.push(await bind(chosen));
+        udpSockets.push(await bindUdp(chosen));
         return chosen;
       } catch (error) {
         if (tries === TRIES) throw error;
       }
     }
   };
+
   try {
     const addresses: ListenAddress[] = [];
     for (const address of wanted) {
-      addresses.push(address.port === 0 ? await choose(address) : address);
+      addresses.push(address.port === 0 ? await choosePort(address) : address);
     }
     return { ...reserved, addresses };
   } catch (error) {
@@ -59,7 +64,7 @@ export async function reservePorts(wanted: readonly ListenAddress[]): Promise<Re
   }
 }
 
-function listen({ host, port, family }: ListenAddress): Promise<Server> {
+function listenTcp({ host, port, family }: ListenAddress): Promise<Server> {
   const server = createServer();
   return new Promise((resolve, reject) => {
     server.once("error", reject);
@@ -69,7 +74,7 @@ function listen({ host, port, family }: ListenAddress): Promise<Server> {
   });
 }
 
-function bind({ host, port, family }: ListenAddress): Promise<Socket> {
+function bindUdp({ host, port, family }: ListenAddress): Promise<Socket> {
   const type = family === 6 ? "udp6" : "udp4";
   const socket = createSocket({ type, ipv6Only: family === 6, reusePort: true });
   return new Promise((resolve, reject) => {

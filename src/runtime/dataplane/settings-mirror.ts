@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A copy of the node's settings for the kernel of one thread. In the copy for a stream thread, the
- * idle timeout is the one that this thread grants at the moment (RFC 7828 §3.2.2).
+ * Keeps an adjusted copy of the node's settings for the kernel (the code that answers queries) of
+ * one thread. A stream thread puts in the idle timeout that it currently grants (RFC 7828 §3.2.2).
  *
- * The copy for the transfer thread is adapted to requests that other threads hand over.
+ * The transfer thread turns off options that must not apply again to requests that other threads
+ * hand over.
  *
  * For the kernel there is no difference between copy and original. The memory has one writer, the
  * thread that uses it.
@@ -21,13 +22,13 @@ import { createSettings, observeSettings, SETTINGS_WORDS } from "../../serving/a
 import { changeSettings } from "./settings.ts";
 
 export interface SettingsMirror {
-  /** What the kernel is made with. */
+  /** The copy, to be passed to the kernel as its settings. */
   readonly words: Int32Array;
-  /** Follows the node's settings, with this idle timeout in units of 100 ms. Between batches. */
+  /** Updates the copy, with this idle timeout in units of 100 ms. Call it between batches. */
   follow(keepaliveUnits: number): void;
   /**
-   * Follows them but for these flags, which are off, and the agent domain, below which names are slow.
-   * `isExempt` turns the rate limits off too.
+   * Updates the copy, with `flags` cleared and without the agent domain, whose names would take the
+   * slow path. `isExempt` also turns the rate limits off.
    */
   followWithout(flags: number, isExempt?: boolean): void;
 }
@@ -37,31 +38,35 @@ export function createSettingsMirror(shared: Int32Array): SettingsMirror {
   const words = new Int32Array(new SharedArrayBuffer(SETTINGS_WORDS * 4));
   const u8 = new Uint8Array(words.buffer);
   const u16 = new Uint16Array(words.buffer);
-  const at = SETTINGS_KEEPALIVE_UNITS >> 1;
-  let seen = -1;
+  const keepaliveIndex = SETTINGS_KEEPALIVE_UNITS >> 1;
+  // The first word of the settings is a sequence number, which rises with every change.
+  let copiedSequence = -1;
   let wasExempt = false;
-  const copy = (change: () => void): void => {
-    seen = source.i32[0]!;
+
+  const copySettings = (adjust: () => void): void => {
+    copiedSequence = source.i32[0]!;
     changeSettings(words, () => {
       words.set(source.i32.subarray(1), 1);
-      change();
+      adjust();
     });
   };
+
   return {
     words,
     follow(keepaliveUnits) {
       observeSettings(source);
-      if (source.i32[0]! === seen && u16[at] === keepaliveUnits) return;
-      copy(() => {
-        u16[at] = keepaliveUnits;
+      if (source.i32[0]! === copiedSequence && u16[keepaliveIndex] === keepaliveUnits) return;
+
+      copySettings(() => {
+        u16[keepaliveIndex] = keepaliveUnits;
       });
     },
     followWithout(flags, isExempt = false) {
       observeSettings(source);
-      if (source.i32[0]! === seen && isExempt === wasExempt) return;
+      if (source.i32[0]! === copiedSequence && isExempt === wasExempt) return;
 
       wasExempt = isExempt;
-      copy(() => {
+      copySettings(() => {
         words[SETTINGS_FLAGS >> 2]! &= ~flags;
         u8[SETTINGS_AGENT_SIZE] = 0;
         if (isExempt) u8[SETTINGS_ANSWER_MODE] = u8[SETTINGS_REQUEST_MODE] = LIMIT_MODE_OFF;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The writer of the settings memory; readers are the kernels (src/serving/answer/settings.ts).
+ * Writes the node's settings into shared memory, from which the threads that answer queries read
+ * them (src/serving/answer/settings.ts). A sequence lock keeps them from seeing half a change.
  *
  * Invariants
  *   S1  One writer at a time: the main thread before any reader is started, then the control thread.
@@ -21,15 +22,15 @@ import { parsePrefix } from "../../steering/geo/prefix.ts";
 
 /** The settings of a node that its kernels need. Empty octets turn an option off. */
 export interface SettingsValues {
-  /** settingsFlags. */
+  /** Bits of `settingsFlags`. */
   readonly flags: number;
   readonly keepaliveUnits: number;
-  /** Of COOKIE_SECRET_SIZE octets each; the first makes cookies. */
+  /** Each has COOKIE_SECRET_SIZE octets. New cookies are made with the first. */
   readonly cookieSecrets: readonly Uint8Array[];
   readonly nsid: Uint8Array;
   readonly serverId: Uint8Array;
   readonly version: Uint8Array;
-  /** A name in wire form, lower case. */
+  /** The agent domain for error reports (RFC 9567), in wire format and lower case. */
   readonly agent: Uint8Array;
   readonly limits: LimitValues;
 }
@@ -37,7 +38,7 @@ export interface SettingsValues {
 const SEQUENCE_WORD = at.SETTINGS_SEQUENCE >> 2;
 const STALE_WORD = at.SETTINGS_STALE_SINCE_SECS >> 2;
 
-/** Rate limits. Modes are limitModes, the action one of requestActions. */
+/** Rate limits. Each mode is one of `limitModes`, and the action is one of `requestActions`. */
 export interface LimitValues {
   readonly answerMode: number;
   readonly answersPerSecond: number;
@@ -53,7 +54,7 @@ export interface LimitValues {
   readonly streamMicrosAtOnce: number;
   /** Prefixes in text form, at most LIMIT_ALLOW_MAX. */
   readonly allow: readonly string[];
-  /** Chance of this process: two words. */
+  /** Two random words of this process, the keys of the limiter's hash. */
   readonly keys: readonly [number, number];
 }
 
@@ -88,9 +89,9 @@ export const settingsOff: SettingsValues = {
   limits: limitsOff,
 };
 
-/** Puts `values` in force, for each kernel with its next batch. */
+/** Puts `values` in force. Each kernel applies them from its next batch on. */
 export function writeSettings(words: Int32Array, values: SettingsValues): void {
-  const block = blockOf(values);
+  const block = encodeSettings(values);
   changeSettings(words, () => {
     for (let i = 1; i < block.length; i += 1) {
       if (i !== STALE_WORD) Atomics.store(words, i, block[i]!);
@@ -98,69 +99,92 @@ export function writeSettings(words: Int32Array, values: SettingsValues): void {
   });
 }
 
-/** Changes the one word that writeSettings leaves alone: since when the table is stale; 0 for live. */
+/**
+ * Records since when the table is stale, or 0 if it is current. `writeSettings` leaves this word
+ * alone.
+ */
 export function writeStale(words: Int32Array, staleSinceSecs: number): void {
   if (words[STALE_WORD] === (staleSinceSecs | 0)) return;
   changeSettings(words, () => Atomics.store(words, STALE_WORD, staleSinceSecs | 0));
 }
 
-/** Has `write` change the words behind the sequence: no kernel sees half of it. */
+/** Runs `write` under the sequence lock, so that no kernel sees half of the change. */
 export function changeSettings(words: Int32Array, write: () => void): void {
-  // A writer that died left it odd; what it left behind is written over.
-  const open = words[SEQUENCE_WORD]! | 1;
-  Atomics.store(words, SEQUENCE_WORD, open);
+  // The sequence is already odd if a writer died. Its partial change is overwritten.
+  const oddSequence = words[SEQUENCE_WORD]! | 1;
+  Atomics.store(words, SEQUENCE_WORD, oddSequence);
   write();
-  Atomics.store(words, SEQUENCE_WORD, (open + 1) | 0);
+  Atomics.store(words, SEQUENCE_WORD, (oddSequence + 1) | 0);
 }
 
-function blockOf(values: SettingsValues): Int32Array {
+function encodeSettings(values: SettingsValues): Int32Array {
   const { cookieSecrets, nsid, serverId, version, agent } = values;
   assert(cookieSecrets.length <= COOKIE_SECRETS_MAX, "cookie secrets have places");
+
   const octets = new Uint8Array(at.SETTINGS_SIZE);
   const view = new DataView(octets.buffer);
   view.setUint32(at.SETTINGS_FLAGS, values.flags, true);
   view.setUint16(at.SETTINGS_KEEPALIVE_UNITS, values.keepaliveUnits, true);
   view.setUint8(at.SETTINGS_COOKIE_SECRET_COUNT, cookieSecrets.length);
+
   cookieSecrets.forEach((secret, i) => {
     assert(secret.length === COOKIE_SECRET_SIZE, "a cookie secret is a SipHash key");
     octets.set(secret, at.SETTINGS_COOKIE_SECRETS + i * COOKIE_SECRET_SIZE);
   });
-  const put = (value: Uint8Array, sizeAt: number, from: number, max: number): void => {
+
+  const putOctets = (value: Uint8Array, sizeAt: number, offset: number, max: number): void => {
     assert(value.length <= max, "a setting fits its place");
     octets[sizeAt] = value.length;
-    octets.set(value, from);
+    octets.set(value, offset);
   };
-  put(nsid, at.SETTINGS_NSID_SIZE, at.SETTINGS_NSID, IDENTITY_SIZE_MAX);
-  put(serverId, at.SETTINGS_SERVER_ID_SIZE, at.SETTINGS_SERVER_ID, IDENTITY_SIZE_MAX);
-  put(version, at.SETTINGS_VERSION_SIZE, at.SETTINGS_VERSION, IDENTITY_SIZE_MAX);
-  put(agent, at.SETTINGS_AGENT_SIZE, at.SETTINGS_AGENT, NAME_SIZE_MAX);
+  putOctets(nsid, at.SETTINGS_NSID_SIZE, at.SETTINGS_NSID, IDENTITY_SIZE_MAX);
+  putOctets(serverId, at.SETTINGS_SERVER_ID_SIZE, at.SETTINGS_SERVER_ID, IDENTITY_SIZE_MAX);
+  putOctets(version, at.SETTINGS_VERSION_SIZE, at.SETTINGS_VERSION, IDENTITY_SIZE_MAX);
+  putOctets(agent, at.SETTINGS_AGENT_SIZE, at.SETTINGS_AGENT, NAME_SIZE_MAX);
+
   putLimits(octets, view, values.limits);
   return new Int32Array(octets.buffer);
 }
 
 function putLimits(octets: Uint8Array, view: DataView, limits: LimitValues): void {
-  // layout/settings.ts T1: what is off is zero.
+  // Limits that are off stay zero (layout/settings.ts T1).
   if ((limits.answerMode | limits.requestMode | limits.streamMode) === 0) return;
-  const micros = (rate: number): number => Math.max(1, Math.round(1e6 / rate));
-  const interval = micros(limits.answersPerSecond);
+
+  const rateToIntervalMicros = (rate: number): number => Math.max(1, Math.round(1e6 / rate));
+  const interval = rateToIntervalMicros(limits.answersPerSecond);
   const window = Math.min(limits.answersAtOnce * interval, LIMIT_WINDOW_MICROS_MAX);
   view.setUint32(at.SETTINGS_LIMIT_KEY0, limits.keys[0] >>> 0, true);
   view.setUint32(at.SETTINGS_LIMIT_KEY1, limits.keys[1] >>> 0, true);
   view.setUint32(at.SETTINGS_ANSWER_INTERVAL_MICROS, interval, true);
   view.setUint32(at.SETTINGS_ANSWER_WINDOW_MICROS, window, true);
-  view.setUint32(at.SETTINGS_ADDRESS_INTERVAL_MICROS, micros(limits.requestsPerAddress), true);
-  view.setUint32(at.SETTINGS_NETWORK_INTERVAL_MICROS, micros(limits.requestsPerNetwork), true);
-  // A second's worth at once: a resolver asks in bursts.
+  view.setUint32(
+    at.SETTINGS_ADDRESS_INTERVAL_MICROS,
+    rateToIntervalMicros(limits.requestsPerAddress),
+    true,
+  );
+  view.setUint32(
+    at.SETTINGS_NETWORK_INTERVAL_MICROS,
+    rateToIntervalMicros(limits.requestsPerNetwork),
+    true,
+  );
+  // Allow a second's worth at once, because resolvers send in bursts.
   view.setUint32(at.SETTINGS_REQUEST_WINDOW_MICROS, 1_000_000, true);
+
   const rate = limits.streamMicrosPerSecond;
-  const ahead = Math.round((limits.streamMicrosAtOnce * 1e6) / rate);
+  const streamWindow = Math.round((limits.streamMicrosAtOnce * 1e6) / rate);
   view.setUint32(at.SETTINGS_STREAM_MICROS_PER_SECOND, rate, true);
-  view.setUint32(at.SETTINGS_STREAM_WINDOW_MICROS, Math.min(ahead, LIMIT_WINDOW_MICROS_MAX), true);
+  view.setUint32(
+    at.SETTINGS_STREAM_WINDOW_MICROS,
+    Math.min(streamWindow, LIMIT_WINDOW_MICROS_MAX),
+    true,
+  );
+
   octets[at.SETTINGS_STREAM_MODE] = limits.streamMode;
   octets[at.SETTINGS_ANSWER_MODE] = limits.answerMode;
   octets[at.SETTINGS_SLIP] = limits.slip;
   octets[at.SETTINGS_REQUEST_MODE] = limits.requestMode;
   octets[at.SETTINGS_REQUEST_ACTION] = limits.requestAction;
+
   assert(limits.allow.length <= LIMIT_ALLOW_MAX, "networks that are let alone have places");
   octets[at.SETTINGS_ALLOW_COUNT] = limits.allow.length;
   limits.allow.forEach((text, i) => {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The data-plane end of the slow path (slow.ts): hands requests over to the transfer thread, and
- * passes its replies to the sender of the request.
+ * Hands requests that the table cannot answer (the slow path, slow.ts) from a data-plane thread to
+ * the transfer thread, and passes each reply back to the code that submitted the request, its
+ * `SlowAsker`.
  *
  * The main thread sends a new port whenever the transfer thread was restarted. Requests that arrive
  * without a port wait for a short time. Only the transfer thread has the keys, and an unsigned
@@ -31,31 +32,36 @@ import {
 import type { TableViews } from "../../serving/table/reader.ts";
 import type { SlowAsk, SlowReply, SlowRequest, SlowSecondaries } from "./slow.ts";
 
-/** How long a request waits for a transfer thread that is being started. Milliseconds. */
+/** How long a request waits for a transfer thread that is being started. */
 const HELD_MS_MAX = 5000;
 
-/** Requests that one thread may have under way: forwarded queries, and what comes rarely. */
+/**
+ * The most requests that one thread may have pending: forwarded queries, and the rare other kinds.
+ */
 export const SLOW_WAITING_MAX = 1024;
 
 export type SlowQuestion = Omit<SlowRequest, "kind" | "id">;
 
+/** The callbacks that receive the outcome of one request. */
 export interface SlowAsker {
-  /** `written` is to be called when the octets have left for the socket (slow.ts L2). */
+  /**
+   * Delivers a reply. Call `written` once the octets have been passed to the socket (slow.ts L2).
+   */
   readonly reply: (octets: Uint8Array, last: boolean, written: () => void) => void;
-  /** The thread at the other end has ended: nothing more comes. */
+  /** No more replies will come: the transfer thread has ended, or did not start in time. */
   readonly lost: () => void;
 }
 
 export interface SlowLink {
-  /** Requests under way. */
+  /** Number of pending requests. */
   readonly waiting: number;
-  /** The networks that may transfer a zone, as the transfer thread has sent them last. */
+  /** The networks that may transfer a zone, as last reported by the transfer thread. */
   readonly secondaries: SlowSecondaries["networks"];
-  /** A new line to the transfer thread; what went over the old one is lost. */
+  /** Switches to a new port to the transfer thread. Requests pending on the old one are lost. */
   connect(port: MessagePort): void;
-  /** Hands a request over; gives its id, or 0 if it cannot be taken. */
+  /** Hands a request over. Returns its id, or 0 if the link is full or closed. */
   ask(question: SlowQuestion, asker: SlowAsker): number;
-  /** The client of a request is gone. */
+  /** Cancels a request whose client has disconnected. */
   gone(id: number): void;
   /** Closes the channel; no further reply is delivered and no request is taken. */
   close(): void;
@@ -64,20 +70,20 @@ export interface SlowLink {
 /** `onNeeded` is called whenever a request waits for a transfer thread: there may be none yet. */
 export function createSlowLink(waitingMax: number, onNeeded: () => void = () => {}): SlowLink {
   const askers = new Map<number, SlowAsker>();
-  const held = createHeld((id) => {
+  const held = createHeldRequests((id) => {
     const asker = askers.get(id);
     askers.delete(id);
     asker?.lost();
   }, onNeeded);
-  let line: MessagePort | null = null;
+  let currentPort: MessagePort | null = null;
   let lastId = 0;
   let closed = false;
   let secondaries: SlowSecondaries["networks"] = [];
 
   const handOver = ({ octets, ...rest }: SlowRequest): void =>
-    line?.postMessage({ octets, ...rest }, [octets.buffer as ArrayBuffer]);
-  const post = (ask: SlowAsk): void => line?.postMessage(ask);
-  const lose = (): void => {
+    currentPort?.postMessage({ octets, ...rest }, [octets.buffer as ArrayBuffer]);
+  const post = (message: SlowAsk): void => currentPort?.postMessage(message);
+  const failSentRequests = (): void => {
     const lost = [...askers].filter(([id]) => !held.has(id));
     for (const [id] of lost) askers.delete(id);
     for (const [, asker] of lost) asker.lost();
@@ -91,28 +97,31 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
       return secondaries;
     },
     connect(port) {
-      line?.removeAllListeners();
-      line?.close();
-      line = port;
-      lose();
+      currentPort?.removeAllListeners();
+      currentPort?.close();
+      currentPort = port;
+      failSentRequests();
+
       port.on("message", (message: SlowReply | SlowSecondaries) => {
-        if (line !== port) return;
-        if (message.kind === "reply") deliver(askers, message, post);
+        if (currentPort !== port) return;
+        if (message.kind === "reply") deliverReply(askers, message, post);
         else secondaries = message.networks;
       });
       port.on("close", () => {
-        if (line !== port) return;
-        line = null;
-        lose();
+        if (currentPort !== port) return;
+        currentPort = null;
+        failSentRequests();
       });
+
       for (const request of held.takeAll()) handOver(request);
     },
     ask(question, asker) {
       if (closed || askers.size >= waitingMax) return 0;
+
       lastId += 1;
       askers.set(lastId, asker);
       const request: SlowRequest = { kind: "request", id: lastId, ...question };
-      if (line === null) held.add(request);
+      if (currentPort === null) held.add(request);
       else handOver(request);
       return lastId;
     },
@@ -122,17 +131,17 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
     },
     close() {
       closed = true;
-      line?.removeAllListeners();
-      line?.close();
-      line = null;
+      currentPort?.removeAllListeners();
+      currentPort?.close();
+      currentPort = null;
       held.takeAll();
       askers.clear();
     },
   };
 }
 
-/** Passes a reply to the sender of its request, if that is still there. */
-function deliver(
+/** Passes a reply to its asker, unless the request was cancelled. */
+function deliverReply(
   askers: Map<number, SlowAsker>,
   { id, octets, last }: SlowReply,
   post: (ask: SlowAsk) => void,
@@ -148,19 +157,22 @@ function deliver(
 interface HeldRequests {
   add(request: SlowRequest): void;
   has(id: number): boolean;
-  /** The request waits no more; null if it did not. */
+  /** Removes and returns a request; null if it was not waiting. */
   take(id: number): SlowRequest | null;
   takeAll(): readonly SlowRequest[];
 }
 
-/** `onTimeout` gets the id of each request that has waited for HELD_MS_MAX, `onAdd` is called for each. */
-function createHeld(onTimeout: (id: number) => void, onAdd: () => void): HeldRequests {
+/**
+ * `onAdd` is called for each added request, and `onTimeout` for each that has waited for
+ * HELD_MS_MAX.
+ */
+function createHeldRequests(onTimeout: (id: number) => void, onAdd: () => void): HeldRequests {
   const held = new Map<number, { readonly request: SlowRequest; readonly timer: NodeJS.Timeout }>();
   const take = (id: number): SlowRequest | null => {
-    const one = held.get(id);
-    clearTimeout(one?.timer);
+    const entry = held.get(id);
+    clearTimeout(entry?.timer);
     held.delete(id);
-    return one?.request ?? null;
+    return entry?.request ?? null;
   };
   return {
     add(request) {
@@ -177,33 +189,33 @@ function createHeld(onTimeout: (id: number) => void, onAdd: () => void): HeldReq
   };
 }
 
-/** The request in the slot at octet `at`, copied out of it. */
-export function questionOf(slab: TableViews, at: number): SlowQuestion {
-  const start = at + PACKET_SLOT_SIZE;
-  const clientAt = at + PACKET_SLOT_CLIENT;
+/** Copies the request out of the slot at `slotOffset`. */
+export function questionOf(slab: TableViews, slotOffset: number): SlowQuestion {
+  const start = slotOffset + PACKET_SLOT_SIZE;
+  const clientAt = slotOffset + PACKET_SLOT_CLIENT;
   return {
-    octets: slab.u8.slice(start, start + slab.u32[(at + PACKET_SLOT_SIZE_IN) >> 2]!),
+    octets: slab.u8.slice(start, start + slab.u32[(slotOffset + PACKET_SLOT_SIZE_IN) >> 2]!),
     client: slab.u8.slice(clientAt, clientAt + 16),
-    family: slab.u8[at + PACKET_SLOT_FAMILY]!,
-    port: slab.u16[(at + PACKET_SLOT_PORT) >> 1]!,
-    transport: slab.u8[at + PACKET_SLOT_TRANSPORT]!,
+    family: slab.u8[slotOffset + PACKET_SLOT_FAMILY]!,
+    port: slab.u16[(slotOffset + PACKET_SLOT_PORT) >> 1]!,
+    transport: slab.u8[slotOffset + PACKET_SLOT_TRANSPORT]!,
   };
 }
 
-/** Weyl step of the chance that goes with each request. */
-const GOLDEN = 0x9e3779b9 | 0;
+/** The step of the Weyl sequence from which each request gets its random number. */
+const WEYL_STEP = 0x9e3779b9 | 0;
 
 /**
- * The inverse of questionOf: a request for the slot at 0, which may hold `room` octets of an answer.
- * Gives the chance to come with the next one.
+ * Writes a request into the slot at offset 0, with `room` octets for the answer: the inverse of
+ * `questionOf`. Returns the `randomState` for the next call.
  */
 export function putQuestion(
   slab: TableViews,
   { octets, client, family, port, transport }: SlowQuestion,
   room: number,
-  chance: number,
+  randomState: number,
 ): number {
-  const next = (chance + GOLDEN) | 0;
+  const nextState = (randomState + WEYL_STEP) | 0;
   slab.u8.set(octets, PACKET_SLOT_SIZE);
   slab.u8.set(client, PACKET_SLOT_CLIENT);
   slab.u8[PACKET_SLOT_FAMILY] = family;
@@ -211,14 +223,14 @@ export function putQuestion(
   slab.u8[PACKET_SLOT_TRANSPORT] = transport;
   slab.u8[PACKET_SLOT_VERDICT] = 0;
   slab.u8[PACKET_SLOT_FLAGS] = 0;
-  slab.i32[PACKET_SLOT_RANDOM >> 2] = Math.imul(next ^ (next >>> 15), 0x85ebca6b);
+  slab.i32[PACKET_SLOT_RANDOM >> 2] = Math.imul(nextState ^ (nextState >>> 15), 0x85ebca6b);
   slab.u32[PACKET_SLOT_SIZE_IN >> 2] = octets.length;
   slab.u32[PACKET_SLOT_SIZE_OUT >> 2] = 0;
   slab.u32[PACKET_SLOT_ROOM >> 2] = room;
-  return next;
+  return nextState;
 }
 
-/** An asker whose replies leave at once, as datagrams do. */
+/** Creates an asker that sends each reply at once, as for UDP. */
 export function replyWith(send: (octets: Uint8Array) => void): SlowAsker {
   return {
     reply: (octets, _last, written) => {

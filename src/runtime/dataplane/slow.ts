@@ -17,9 +17,9 @@ import type { Prefix } from "../../steering/geo/prefix.ts";
 
 export interface SlowRequest {
   readonly kind: "request";
-  /** Unique among the requests of this reader. */
+  /** Unique among the requests of this reader, the data-plane thread that received it. */
   readonly id: number;
-  /** The message, without the length of a stream. Its buffer is handed over. */
+  /** The DNS message, without the length prefix of TCP. Its buffer is transferred. */
   readonly octets: Uint8Array;
   /** Source address as in a PacketSlot: 16 octets, the first 4 if IPv4. */
   readonly client: Uint8Array;
@@ -29,7 +29,7 @@ export interface SlowRequest {
   readonly transport: number;
   /** TLS older than 1.3, over which no zone is sent (RFC 9103 §7.2). */
   readonly oldTls?: boolean;
-  /** The client's certificate in DER, if `node.tls.clientCa` vouches for it. */
+  /** The client's certificate in DER, if it verifies against `node.tls.clientCa`. */
   readonly certificate?: Uint8Array | undefined;
 }
 
@@ -38,14 +38,17 @@ export type SlowAsk =
   | SlowRequest
   /** A reply was written to the socket (L2). */
   | { readonly kind: "written"; readonly id: number }
-  /** The client is gone: nothing more of this request. */
+  /** The client has disconnected, which cancels the request. */
   | { readonly kind: "gone"; readonly id: number };
 
 /** Transfer thread → reader. */
 export interface SlowReply {
   readonly kind: "reply";
   readonly id: number;
-  /** One whole message, without the length of a stream; empty sends nothing. Handed over. */
+  /**
+   * One DNS message, without the length prefix of TCP; if empty, nothing is sent. Its buffer is
+   * transferred.
+   */
   readonly octets: Uint8Array;
   readonly last: boolean;
 }

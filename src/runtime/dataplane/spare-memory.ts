@@ -8,23 +8,22 @@
  */
 import { loadNative } from "./native.ts";
 
-/** Milliseconds. */
 const TRIM_MS = 15_000;
-/** By then the other threads have collected the garbage of their start, too. Milliseconds. */
+/** By then the other threads have also collected the garbage of their start. */
 const SOON_MS = 1000;
 
-/** For one thread of the process: the memory of all threads is meant. */
+/** Trims at intervals. One thread is enough, because it covers the whole process. */
 export function trimRegularly(everyMs = TRIM_MS): void {
   const { addon } = loadNative();
   if (addon !== null) setInterval(addon.trimMemory, everyMs).unref();
 }
 
-/** The same once, when this thread has collected much garbage. */
+/** Trims once after a short delay, for a thread that has just collected much garbage. */
 export function trimSoon(): void {
   setTimeout(trimMemory, SOON_MS).unref();
 }
 
-/** The same at once, after a job that has freed much. */
+/** Trims at once, after a job that has freed much memory. */
 export function trimMemory(): void {
   loadNative().addon?.trimMemory();
 }

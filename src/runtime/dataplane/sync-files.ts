@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Forces many files of one folder to disk. Each `fsync` writes its few blocks and then flushes the cache of
- * the disk. The addon has the whole file system written instead, which merges the writes and flushes once.
+ * Forces many files of one folder to disk. Each `fsync` writes its few blocks and then flushes the
+ * disk's cache. The addon syncs the whole file system instead, which merges the writes and flushes
+ * once.
  *
  * That also writes the data of other programs. So it is done only for many files, and not while it is slow.
  *
@@ -13,11 +14,11 @@ import { getSystemErrorName, promisify } from "node:util";
 import type { NativeAddon } from "./native.ts";
 import { currentAddon } from "./native-sources.ts";
 
-/** Fewer files are not worth a wait for the data of others. */
+/** Fewer files do not justify waiting for the data of other programs. */
 export const MANY_FILES = 32;
-/** About what a spinning disk takes for as many single files. Milliseconds. */
+/** About the time that a spinning disk takes to sync MANY_FILES files one by one. */
 const SLOW_MS = 1000;
-/** After a slow call, files are forced one by one for so long. Milliseconds. */
+/** After a slow sync of the file system, files are synced one by one for this long. */
 const PAUSE_MS = 60_000;
 
 export const syncFile = promisify(fsync);
@@ -31,7 +32,7 @@ export function createFileSync(
 ): SyncFiles {
   let pausedUntil = Number.NEGATIVE_INFINITY;
 
-  /** False if nothing was done. */
+  /** Syncs the whole file system. Returns false if it did not, so that each file must be synced. */
   const syncTogether = async (descriptors: readonly number[]): Promise<boolean> => {
     const begunAt = now();
     const addon = descriptors.length < MANY_FILES || begunAt < pausedUntil ? null : findAddon();

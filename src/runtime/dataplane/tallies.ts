@@ -1,18 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Counts answers by policy, region and POP. Each reader has words of its own for this, behind its
- * other counters. A plan names the first word of its policy and region; there is one word for each
- * POP of the table. If there are many regions, neighbours share words, so that all words can be
- * read every few seconds.
+ * Counts steered answers by policy, region and POP; these counters are the tallies. Each reader (a
+ * thread that answers) has its own 64-bit words for them, after its other counters. A plan stores
+ * the first word for its policy and region, and one word follows for each POP. If there are many
+ * regions, a run of neighbouring regions (a part) shares its words, so that all words can be summed
+ * every few seconds.
  *
- * The numbers of policies and POPs belong to one configuration. The next configuration uses other
- * words. The old words are added to the totals when every reader has left them.
+ * The numbering of policies and POPs belongs to one configuration, so each configuration gets a new
+ * range of words, a `TallyRun`. The old range is added to the totals once no reader uses it.
  *
- * Where policies share rows (src/serving/table/shared-rows.ts), all take equally many words, the stride, and a
- * kernel finds those of a policy by its number in the table.
+ * Where policies share plan rows (src/serving/table/shared-rows.ts), each takes the same number of
+ * words, the stride, and a kernel finds a policy's words by its number in the table.
  *
- * A configuration has half of TALLIES_MAX. Policies that find no room there are counted together. If they
- * share rows, all are: each policy with words of its own would need rows of its own.
+ * A configuration may use half of TALLIES_MAX. Policies that do not fit are counted together. If
+ * they share rows, all of them are counted together, because a policy with its own words would need
+ * its own rows.
  */
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { runOf } from "../../base/common/runs.ts";
@@ -24,26 +26,26 @@ import { createSpace, giveRun, type Space, takeRun } from "../../serving/table/s
 import type { AnswerCells } from "../../steering/planning/shares.ts";
 import { counterBlock, countReaders, type SharedMemory } from "./memory.ts";
 
-/** Words of one configuration: policies in their order, for each of them its runs of regions, for each of these the POPs. */
+/** The words of one configuration, ordered by policy, then by run of regions, then by POP. */
 export interface TallyRun {
-  /** What it was made for. */
+  /** The policies that it was allocated for. */
   readonly counted: readonly TalliedPolicy[];
   readonly first: number;
   readonly size: number;
   readonly policies: ReadonlyMap<string, PolicyWords>;
-  /** A policy with more regions is divided into so many runs of neighbours. */
+  /** The most runs of regions that one policy is divided into. */
   readonly parts: number;
-  /** 0: the plans of each policy name its own words. */
+  /** Words per policy if rows are shared; 0 if the plans of each policy point to its own words. */
   readonly stride: number;
   readonly pops: readonly string[];
   /** Ids of the policies that are counted as OTHER_POLICIES. */
   readonly others: ReadonlySet<string>;
 }
 
-/** All that the writer of plans needs of a run. */
+/** The part of a run that the writer of plans needs. */
 export type TallyShape = Pick<TallyRun, "parts" | "pops">;
 
-/** One object for each run. */
+/** Returns the same object for the same run, so that shapes can be compared by identity. */
 export const findTallyShape = remembered(
   ({ parts, pops }: TallyRun): TallyShape => ({ parts, pops }),
 );
@@ -61,12 +63,14 @@ export interface TalliedPolicy {
 }
 
 interface PolicyWords extends TalliedPolicy {
-  /** From the first word of the run. */
+  /** Offset from the first word of the run. */
   readonly at: number;
   readonly size: number;
 }
 
-/** Words that telling regions apart may take: they are summed up every few seconds. */
+/**
+ * The most words to spend on counting regions separately, since they are summed every few seconds.
+ */
 const PARTS_WORDS_MAX = 32_768;
 const RUN_SIZE_MAX = TALLIES_MAX / 2;
 const STRIDE_MAX = 2 ** (32 - TALLY_WORD_BITS) - 1;
@@ -76,9 +80,11 @@ type Totals = Map<string, Map<string, number>>;
 export interface Tallies {
   readonly shared: SharedMemory;
   readonly space: Space;
+  /** The run of the configuration in force. */
   present: TallyRun | null;
+  /** Replaced runs that readers may still write to, each with the epoch of its replacement. */
   leaving: { readonly run: TallyRun; readonly epoch: Epoch }[];
-  /** Of runs that are gone, by policy and POP. */
+  /** The answers counted in freed runs, by policy and POP. */
   readonly past: Totals;
   /** The same by POP, with the answers of deleted policies. */
   readonly pastByPop: Map<string, number>;
@@ -95,7 +101,10 @@ export function createTallies(shared: SharedMemory): Tallies {
   return { shared, space, present: null, leaving: [], past: new Map(), pastByPop: new Map() };
 }
 
-/** The words in force if they fit, else new ones; null if there is no room. */
+/**
+ * Returns the run in force if policies and POPs are unchanged, or else allocates a zeroed one.
+ * Returns null if there is no room.
+ */
 export function tallyRunFor(
   tallies: Tallies,
   policies: readonly TalliedPolicy[],
@@ -104,13 +113,13 @@ export function tallyRunFor(
   const { present } = tallies;
   if (present && sameValue([present.counted, present.pops], [policies, pops])) return present;
 
-  const places = placeByNumber(policies, pops.length) ?? placeInTurn(policies, pops.length);
+  const places = placeByNumber(policies, pops.length) ?? placeConsecutively(policies, pops.length);
   const { size } = places;
   const first = size === 0 ? -1 : takeRun(tallies.space, size);
   if (first < 0) return null;
 
   for (const words of listBlocks(tallies, countReaders(tallies.shared))) {
-    // Pages that were never written stay so.
+    // Writing only non-zero words keeps untouched pages from taking memory.
     for (let i = first; i < first + size; i += 1) if (words[i] !== 0) words[i] = 0;
   }
   return { counted: policies, first, pops, ...places };
@@ -118,37 +127,41 @@ export function tallyRunFor(
 
 type Places = Pick<TallyRun, "size" | "policies" | "parts" | "stride" | "others">;
 
-/** Null without shared rows, or if the policies do not fit. */
-function placeByNumber(policies: readonly TalliedPolicy[], pops: number): Places | null {
-  if (pops === 0 || policies[0]?.number === undefined) return null;
+/**
+ * Places each policy at its number times the stride. Returns null without shared rows, or if the
+ * policies do not fit.
+ */
+function placeByNumber(policies: readonly TalliedPolicy[], popCount: number): Places | null {
+  if (popCount === 0 || policies[0]?.number === undefined) return null;
 
-  const count = policies.reduce((most, { number }) => Math.max(most, number! + 1), 0);
-  const parts = Math.max(1, Math.floor(Math.min(PARTS_WORDS_MAX / count, STRIDE_MAX) / pops));
-  const stride = parts * pops;
+  const count = policies.reduce((end, { number }) => Math.max(end, number! + 1), 0);
+  const parts = Math.max(1, Math.floor(Math.min(PARTS_WORDS_MAX / count, STRIDE_MAX) / popCount));
+  const stride = parts * popCount;
   if (stride > STRIDE_MAX || count * stride > RUN_SIZE_MAX) return null;
 
   const places = new Map<string, PolicyWords>();
   for (const { id, regions, copyOf, number } of policies) {
-    const size = Math.max(1, Math.min(regions, parts)) * pops;
+    const size = Math.max(1, Math.min(regions, parts)) * popCount;
     places.set(id, { id, regions, copyOf, number, at: number! * stride, size });
   }
   return { size: count * stride, policies: places, parts, stride, others: new Set() };
 }
 
-function placeInTurn(policies: readonly TalliedPolicy[], pops: number): Places {
-  const parts = partsFor(policies, Math.floor(PARTS_WORDS_MAX / Math.max(1, pops)));
+/** Places the policies one after another. Those that do not fit are counted as OTHER_POLICIES. */
+function placeConsecutively(policies: readonly TalliedPolicy[], popCount: number): Places {
+  const parts = chooseParts(policies, Math.floor(PARTS_WORDS_MAX / Math.max(1, popCount)));
   const places = new Map<string, PolicyWords>();
   const others = new Set<string>();
   let size = 0;
   const place = (policy: TalliedPolicy): void => {
-    const own = Math.max(1, Math.min(policy.regions, parts)) * pops;
-    places.set(policy.id, { ...policy, at: size, size: own });
-    size += own;
+    const policySize = Math.max(1, Math.min(policy.regions, parts)) * popCount;
+    places.set(policy.id, { ...policy, at: size, size: policySize });
+    size += policySize;
   };
 
-  const isCrowded = (policies.length + 1) * pops > RUN_SIZE_MAX;
+  const isCrowded = (policies.length + 1) * popCount > RUN_SIZE_MAX;
   for (const policy of policies) {
-    const hasRoom = size + 2 * parts * pops <= RUN_SIZE_MAX;
+    const hasRoom = size + 2 * parts * popCount <= RUN_SIZE_MAX;
     if (hasRoom && (!isCrowded || policy.number === undefined)) place(policy);
     else others.add(policy.id);
   }
@@ -162,8 +175,11 @@ function listBlocks({ shared }: Tallies, readers: number): Float64Array[] {
   return blocks.filter((words) => words[COUNTER_STEERED] !== 0);
 }
 
-/** The runs of one policy if all together may have `runs`. Small policies leave their rest to the others. */
-function partsFor(policies: readonly TalliedPolicy[], runs: number): number {
+/**
+ * Returns the most runs of regions for one policy, if all together may have `runs`. Small policies
+ * leave their unused share to the others.
+ */
+function chooseParts(policies: readonly TalliedPolicy[], runs: number): number {
   const counts = policies.map(({ regions }) => regions).sort((a, b) => a - b);
   let left = runs;
   for (const [i, regions] of counts.entries()) {
@@ -174,14 +190,19 @@ function partsFor(policies: readonly TalliedPolicy[], runs: number): number {
   return counts.at(-1) || 1;
 }
 
-/** Where the answers of a policy are counted, from its first region; 0 if they are not. */
+/**
+ * Returns the tally that plans store for a policy: its first word, or with shared rows the run's
+ * first word and the stride in the high bits. Returns 0 if the policy is not counted.
+ */
 export function tallyOf(run: TallyRun | null, policy: string): number {
   const place = run?.policies.get(run.others.has(policy) ? OTHER_POLICIES : policy);
   if (run === null || place === undefined) return 0;
   return run.first + (run.stride > 0 ? run.stride * 2 ** TALLY_WORD_BITS : place.at);
 }
 
-/** The same for one of `regions`; `tally` is that of the policy. */
+/**
+ * Returns the tally of one region, from the `tally` of its policy and the number of its `regions`.
+ */
 export function regionTally(
   run: TallyShape | null,
   tally: number,
@@ -192,7 +213,7 @@ export function regionTally(
   return tally + runOf(region, regions, Math.min(regions, run.parts)) * run.pops.length;
 }
 
-/** Gives back words that no plan has named: after a refused change. */
+/** Frees a run that never came into force, after a refused change. */
 export function releaseTallies(tallies: Tallies, run: TallyRun | null): void {
   if (run !== null && run !== tallies.present) {
     giveRun(tallies.space, run.first, run.size);
@@ -206,10 +227,11 @@ export function replaceTallies(tallies: Tallies, run: TallyRun | null, epoch: Ep
   tallies.present = run;
 }
 
-/** Takes over the counts that no reader adds to any more. */
+/** Adds the counts of runs that no reader uses any more to the totals, and frees those runs. */
 export function reclaimTallies(tallies: Tallies, observed: Epoch): void {
   const { past, pastByPop, leaving } = tallies;
   if (leaving.length === 0) return;
+
   tallies.leaving = leaving.filter(({ run, epoch }) => {
     if (epoch > observed) return true;
     visitCounts(tallies, run, countReaders(tallies.shared), (policy, pop, answers) => {
@@ -223,6 +245,7 @@ export function reclaimTallies(tallies: Tallies, observed: Epoch): void {
     giveRun(tallies.space, run.first, run.size);
     return false;
   });
+
   if (tallies.leaving.length < leaving.length) forgetDeleted(tallies);
 }
 
@@ -240,7 +263,9 @@ function addAnswers(byPop: Map<string, number>, pop: string, answers: number): v
   byPop.set(pop, (byPop.get(pop) ?? 0) + answers);
 }
 
-/** Of all policies since the start, without reading their words. */
+/**
+ * Returns the steered answers since the start. It reads one counter per reader, not the tallies.
+ */
 export function steeredAnswers({ shared }: Tallies, readers: number): number {
   let steered = 0;
   for (let reader = 0; reader < readers; reader += 1) {
@@ -250,23 +275,26 @@ export function steeredAnswers({ shared }: Tallies, readers: number): number {
 }
 
 /**
- * Gives a function that says whether the words may have changed since its last call, without reading
- * them. After a change it says so once more: a reader counts an answer in two steps.
+ * Returns a cheap test of whether the tallies may have changed since its last call. After a change
+ * it returns true once more, because a reader counts an answer in two steps.
  */
 export function watchTallies(tallies: Tallies, readers: number): () => boolean {
   let last: { readonly steered: number; readonly run: TallyRun | null } | null = null;
-  let wasOther = false;
+  let hadChanged = false;
   return () => {
     const steered = steeredAnswers(tallies, readers);
-    const isOther = steered !== last?.steered || tallies.present !== last.run;
-    const isDue = isOther || wasOther;
+    const hasChanged = steered !== last?.steered || tallies.present !== last.run;
+    const isDue = hasChanged || hadChanged;
     last = { steered, run: tallies.present };
-    wasOther = isOther;
+    hadChanged = hasChanged;
     return isDue;
   };
 }
 
-/** Answers since the start; pairs without any are left out. `readers`: how many there are. */
+/**
+ * Sums the answers since the start by policy and POP, without pairs that have none. `readers` is
+ * the number of readers.
+ */
 export function answersByPop(tallies: Tallies, readers: number): readonly PopAnswers[] {
   const totals: Totals = new Map(tallies.past.entries().map(([id, byPop]) => [id, new Map(byPop)]));
   for (const run of listRuns(tallies)) {
@@ -283,7 +311,7 @@ export function answersByPop(tallies: Tallies, readers: number): readonly PopAns
   );
 }
 
-/** The same for all policies together. */
+/** Sums the answers since the start by POP, over all policies. */
 export function totalsByPop(tallies: Tallies, readers: number): Omit<PopAnswers, "policy">[] {
   const totals = new Map(tallies.pastByPop);
   for (const run of listRuns(tallies))
@@ -295,7 +323,7 @@ function listRuns({ leaving, present }: Tallies): TallyRun[] {
   return [...leaving.map(({ run }) => run), ...(present ? [present] : [])];
 }
 
-/** By policy in force: answers since its words were taken, by run of regions. */
+/** For each policy in force: sums its answers by run of regions, since its words were allocated. */
 export function answersByPart(
   tallies: Tallies,
   readers: number,
@@ -312,7 +340,7 @@ export function answersByPart(
   );
 }
 
-/** The same in one list, in the order of the words. */
+/** Like `answersByPart`, but with all policies in one array, in the order of their words. */
 export function answersByRun({ shared, present }: Tallies, readers: number): Float64Array {
   if (present === null) return new Float64Array(0);
   const { first, size, pops } = present;
@@ -328,8 +356,8 @@ export function answersByRun({ shared, present }: Tallies, readers: number): Flo
 const lastCells = new WeakMap<TallyRun, Map<string, Float64Array>>();
 
 /**
- * The same by run of regions and POP: for each run a count for each of `pops`. The next call writes
- * into the same lists.
+ * For each policy in force: sums its answers by run of regions and POP, with one count for each of
+ * `pops` in each run. The next call overwrites the returned arrays.
  */
 export function answersByCell({ shared, present }: Tallies, readers: number): AnswerCells {
   if (present === null) return { pops: [], cells: new Map() };
@@ -338,14 +366,16 @@ export function answersByCell({ shared, present }: Tallies, readers: number): An
     lastCells.get(present) ??
     new Map(Array.from(policies, ([id, { size }]) => [id, new Float64Array(size)]));
   lastCells.set(present, cells);
+
   for (const counts of cells.values()) counts.fill(0);
   for (let reader = 0; reader < readers; reader += 1) {
     const words = counterBlock(shared, reader);
     for (const [id, counts] of cells) {
-      const at = first + policies.get(id)!.at;
-      for (let i = 0; i < counts.length; i += 1) counts[i]! += words[at + i]!;
+      const offset = first + policies.get(id)!.at;
+      for (let i = 0; i < counts.length; i += 1) counts[i]! += words[offset + i]!;
     }
   }
+
   return { pops, cells };
 }
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * An answerer that also sends samples of its queries to other programs. It has the same interface
- * as every answerer, so the pumps need no change, and a thread without samples runs no extra
- * instruction.
+ * Wraps an answerer (answerer.ts) so that it copies every nth query with its answer, and sends
+ * these samples to a dnstap receiver. The wrapper has the same interface, so the loops that receive
+ * queries (the pumps) need no change, and a thread without samples pays nothing.
  *
  * The native pump calls the native kernel directly, so samples could not be taken there. With
  * samples, each batch goes through JavaScript instead. That is their main cost.
@@ -20,27 +20,28 @@ import { openFrameStream } from "../telemetry/frame-stream.ts";
 import type { Answerer } from "./answerer.ts";
 
 export interface DnstapSettings extends DnstapSource {
-  /** Of a Unix socket, or "". */
+  /** Path of a Unix socket, or "" to use host and port. */
   readonly path: string;
   readonly host: string;
   readonly port: number;
-  /** One request in so many. */
+  /** One of this many requests is sampled. */
   readonly every: number;
 }
 
-/** The same answers; of every so many requests `onSample` gets one. */
+/** Returns an answerer that passes one of `every` requests, with its answer, to `onSample`. */
 export function tapAnswerer(
   inner: Answerer,
   every: number,
   onSample: (sample: QuerySample) => void,
 ): Answerer {
-  let left = every;
+  let untilSample = every;
   const isDue = (): boolean => {
-    left -= 1;
-    if (left > 0) return false;
-    left = every;
+    untilSample -= 1;
+    if (untilSample > 0) return false;
+    untilSample = every;
     return true;
   };
+
   return {
     get root() {
       return inner.root;
@@ -48,26 +49,28 @@ export function tapAnswerer(
     set root(root: number) {
       inner.root = root;
     },
-    answer(slab, at) {
-      if (!isDue()) return inner.answer(slab, at);
-      const kept = keepRequest(slab, at);
-      const size = inner.answer(slab, at);
-      onSample(withAnswer(kept, slab, at));
+    answer(slab, slotOffset) {
+      if (!isDue()) return inner.answer(slab, slotOffset);
+
+      const request = keepRequest(slab, slotOffset);
+      const size = inner.answer(slab, slotOffset);
+      onSample(withAnswer(request, slab, slotOffset));
       return size;
     },
     answerBatch(slab, first, stride, count) {
-      // Most batches have none.
-      if (left > count) {
-        left -= count;
+      // Most batches contain no sample.
+      if (untilSample > count) {
+        untilSample -= count;
         inner.answerBatch(slab, first, stride, count);
         return;
       }
-      const kept = new Map<number, Request>();
-      for (let at = first; at < first + count * stride; at += stride) {
-        if (isDue()) kept.set(at, keepRequest(slab, at));
+
+      const requests = new Map<number, Request>();
+      for (let slotOffset = first; slotOffset < first + count * stride; slotOffset += stride) {
+        if (isDue()) requests.set(slotOffset, keepRequest(slab, slotOffset));
       }
       inner.answerBatch(slab, first, stride, count);
-      for (const [at, request] of kept) onSample(withAnswer(request, slab, at));
+      for (const [slotOffset, request] of requests) onSample(withAnswer(request, slab, slotOffset));
     },
     refuseSlow: inner.refuseSlow,
     ...(inner.sent && { sent: inner.sent }),
@@ -75,7 +78,9 @@ export function tapAnswerer(
   };
 }
 
-/** Samples to a receiver of dnstap. */
+/**
+ * Returns a function that sends a sample to the dnstap receiver, and counts it as sent or dropped.
+ */
 export function sendDnstap(
   settings: DnstapSettings,
   counters: Float64Array,
@@ -92,23 +97,27 @@ export function sendDnstap(
 
 export type Request = Omit<QuerySample, "answeredAt" | "answer">;
 
-/** Copied: the answer is written over it. */
-export function keepRequest({ u8, u16, u32 }: TableViews, at: number): Request {
-  const clientAt = at + slot.PACKET_SLOT_CLIENT;
-  const start = at + slot.PACKET_SLOT_SIZE;
+/** Copies the request out of its slot, before the answer overwrites it. */
+export function keepRequest({ u8, u16, u32 }: TableViews, slotOffset: number): Request {
+  const clientAt = slotOffset + slot.PACKET_SLOT_CLIENT;
+  const start = slotOffset + slot.PACKET_SLOT_SIZE;
   return {
-    transport: u8[at + slot.PACKET_SLOT_TRANSPORT]!,
-    family: u8[at + slot.PACKET_SLOT_FAMILY]!,
+    transport: u8[slotOffset + slot.PACKET_SLOT_TRANSPORT]!,
+    family: u8[slotOffset + slot.PACKET_SLOT_FAMILY]!,
     client: u8.slice(clientAt, clientAt + 16),
-    port: u16[(at + slot.PACKET_SLOT_PORT) >> 1]!,
-    query: u8.slice(start, start + u32[(at + slot.PACKET_SLOT_SIZE_IN) >> 2]!),
+    port: u16[(slotOffset + slot.PACKET_SLOT_PORT) >> 1]!,
+    query: u8.slice(start, start + u32[(slotOffset + slot.PACKET_SLOT_SIZE_IN) >> 2]!),
     receivedAt: unixMs(),
   };
 }
 
-export function withAnswer(request: Request, { u8, u32 }: TableViews, at: number): QuerySample {
-  const size = u32[(at + slot.PACKET_SLOT_SIZE_OUT) >> 2]!;
-  const start = at + slot.PACKET_SLOT_SIZE;
+export function withAnswer(
+  request: Request,
+  { u8, u32 }: TableViews,
+  slotOffset: number,
+): QuerySample {
+  const size = u32[(slotOffset + slot.PACKET_SLOT_SIZE_OUT) >> 2]!;
+  const start = slotOffset + slot.PACKET_SLOT_SIZE;
   const answer = size === 0 ? null : u8.slice(start, start + size);
   return { ...request, answeredAt: unixMs(), answer };
 }

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The start data and messages of data-plane threads, defined once for both ends. */
+/**
+ * Defines the start data and messages that pass between the main thread and the data-plane threads.
+ * Those are the threads that answer queries (the readers), and the threads for XDP and for
+ * verifying a saved table.
+ */
 
 import type { MessagePort } from "node:worker_threads";
 import { type BoundAddress, type ListenAddress } from "../../base/system/address.ts";
@@ -41,7 +45,7 @@ export interface TcpLimits {
   readonly inFlightMax: number;
 }
 
-/** Transports beside TCP, of the stream threads. */
+/** The transports of the stream threads other than plain TCP. */
 export interface StreamSettings {
   /** Null without TLS. */
   readonly tls: TlsFiles | null;
@@ -55,13 +59,18 @@ export interface StreamSettings {
   readonly proxyAllow: readonly Prefix[];
 }
 
-/** What runs in the data plane. */
+/**
+ * The implementations in use: of the code that answers (kernel), and of the UDP socket loop (pump).
+ */
 export interface DataPlane {
   readonly kernel: "ts" | "native";
   readonly pump: "dgram" | "native";
 }
 
-/** Of the UDP threads. All but the buffers is for the native pump. */
+/**
+ * Settings of the UDP threads. All except `workers` and `bufferOctets` apply only to the native
+ * pump.
+ */
 export interface UdpSettings {
   /** How many UDP threads there are. They are the first readers. */
   readonly workers: number;
@@ -83,12 +92,15 @@ export const TICKET_KEYS_SIZE = 128;
 /** What a data-plane thread is started with. */
 export interface ReaderData {
   readonly memory: SharedMemory;
-  /** Which of the WORKERS_MAX readers this thread is: its words, its counter block. */
+  /**
+   * The number of this thread, below WORKERS_MAX. It selects its words in the control block, and
+   * its counter block.
+   */
   readonly reader: number;
   readonly listen: readonly ListenAddress[];
   /**
-   * Another process answers until a table is in force here: nothing is received before. The ports are
-   * known then.
+   * This process takes over from another one, which answers until a table is in force here. Nothing
+   * is received before that, and the ports are already known.
    */
   readonly isRelief?: boolean;
   readonly udpSizeMax: number;
@@ -100,19 +112,19 @@ export interface ReaderData {
   readonly ticketKeys: Uint8Array;
   readonly logsWarnings: boolean;
   readonly streams: StreamSettings;
-  /** The receiver of samples of queries; none if it is missing. */
+  /** The dnstap receiver for samples of queries, if any. */
   readonly dnstap?: DnstapSettings | null;
   readonly otlp?: OtlpSettings | null;
 }
 
-/** Main → a reader that was started without data: to be read before its data comes. */
+/** Main → a reader that has no start data yet: read the saved table first. */
 export interface ReadOrder {
   readonly memory: SharedMemory;
   /** State folder. */
   readonly folder: string;
 }
 
-/** What a stream thread listens on beside TCP. */
+/** The addresses of a stream thread other than plain TCP. */
 export interface BoundStreams {
   readonly tls: readonly BoundAddress[];
   readonly https: readonly BoundAddress[];
@@ -123,11 +135,11 @@ export interface BoundStreams {
 export interface ReaderReady {
   readonly kind: "ready";
   readonly addresses: readonly BoundAddress[];
-  /** Of a stream thread. */
+  /** Only from a stream thread. */
   readonly streams?: BoundStreams;
 }
 
-/** A certificate was read again: another one is in force, or the old one stays, for a reason. */
+/** Reader → main: the certificate was reloaded. If `refusal` is set, the old one stays in force. */
 export interface TlsReport {
   readonly kind: "tls";
   readonly fingerprint: string;
@@ -139,7 +151,7 @@ export interface SlowNeeded {
   readonly kind: "slow";
 }
 
-/** Reader → main, once it receives: what a process that takes over would get. */
+/** Reader → main, once it receives queries: the sockets to pass to a process that takes over. */
 export interface ReaderSockets {
   readonly kind: "sockets";
   readonly sockets: readonly OpenSocket[];
@@ -150,19 +162,25 @@ export type ReaderMessage = ReaderReady | ReaderSockets | TlsReport | SlowNeeded
 /** Main → a reader that is ready. */
 export type ReaderOrder =
   | { readonly kind: "stop" }
-  /** A line to the transfer thread (slow.ts); in place of the one before. */
+  /** A new port to the transfer thread (slow.ts), which replaces the previous one. */
   | { readonly kind: "slow"; readonly port: MessagePort }
-  /** To stop when its connections have ended. They take requests for `ms`, and then have `finishMs`. */
+  /**
+   * Stop once all connections have ended. They may send requests for `ms`, and then have `finishMs`
+   * to finish.
+   */
   | { readonly kind: "drain"; readonly ms: number; readonly finishMs: number }
-  /** Counted in its place by another process, word by word: only the thread writes its counters. */
+  /**
+   * Add these counters of the previous process. They come as a message because only the thread may
+   * write its counters.
+   */
   | { readonly kind: "count"; readonly words: Float64Array }
-  /** The addresses that are served now: those without a socket are to be bound. */
+  /** The full list of addresses to serve. Bind those that have no socket yet. */
   | {
       readonly kind: "listen";
       readonly listen: readonly ListenAddress[];
       readonly streams: StreamSettings;
     }
-  /** To be read again: certificate and key. */
+  /** Reload the certificate and its key. */
   | { readonly kind: "tls"; readonly ticketKeys: Uint8Array };
 
 /** Reader → main: the answer to a ReadOrder. */
@@ -174,14 +192,14 @@ export interface VerifierData {
   readonly header: ImageHeader;
 }
 
-/** How the program at XDP fares. */
+/** The state of the XDP program. */
 export interface XdpStatus {
   readonly mode: "native" | "generic";
   /** Why there is no program at all; null if there is one. */
   readonly refusal: string | null;
-  /** With the reason why an interface has none. */
+  /** Each interface, with the reason if the program is not attached to it. */
   readonly interfaces: readonly { readonly name: string; readonly refusal: string | null }[];
-  /** Shared: what became of queries, XDP_OUTCOMES words for each interface. */
+  /** Counts of queries by outcome, in shared memory: XDP_OUTCOMES words for each interface. */
   readonly outcomes?: Float64Array;
 }
 
@@ -192,7 +210,7 @@ export interface XdpLink {
   readonly descriptor: number;
 }
 
-/** What the thread of that program is started with. */
+/** The start data of the thread that manages the XDP program. */
 export interface XdpData {
   readonly memory: SharedMemory;
   /** Which of the WORKERS_MAX readers it is. */
@@ -203,22 +221,25 @@ export interface XdpData {
   readonly listen: readonly BoundAddress[];
   readonly udpSizeMax: number;
   readonly outcomes: Float64Array;
-  /** Of the thread or the server before it. */
+  /** Links inherited from the previous XDP thread or server process. */
   readonly links: readonly XdpLink[];
 }
 
-/** Main → that thread. Any other message ends it. */
+/** Main → XDP thread. Any other message ends the thread. */
 export type XdpOrder =
   | { readonly kind: "addresses"; readonly listen: readonly BoundAddress[] }
-  /** To try each interface once more. */
+  /** Try again to attach to each interface. */
   | { readonly kind: "retry" }
   | Extract<ReaderOrder, { readonly kind: "count" }>;
 
-/** That thread → main. */
+/** XDP thread → main. */
 export type XdpReport =
-  /** The program can take the place of the one in the links at any moment. */
+  /** The program is loaded, and can replace the one in the inherited links at any moment. */
   | { readonly kind: "loaded" }
-  /** At its start and when an interface gains or loses the program. `links` are all that it uses. */
+  /**
+   * Sent at the start, and when an interface gains or loses the program. `links` lists all links in
+   * use.
+   */
   | { readonly kind: "ready"; readonly status: XdpStatus; readonly links: readonly XdpLink[] };
 
 export interface ReaderInfo {
@@ -226,7 +247,7 @@ export interface ReaderInfo {
   readonly reader: number;
 }
 
-/** How a thread fares, as its supervisor sees it. */
+/** The state of a thread, as its supervisor sees it. */
 export interface ThreadReport {
   readonly name: string;
   readonly state: "starting" | "running" | "restarting" | "stopped";

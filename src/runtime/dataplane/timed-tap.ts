@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * An answerer that measures some of its queries: the times of receiving, lookup, steering and
- * sending.
+ * Wraps an answerer (answerer.ts) so that it times every nth query for traces: receiving, lookup,
+ * steering and sending.
  *
  * A measured query is answered separately from its batch. So the other queries need no reading of
  * the clock.
@@ -13,7 +13,7 @@ import { keepRequest, unixMs, withAnswer } from "./tap.ts";
 
 /** All times are UNIX time in milliseconds, with fractions. */
 export interface TimedSample extends QuerySample {
-  /** When it had its turn in its batch. */
+  /** When answering began, after the earlier queries of its batch. */
   readonly beganAt: number;
   /** End of the first look-up, and of the choice of endpoints; null if there was none. */
   readonly foundAt: number | null;
@@ -21,7 +21,10 @@ export interface TimedSample extends QuerySample {
   readonly sentAt: number;
 }
 
-/** The same answers; of every so many requests `onSample` gets one. */
+/**
+ * Returns an answerer that times one of `every` requests, and passes it to `onSample` once its
+ * answer is sent.
+ */
 export function timeAnswerer(
   inner: TimedAnswerer,
   every: number,
@@ -29,28 +32,35 @@ export function timeAnswerer(
 ): Answerer {
   const { answer, answerBatch, answerTimed, refuseSlow } = inner;
   const times = new Float64Array(STAGES);
-  let left = every;
-  let answered: Omit<TimedSample, "sentAt">[] = [];
-  const sent = (agoMs: number): void => {
-    if (answered.length === 0) return;
+  let untilSample = every;
+  let unsentSamples: Omit<TimedSample, "sentAt">[] = [];
+
+  const reportSent = (agoMs: number): void => {
+    if (unsentSamples.length === 0) return;
     const sentAt = unixMs() - agoMs;
-    // A clock that was read later has nothing to say of what came before.
-    for (const one of answered) onSample({ ...one, sentAt: Math.max(sentAt, one.answeredAt) });
-    answered = [];
+    // The time of sending is approximate, so keep it from preceding the time of the answer.
+    for (const sample of unsentSamples)
+      onSample({ ...sample, sentAt: Math.max(sentAt, sample.answeredAt) });
+    unsentSamples = [];
   };
-  const measure: Answerer["answer"] = (slab, at) => {
-    left = every;
-    const request = keepRequest(slab, at);
+
+  const measure: Answerer["answer"] = (slab, slotOffset) => {
+    untilSample = every;
+    const request = keepRequest(slab, slotOffset);
     times.fill(0);
     const beganAt = unixMs();
-    const size = answerTimed(slab, at, times);
-    const endOf = (stage: number): number | null => (times[stage] ? beganAt + times[stage] : null);
-    const stages = { foundAt: endOf(STAGE_FOUND), pickedAt: endOf(STAGE_PICKED) };
+    const size = answerTimed(slab, slotOffset, times);
+
+    const stageEnd = (stage: number): number | null =>
+      times[stage] ? beganAt + times[stage] : null;
+    const stages = { foundAt: stageEnd(STAGE_FOUND), pickedAt: stageEnd(STAGE_PICKED) };
+
     // The answers of this turn of the event loop have been sent at its end.
-    if (answered.length === 0) process.nextTick(sent, 0);
-    answered.push({ ...withAnswer(request, slab, at), beganAt, ...stages });
+    if (unsentSamples.length === 0) process.nextTick(reportSent, 0);
+    unsentSamples.push({ ...withAnswer(request, slab, slotOffset), beganAt, ...stages });
     return size;
   };
+
   return {
     get root() {
       return inner.root;
@@ -58,25 +68,27 @@ export function timeAnswerer(
     set root(root: number) {
       inner.root = root;
     },
-    answer(slab, at) {
-      left -= 1;
-      return left > 0 ? answer(slab, at) : measure(slab, at);
+    answer(slab, slotOffset) {
+      untilSample -= 1;
+      return untilSample > 0 ? answer(slab, slotOffset) : measure(slab, slotOffset);
     },
     answerBatch(slab, first, stride, count) {
-      let from = 0;
-      const receivedAt = left > count ? 0 : unixMs();
-      while (left <= count - from) {
-        const due = from + left - 1;
-        if (due > from) answerBatch(slab, first + from * stride, stride, due - from);
-        measure(slab, first + due * stride);
-        answered.push({ ...answered.pop()!, receivedAt });
-        from = due + 1;
+      let nextSlot = 0;
+      const receivedAt = untilSample > count ? 0 : unixMs();
+      while (untilSample <= count - nextSlot) {
+        const sampledSlot = nextSlot + untilSample - 1;
+        if (sampledSlot > nextSlot)
+          answerBatch(slab, first + nextSlot * stride, stride, sampledSlot - nextSlot);
+        measure(slab, first + sampledSlot * stride);
+        unsentSamples.push({ ...unsentSamples.pop()!, receivedAt });
+        nextSlot = sampledSlot + 1;
       }
-      left -= count - from;
-      if (count > from) answerBatch(slab, first + from * stride, stride, count - from);
+
+      untilSample -= count - nextSlot;
+      if (count > nextSlot) answerBatch(slab, first + nextSlot * stride, stride, count - nextSlot);
     },
     refuseSlow,
-    sent,
+    sent: reportSent,
     native: null,
   };
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The messages between the transfer thread and the control thread, defined once for both ends.
- * Those of the readers are in slow.ts, those of the main thread in src/runtime/threads/messages.ts.
+ * Defines the messages between the control thread and the transfer thread, which handles zone
+ * transfers, NOTIFY, UPDATE and forwarding. "Wanted" means the configuration that the transfer
+ * thread is to follow. Messages of the readers are in slow.ts, and those of the main thread in
+ * src/runtime/threads/messages.ts.
  *
  * Messages carry the complete desired state and not changes. A restarted thread gets all of it, and
  * reads the table by itself. So a message that was lost with a thread costs only another look at
@@ -45,16 +47,16 @@ import type {
 /** In the state folder: journals of zones that are transferred. */
 export const JOURNAL_FOLDER = "journal";
 
-/** The subject of the line between the transfer thread and the cluster thread. */
+/** Names the channel between the transfer thread and the cluster thread. */
 export const COPY_LINE = "copies of secondary zones";
 
 /** Asks a voter for a piece of the file of a secondary zone. */
 export interface CopyQuestion {
   readonly kind: "secondary-copy";
   readonly apex: string;
-  /** Octets that have come before. */
+  /** Offset in the file: the octets received so far. */
   readonly at: number;
-  /** As in the first piece. */
+  /** The id of the file, as returned with the first piece. */
   readonly fileId?: string;
   /** The voter is not to ask others. */
   readonly isLast?: true;
@@ -72,9 +74,12 @@ export function needsTransfer(zones: readonly Pick<Zone, "transfer" | "forward">
 
 /** Control → transfer. */
 export type TransferOrder =
-  /** All that is wanted of transfers, whenever any of it changes. Secrets pass here and nowhere else. */
+  /**
+   * The whole configuration of transfers, sent whenever any of it changes. Only this message
+   * carries secrets.
+   */
   | { readonly kind: "wanted"; readonly wanted: TransferWanted }
-  /** The same where only zones, and `aliases` if given, differ from what was wanted last. */
+  /** Replaces `wanted` when only zones, and `aliases` if given, have changed. */
   | {
       readonly kind: "wanted-zones";
       readonly changes: ListChanges<WantedZone>;
@@ -86,13 +91,16 @@ export type TransferOrder =
   | { readonly kind: "published" }
   /** These files belong to no zone any more. Sent after their zones were removed. */
   | { readonly kind: "forget"; readonly files: readonly string[] }
-  /** What is wrong with a zone that was to be checked, errors and all; null if it cannot be said. */
+  /** Reply to `check`: all faults of the zone, or null if it could not be checked. */
   | { readonly kind: "checked"; readonly id: number; readonly faults: readonly Fault[] | null }
-  /** What a change of a zone can be prepared against, or why there is nothing. */
+  /**
+   * Reply to `basis`: the version that a change of the zone builds on, or the reason why there is
+   * none.
+   */
   | { readonly kind: "basis"; readonly id: number; readonly basis: ZoneBasis | string }
-  /** Whether the table has a secondary as it was received. */
+  /** Reply to `served`: whether the table has the secondary zone as it was received. */
   | { readonly kind: "served"; readonly id: number; readonly isServed: boolean }
-  /** An operator asks something of a zone. */
+  /** An operator requests an action on a zone. */
   | { readonly kind: "zone"; readonly apex: string; readonly action: TransferAction }
   /** Another server of the cluster has reported that these zones have changed. */
   | { readonly kind: "notified"; readonly zones: NotifiedZones }
@@ -122,15 +130,15 @@ export interface StoreReturns {
   readonly served: readonly Unserved[];
 }
 
-/** A change of records as the API asks for it: all of it is made, or nothing. */
+/** A change of records requested through the API. It is applied atomically. */
 export interface ZoneChange {
   /** The serial that the zone must have; null for any. */
   readonly serial: number | null;
-  /** RRsets as they are to be; one without records goes. */
+  /** The new content of these RRsets. One without records is deleted. */
   readonly sets: readonly RRset[];
   /** None of the sets may exist yet. */
   readonly onlyNew?: boolean;
-  /** Sets that must have this `baseOf` now. */
+  /** Preconditions: each of these sets must currently have this tag (`baseOf`). */
   readonly expected?: readonly (Pick<RRset, "owner" | "type"> & { readonly tag: string })[];
   /** Single records, as in the update section of an UPDATE (RFC 2136 §2.5). */
   readonly records: readonly ResourceRecord[];
@@ -138,15 +146,18 @@ export interface ZoneChange {
   readonly by: string;
   /** A set that no query would get, as below a delegation, is stored with a warning. */
   readonly allowsHidden?: boolean;
-  /** Of a change by a person or a client, which is reviewed and can be undone. */
+  /** Set for a change by a person or a client, which is reviewed and can be undone. */
   readonly author?: Author;
-  /** Of the caller. Checks and review then ignore the zones that it may not read. */
+  /** The caller's rights. Checks and review ignore the zones that it may not read. */
   readonly rights?: Rights | undefined;
-  /** It is refused if the review finds a harm. */
+  /** Refuse the change if the review finds it harmful. */
   readonly refusesHarm?: boolean;
-  /** The control thread has found no harm in the `repointed` of an earlier refusal. */
+  /**
+   * The control thread has checked the `repointed` names of an earlier refusal, and found them
+   * harmless.
+   */
   readonly allowsRepointed?: boolean;
-  /** It is only checked. */
+  /** Check the change without applying it. */
   readonly dryRun?: boolean;
   /** Other rows of the store, written in the same transaction, also if no record changes. */
   readonly also?: Transaction;
@@ -154,9 +165,12 @@ export interface ZoneChange {
   readonly steered?: SteeredNames;
   /** A SOA in `sets` need not have a newer serial: it gets the next one. */
   readonly anySerial?: boolean;
-  /** The store is to have the serial in force, even without a change: any later file gets a newer one. */
+  /**
+   * Write the serial in force to the store even without a change, so that any later file gets a
+   * newer one.
+   */
   readonly pin?: true;
-  /** The serial is to be newer than this one, even without a change. */
+  /** Raise the serial above this one, even without a change. */
   readonly serialAbove?: number;
 }
 
@@ -173,7 +187,7 @@ export interface SentTransfer {
   readonly serial: number | null;
 }
 
-/** What other servers last got of a zone. */
+/** The latest NOTIFY messages and transfers of a zone to other servers. */
 export interface ZoneExchange {
   readonly notified: readonly (Pick<NotifyTask, "state" | "serial" | "tries" | "rcode"> & {
     readonly remote: Remote;
@@ -185,9 +199,9 @@ export interface ZoneExchange {
 
 /** Transfer → control. */
 export type TransferReport =
-  /** An order was carried out: its zones are known, what was published is seen. */
+  /** Acknowledges an order: its zones are known, and the published table has been seen. */
   | { readonly kind: "seen" }
-  /** A zone was received into `text`: is it one that may take the place of its file? */
+  /** Asks whether the zone received as `text` is valid, and may replace its file. */
   | {
       readonly kind: "check";
       readonly id: number;
@@ -200,11 +214,11 @@ export type TransferReport =
   | { readonly kind: "steered-refused"; readonly apex: string; readonly client: string }
   /** A large zone is being received, and will have to be checked. */
   | { readonly kind: "receiving-large" }
-  /** A zone is to be changed: what is it served from? */
+  /** Before a zone is changed: asks for the `ZoneBasis` of the version that is served. */
   | { readonly kind: "basis"; readonly id: number; readonly apex: string }
-  /** Differences of a secondary are to be fetched: does the table have what they build on? */
+  /** Before an IXFR: asks whether the table has the version that the differences build on. */
   | { readonly kind: "served"; readonly id: number; readonly apex: string }
-  /** A zone is to be compiled: from its file, or from `unsaved` if the disk did not take that. */
+  /** Compile the zone from its file, or from `unsaved` if the file could not be written. */
   | {
       readonly kind: "zone-written";
       readonly apex: string;
@@ -212,7 +226,7 @@ export type TransferReport =
       /** The result of that compilation, if it can be used. */
       readonly edit?: ReceivedEdit;
     }
-  /** A flush was asked for: it is done, or why it is not. */
+  /** Reply to the action `flush`. `reason` is null on success. */
   | { readonly kind: "flushed"; readonly apex: string; readonly reason: string | null }
   /** The answer to the action `report`. */
   | { readonly kind: "exchange"; readonly apex: string; readonly exchange: ZoneExchange }
@@ -228,11 +242,20 @@ export type TransferReport =
       /** The names and types that it was to change. */
       readonly rrsets: string;
     }
-  /** A change has ended names. Only the control thread knows the ALIAS records of all zones. */
+  /**
+   * A change has removed names. Only the control thread can check them against the ALIAS records of
+   * all zones.
+   */
   | { readonly kind: "names-ended"; readonly apex: string; readonly aliases: AliasEffects }
-  /** Nor does any other thread know what policies answer. */
+  /**
+   * A change has pointed names elsewhere. Only the control thread can check them against the
+   * answers of policies.
+   */
   | { readonly kind: "repointed"; readonly apex: string; readonly names: readonly Repointed[] }
-  /** An UPDATE is served that may have findings which need other zones. `targets`: of its new ALIAS records. */
+  /**
+   * An UPDATE is served, and needs checks that involve other zones. `targets` lists its new ALIAS
+   * records.
+   */
   | {
       readonly kind: "updated";
       readonly apex: string;
@@ -247,22 +270,24 @@ export type TransferReport =
       readonly value: unknown;
       readonly error: string;
     }
-  /** What came of a change over the API. */
+  /** The result of a change through the API. */
   | { readonly kind: "changed"; readonly id: number; readonly result: ChangeResult }
   /** This server has accepted a NOTIFY for these zones. */
   | { readonly kind: "notified"; readonly zones: NotifiedZones }
-  /** A zone may be served no longer, or may be again. */
+  /** A secondary zone has expired, or is valid again. */
   | { readonly kind: "zone-expired"; readonly apex: string; readonly expired: boolean }
   /** A resolver has asked for a name below the agent domain: its first label, and 4 or 16 octets. */
   | { readonly kind: "name-asked"; readonly name: string; readonly client: Uint8Array }
-  /** How the resolvers of forwarded zones fare, a moment after some were asked. */
+  /**
+   * The status of the upstream resolvers of forwarded zones, sent shortly after queries to them.
+   */
   | { readonly kind: "upstreams"; readonly list: readonly UpstreamStatus[] }
-  /** How the secondaries fare, whenever something of it has changed. */
+  /** The status of secondary zones, sent whenever it changes. */
   | {
       readonly kind: "secondaries";
       /** Those that have changed; after an order `wanted`, all. */
       readonly list: readonly SecondaryStatus[];
-      /** Apexes of zones that are no secondaries any more. */
+      /** Apexes of zones that are no longer secondaries. */
       readonly removed: readonly string[];
     };
 
@@ -284,7 +309,10 @@ export interface ZoneBasis {
   /** The version of the store that had last changed the zone, 0 for none; and the resets of that store. */
   readonly version: number;
   readonly resets: number;
-  /** The serial in the store, null without rows; and the serial of this version. */
+  /**
+   * The serial in the store, or null if it has no rows of the zone. `serial` is that of this
+   * version.
+   */
   readonly counter: number | null;
   readonly serial: number;
   /** A journal of an earlier version that has not been moved away. */
@@ -297,7 +325,7 @@ export interface ZoneBasis {
   readonly staged?: string | undefined;
   /** The file has changed since, and was refused. */
   readonly isStale?: boolean;
-  /** Why later rows are not served. */
+  /** Why later rows of the store are not served. */
   readonly trouble?: string | undefined;
   readonly room?: Room;
 }
@@ -306,48 +334,53 @@ export interface ZoneBasis {
 export interface Rebase {
   /** As it is written in the file. */
   readonly fileSerial: number;
-  /** Keys of the RRsets that give way to the file. */
+  /** Keys of the stored RRsets that the file overrides. */
   readonly dropped: readonly string[] | "all";
   /** Other rows of the zone to write (src/state/store/packed-puts.ts). Not given by version 0.3.0. */
   readonly puts?: readonly string[];
-  /** RRsets are among them. */
+  /** `puts` includes RRsets. */
   readonly isMerged?: boolean;
   /** Only one server of a cluster is to send it, and only to the store. */
   readonly isLarge?: boolean;
 }
 
-/** How one secondary fares. Times are milliseconds of UNIX time. */
+/** The status of one secondary zone. Times are Unix time in milliseconds. */
 export interface SecondaryStatus {
   readonly apex: string;
-  /** Of what we have; null without. */
+  /** Serial of the local copy; null if there is none. */
   readonly serial: number | null;
+  /** The request in progress: a SOA query, an IXFR (`steps`) or an AXFR (`whole`). */
   readonly busy: "nothing" | "soa" | "steps" | "whole";
   /** Id of the primary that sends the zone, or that sent or confirmed it last. */
   readonly primary: string;
-  /** When a primary last confirmed what we have. */
+  /** When a primary last confirmed that the local copy is current. */
   readonly confirmedAt: number | null;
   readonly nextAt: number;
   readonly expiresAt: number | null;
   readonly expired: boolean;
   readonly lastError: string | null;
-  /** It has no version, and every source has been tried in vain. */
+  /** There is no local copy, and every source has failed. */
   readonly isUnavailable?: boolean;
 }
 
+/** The configuration of the transfer thread. */
 export interface TransferWanted {
   readonly keys: readonly WantedKey[];
-  /** Those whose file gives no secret on this server. Not given: none. */
+  /** Keys whose file yields no secret on this server. */
   readonly absentKeys?: readonly Pick<WantedKey, "id" | "name">[];
   readonly remotes: readonly Remote[];
   /** `node.resolvers`; not given: those of the system. */
   readonly resolvers?: readonly string[];
   /** All zones, by apex. */
   readonly zones: SortedList<WantedZone>;
-  /** Not given: none. */
+  /** Omitted if there are none. */
   readonly aliases?: AliasRecords | undefined;
 }
 
-/** What a transfer has for ALIAS records, by hidden policy. Those without addresses are left out. */
+/**
+ * The addresses that transfers send in place of ALIAS records, by the hidden policy that resolves
+ * each. Those without addresses are left out.
+ */
 export type AliasRecords = ReadonlyMap<
   string,
   { readonly ttl: number; readonly addresses: readonly string[] }
@@ -366,21 +399,21 @@ export interface WantedKey {
 export interface WantedZone {
   /** Absolute, lower case, text. */
   readonly apex: string;
-  /** The zone's file; of a secondary, where what it received is kept. */
+  /** The zone's file. For a secondary, this holds the received copy. */
   readonly file: string;
   readonly transfer: ZoneTransfer;
   /** Whether some of its names are steered. */
   readonly steered: boolean;
   /** Those names; left out for none. */
   readonly steeredNames?: SteeredNames;
-  /** Warnings refuse it, too. */
+  /** Warnings also cause the zone to be refused. */
   readonly strict?: boolean;
   /** Signatures and denials from its primaries are left out. */
   readonly dropsSignatures?: true;
-  /** It has no file. */
+  /** The zone has no file, and is kept only in the store. */
   readonly isFromStore?: true;
   /** The servers that queries for the zone are forwarded to. */
   readonly forward?: Forwarding;
-  /** What a transfer shows of steered names; empty unless the zone says `flatten`. */
+  /** The records that transfers send for steered names; empty unless the zone sets `flatten`. */
   readonly flattened: Flattened;
 }

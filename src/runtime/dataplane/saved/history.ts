@@ -17,7 +17,10 @@ interface EarlierTable {
   readonly octets: number;
 }
 
-/** Keeps the table that was just saved to `file` and is in force since `savedAtSecs`, and removes the oldest beyond `octetsMax`. */
+/**
+ * Adds the table just saved to `file`, in force since `savedAtSecs`, to the history. Removes the
+ * oldest tables beyond `octetsMax`.
+ */
 export function keepTable(
   stateFolder: string,
   file: string,
@@ -25,31 +28,35 @@ export function keepTable(
   octetsMax: number,
 ): void {
   if (octetsMax === 0) return;
+
   const folder = join(stateFolder, HISTORY_FOLDER);
   makeFolder(folder, 0o700);
-  const name = join(folder, `${savedAtSecs}.azimuth`);
-  // Of two in one second the later one is what clients got.
-  rmSync(name, { force: true });
-  linkSync(file, name);
+  const link = join(folder, `${savedAtSecs}.azimuth`);
+  // Of two tables saved in the same second, the later one is kept.
+  rmSync(link, { force: true });
+  linkSync(file, link);
+
   const tables = earlierTables(stateFolder);
   const { bavail, bsize } = statfsSync(folder);
-  // Changes need the disk more than the history does, so it leaves as much space free as it takes.
-  const share = tables.reduce((sum, one) => sum + one.octets, bavail * bsize) / 2;
+  // New changes need the disk more than the history does, so the history leaves at least as much
+  // space free as it uses.
+  const diskShare = tables.reduce((sum, table) => sum + table.octets, bavail * bsize) / 2;
+
   let octets = 0;
   for (const earlier of tables) {
     octets += earlier.octets;
     // The link to the table in force takes no space.
-    if (octets > octetsMax || (octets > share && earlier.file !== name))
+    if (octets > octetsMax || (octets > diskShare && earlier.file !== link))
       rmSync(earlier.file, { force: true });
   }
 }
 
-/** The file with the table that was in force at a time; null if it is not kept any more. */
+/** Finds the table that was in force at a time; null if it is no longer kept. */
 export function tableAt(stateFolder: string, atSecs: number): EarlierTable | null {
   return earlierTables(stateFolder).find(({ savedAtSecs }) => savedAtSecs <= atSecs) ?? null;
 }
 
-/** The newest first. */
+/** Lists the kept tables, newest first. */
 export function earlierTables(stateFolder: string): readonly EarlierTable[] {
   const folder = join(stateFolder, HISTORY_FOLDER);
   let names: readonly string[];
@@ -58,12 +65,13 @@ export function earlierTables(stateFolder: string): readonly EarlierTable[] {
   } catch {
     return [];
   }
+
   return names
     .flatMap((name) => {
-      const found = NAME.exec(name);
+      const match = NAME.exec(name);
       const file = join(folder, name);
-      const stat = found && statSync(file, { throwIfNoEntry: false });
-      return stat ? [{ file, savedAtSecs: Number(found[1]), octets: stat.size }] : [];
+      const stat = match && statSync(file, { throwIfNoEntry: false });
+      return stat ? [{ file, savedAtSecs: Number(match[1]), octets: stat.size }] : [];
     })
     .sort((a, b) => b.savedAtSecs - a.savedAtSecs);
 }

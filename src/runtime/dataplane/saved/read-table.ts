@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the saved table from the disk. This is the first step of a start.
+ * Reads the saved table from disk, as the first step of a start. The file holds an image of the
+ * whole table, followed by increments: the changes appended since.
  *
  * The file is read directly into the shared memories, so there is never a second copy. It is hashed
  * piece by piece, while the octets are still in the processor's cache.
@@ -35,15 +36,15 @@ import { SAVED_TABLE_NAME } from "./saved-name.ts";
 const READ_SIZE = 256 * 1024;
 
 /**
- * Reads the saved table of `folder` into empty memories, straight to its place, and compares its
- * digest. It is not in force then, and not verified: see publishTable and verifyTable. With a fault
+ * Reads the saved table of `folder` into empty memories, and checks its digest. It neither puts the
+ * table in force nor verifies its structure: see `publishTable` and `verifyTable`. After a fault
  * the memories are empty.
  */
 export function readTable(memory: Memory, folder: string): TableRead {
   return readTableFile(memory, join(folder, SAVED_TABLE_NAME));
 }
 
-/** The same of any file, without the increments that came into force after `untilSecs`. */
+/** Like `readTable`, for any file. Skips the increments that came into force after `untilSecs`. */
 export function readTableFile(
   memory: Memory,
   file: string,
@@ -57,6 +58,7 @@ export function readTableFile(
     const detail = `${file} cannot be read: ${reasonOf(error)}`;
     return { header: null, faults: [imageFault("TABLE_IMAGE", detail)] };
   }
+
   try {
     const { size } = fstatSync(fd);
     const head = new Uint8Array(IMAGE_HEADER_SIZE);
@@ -64,23 +66,30 @@ export function readTableFile(
     readFully(fd, head);
     const { value: header, faults } = readImageHeader(head, size, EARLIER_LAYOUTS);
     if (header === null) return { header, faults };
-    const small = imageFits(header, memory.table, memory.plans);
-    if (small !== null) return { header: null, faults: [small] };
+
+    const sizeFault = imageFits(header, memory.table, memory.plans);
+    if (sizeFault !== null) return { header: null, faults: [sizeFault] };
+
     const { table, rows } = partsOf(memory, header);
     const digests = [hashed(table), hashed(rows)] as const;
     const damage = checkImage(header, ...digests, sha256);
-    const left = damage === null ? size - imageSize(header) : 0;
-    const { last, wrong = damage } = readIncrements(fd, left, memory, header, untilSecs);
-    const present = wrong === null ? bringUpToDate(memory, last) : null;
-    if (present !== null) return { header: present, octets: size };
+
+    const incrementOctets = damage === null ? size - imageSize(header) : 0;
+    const { last, wrong = damage } = readIncrements(fd, incrementOctets, memory, header, untilSecs);
+    const currentHeader = wrong === null ? migrateIfOld(memory, last) : null;
+    if (currentHeader !== null) return { header: currentHeader, octets: size };
+
     clearTable(memory, last);
-    return { header: null, faults: [wrong ?? tooOld(header)] };
+    return { header: null, faults: [wrong ?? createLayoutFault(header)] };
   } finally {
     closeSync(fd);
   }
 }
 
-/** Applies the increments in the next `size` octets of the file; gives the header after the last one. */
+/**
+ * Applies the increments in the next `size` octets of the file. Returns the header after the last
+ * one applied, and a fault in `wrong`. An unfinished last increment is ignored.
+ */
 function readIncrements(
   fd: number,
   size: number,
@@ -96,49 +105,55 @@ function readIncrements(
     const length = incrementSize(head, left);
     if (length === "unfinished") break;
     if (length === "damaged") return damaged();
+
     const octets = new Uint8Array(length);
     octets.set(head);
     readFully(fd, octets.subarray(head.length));
     left -= length;
+
     const next = headerAfter(octets, last, sha256);
     if (next === null && left > 0) return damaged();
     if (next === null || next.savedAtSecs > untilSecs) break;
-    const small = imageFits(next, memory.table, memory.plans);
-    if (small !== null) return { last, wrong: small };
+
+    const sizeFault = imageFits(next, memory.table, memory.plans);
+    if (sizeFault !== null) return { last, wrong: sizeFault };
     last = next;
     if (!applyIncrement(octets, next, memoriesOf(memory))) return damaged();
   }
   return { last };
 }
 
-/** The header of what now stands in the memories; null if an earlier layout cannot be converted. */
-function bringUpToDate(memory: Memory, header: ImageHeader): ImageHeader | null {
+/**
+ * Converts a table of an earlier layout in place. Returns its header, or null if it cannot be
+ * converted.
+ */
+function migrateIfOld(memory: Memory, header: ImageHeader): ImageHeader | null {
   if (!EARLIER_LAYOUTS.includes(header.layout)) return header;
   return migrateTable(header, memory.table, memory.plans);
 }
 
-function tooOld({ layout }: ImageHeader): Fault {
+function createLayoutFault({ layout }: ImageHeader): Fault {
   const detail = `its layout ${layout.toString(16)} is not supported by this version`;
   return imageFault("TABLE_FINGERPRINT", detail);
 }
 
-/** Fills `octets` from the file; gives their SHA-256. */
+/** Fills `octets` from the file, and returns their SHA-256. */
 function readHashed(fd: number, octets: Uint8Array): Uint8Array {
   const hash = createHash("sha256");
-  for (let at = 0; at < octets.length; at += READ_SIZE) {
-    const part = octets.subarray(at, at + READ_SIZE);
+  for (let offset = 0; offset < octets.length; offset += READ_SIZE) {
+    const part = octets.subarray(offset, offset + READ_SIZE);
     readFully(fd, part);
     hash.update(part);
   }
   return hash.digest();
 }
 
-/** Fills `octets` from the file; what the file does not have stays zero. */
+/** Fills `octets` from the file. If the file ends early, the rest stays zero. */
 function readFully(fd: number, octets: Uint8Array): void {
-  let at = 0;
-  while (at < octets.length) {
-    const size = readSync(fd, octets, at, octets.length - at, null);
+  let offset = 0;
+  while (offset < octets.length) {
+    const size = readSync(fd, octets, offset, octets.length - offset, null);
     if (size === 0) return;
-    at += size;
+    offset += size;
   }
 }

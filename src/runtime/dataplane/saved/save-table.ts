@@ -10,8 +10,8 @@
  * the digest and the file have the same octets. Memory that the root does not reach may change at
  * any time, and a change between hashing and writing would make the digest wrong.
  *
- * Why not in a thread of its own: only the publishing thread can hold the space, and a slice takes
- * half a millisecond of its time.
+ * It does not run in its own thread, because only the publishing thread can pin the table's memory
+ * (`takeHold`), and a slice takes only half a millisecond.
  */
 import { createHash } from "node:crypto";
 import type { BigIntStats } from "node:fs";
@@ -33,25 +33,28 @@ import { partsOf } from "./saved.ts";
 /** Octets that are copied, hashed and written at once: half a millisecond of the thread. */
 const SLICE_SIZE = 512 * 1024;
 /**
- * How long a disk may keep space from being reused. Milliseconds. Beyond it the save fails: a disk
- * that hangs must not fill the table.
+ * The longest time that a save may pin table memory. After that the save fails, so that a hanging
+ * disk cannot fill the table.
  */
 const HOLD_MS_MAX = 20_000;
-/** Added for each slice: it waits for a turn of the thread, which is long beside a start with many zones. */
+/**
+ * Extra time for each slice. A slice waits for a turn of the event loop, which is slow during a
+ * start with many zones.
+ */
 const SLICE_MS_MAX = 100;
 
 export interface SavedTable {
   readonly octets: number;
   readonly outline: ImageOutline;
-  /** That of its header. */
+  /** The digest at the end of the file's header. */
   readonly digest: Uint8Array;
   readonly stats: BigIntStats;
 }
 
 /**
- * Writes the table in force to `file` by way of a temporary one. Gives null without a
- * table. `savedAtSecs`: UNIX time in seconds. Only one save of a file at a time. Rejects with the
- * system's error if the disk refuses; the old file is there then as it was.
+ * Writes the table in force to `file` through a temporary file, or returns null if there is no
+ * table. `savedAtSecs` is Unix time. Only one save of a file may run at a time. If the disk fails,
+ * it rejects with the system's error and the old file is unchanged.
  */
 export async function saveTable(
   file: string,
@@ -60,19 +63,22 @@ export async function saveTable(
 ): Promise<SavedTable | null> {
   const outline = outlineImage(publisher.image, planRuns(publisher));
   if (outline === null) return null;
+
   const hold = takeHold(publisher);
   const release = (): void => releaseHold(publisher, hold);
   const slices = Math.floor(imageSize(outline) / SLICE_SIZE);
   const timer = setTimeout(release, HOLD_MS_MAX + slices * SLICE_MS_MAX);
   const mayRead = (): boolean => isHeld(publisher, hold);
+
   const { table, rows } = partsOf(publisher.memory, outline);
   try {
     const saved = await replaceFile(file, 0o640, async (handle) => {
       const digests = [
-        await copyOut(handle, table, HEAD, mayRead),
-        await copyOut(handle, rows, HEAD + table.length, mayRead),
+        await writeSlices(handle, table, TABLE_OFFSET, mayRead),
+        await writeSlices(handle, rows, TABLE_OFFSET + table.length, mayRead),
       ] as const;
       release();
+
       const header = buildImageHeader(outline, savedAtSecs, ...digests, sha256);
       await writeAll(handle, header, 0);
       await handle.sync();
@@ -87,10 +93,10 @@ export async function saveTable(
   }
 }
 
-const HEAD = IMAGE_HEADER_SIZE;
+const TABLE_OFFSET = IMAGE_HEADER_SIZE;
 
-/** Writes `octets` at `position` slice by slice; gives the SHA-256 of what was written. */
-async function copyOut(
+/** Writes `octets` at `position` slice by slice, and returns the SHA-256 of what was written. */
+async function writeSlices(
   handle: FileHandle,
   octets: Uint8Array,
   position: number,
@@ -98,29 +104,32 @@ async function copyOut(
 ): Promise<Uint8Array> {
   const hash = createHash("sha256");
   const size = Math.min(SLICE_SIZE, octets.length);
-  // Two, so that one is filled while the other is written.
+  // One buffer is filled while the other is written.
   let slice = new Uint8Array(size);
-  let other = new Uint8Array(size);
+  let otherSlice = new Uint8Array(size);
   let writing: Promise<void> = Promise.resolve();
-  for (let at = 0; at < octets.length; at += SLICE_SIZE) {
+
+  for (let offset = 0; offset < octets.length; offset += SLICE_SIZE) {
     if (!mayRead()) break;
-    const part = slice.subarray(0, Math.min(SLICE_SIZE, octets.length - at));
-    part.set(octets.subarray(at, at + part.length));
+    const part = slice.subarray(0, Math.min(SLICE_SIZE, octets.length - offset));
+    part.set(octets.subarray(offset, offset + part.length));
     hash.update(part);
     await writing;
-    writing = writeAll(handle, part, position + at);
-    // Its failure is met at the next await, which may come later than the failure itself.
+    writing = writeAll(handle, part, position + offset);
+    // The next await handles a failure. Until then it must not count as an unhandled rejection.
     writing.catch(() => {});
-    [slice, other] = [other, slice];
+    [slice, otherSlice] = [otherSlice, slice];
   }
+
   await writing;
   if (!mayRead()) throw new Error(`saving took longer than ${HOLD_MS_MAX} ms`);
   return hash.digest();
 }
 
 async function writeAll(handle: FileHandle, octets: Uint8Array, position: number): Promise<void> {
-  for (let at = 0; at < octets.length; ) {
-    at += (await handle.write(octets, at, octets.length - at, position + at)).bytesWritten;
+  for (let offset = 0; offset < octets.length; ) {
+    offset += (await handle.write(octets, offset, octets.length - offset, position + offset))
+      .bytesWritten;
   }
 }
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Where the saved table lies (saved.ts). A start looks for it before it imports anything else. */
+/**
+ * Names the file of the saved table (saved.ts). It is a separate module because a start looks for
+ * the file before it imports anything else.
+ */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The saved table as a file of the state folder: its name, how to read its data, how to delete it.
+ * Small operations on the saved table, the file in the state folder from which a restarted server
+ * answers at once: locating its parts in shared memory, putting it in force, and deleting it.
  *
  * save-table.ts writes the file and read-table.ts reads it. The main thread needs neither, and
  * loading their imports would delay the first answer. So this file is separate.
@@ -16,17 +17,21 @@ import type { Memory } from "../memory.ts";
 import { writeStale } from "../settings.ts";
 import { SAVED_TABLE_NAME } from "./saved-name.ts";
 
-/** What came of the saved table. */
+/** The result of reading the saved table. */
 export type TableRead =
   | { readonly header: ImageHeader; readonly octets: number }
   /** No faults if there is no such file. */
   | { readonly header: null; readonly faults: readonly Fault[] };
 
+/** Returns table memory and plan memory as octets. */
 export function memoriesOf({ table, plans }: Memory): Memories {
   return [table.u8, new Uint8Array(plans.buffer, plans.byteOffset, plans.byteLength)];
 }
 
-/** Where in the memories the two parts of the file belong, which fit (imageFits). */
+/**
+ * Returns the regions of memory for the two parts of the file. The caller has checked that they fit
+ * (`imageFits`).
+ */
 export function partsOf(
   memory: Memory,
   header: ImageOutline,
@@ -35,26 +40,32 @@ export function partsOf(
   return { table: table.subarray(0, header.used), rows: plans.subarray(0, planOctets(header)) };
 }
 
-/** Puts what readTable gave in force. For the thread that stands for the control thread. */
+/**
+ * Puts the table that `readTable` has read in force, marked as stale. The caller publishes in place
+ * of the control thread.
+ */
 export function publishTable(memory: Memory, header: ImageHeader): void {
   Atomics.store(memory.control, CONTROL_BLOCK_STALE_SINCE_SECS >> 2, header.savedAtSecs);
   writeStale(memory.settings, header.savedAtSecs);
   publishRoot(memory.control, header.root);
 }
 
-/** Empties the memories of what readTable gave. No reader may be there. */
+/** Erases the table that `readTable` has read. No reader may be using it. */
 export function clearTable(memory: Memory, header: ImageHeader): void {
   const { table, rows } = partsOf(memory, header);
   table.fill(0);
   rows.fill(0);
 }
 
-/** Removes the saved table, so that no start meets it again. */
+/** Removes the saved table, so that the next start does not load it. */
 export function removeTable(folder: string): void {
   removeQuietly(join(folder, SAVED_TABLE_NAME));
 }
 
-/** Removes what a save left behind that was cut off. To be called by the only server of the folder. */
+/**
+ * Removes the temporary files of interrupted saves. Only the server that owns the folder may call
+ * this.
+ */
 export function sweepSaved(folder: string): void {
   for (const name of readdirSync(folder)) {
     if (!name.startsWith(`${SAVED_TABLE_NAME}.`) || !name.endsWith(".tmp")) continue;
@@ -62,7 +73,7 @@ export function sweepSaved(folder: string): void {
   }
 }
 
-/** What stays in a folder that cannot be written is refused, or swept, by a later start. */
+/** Ignores failures: a later start refuses or removes a file that could not be deleted. */
 function removeQuietly(file: string): void {
   try {
     rmSync(file, { force: true });

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The saved table of a running server. A small change is appended to the file as an increment
- * (src/serving/table/increment.ts); otherwise the file is replaced (save-table.ts).
+ * Keeps the saved table of a running server up to date. A small change is appended to the file as
+ * an increment (src/serving/table/increment.ts). Otherwise the file is replaced by a new image of
+ * the whole table (save-table.ts).
  *
  * Invariants
  *   T1  An increment is appended only to the file as it was left here. After a failure, or if somebody
@@ -22,15 +23,22 @@ import { createUnsaved, unsavedChange } from "./unsaved.ts";
 
 /** Only one call at a time. Times are UNIX time in seconds. */
 export interface TableFile {
-  /** Appends what has changed. Gives the octets written; 0 if the whole table has to be saved instead. */
+  /**
+   * Appends the unsaved changes. Returns the octets written, or 0 if the whole table must be saved
+   * instead.
+   */
   append(inForceSecs: number): Promise<number>;
-  /** Gives the octets written; 0 without a table. Rejects with the system's error. */
+  /**
+   * Saves the whole table. Returns the octets written, or 0 if there is no table. Rejects with the
+   * system's error.
+   */
   replace(savedAtSecs: number): Promise<number>;
   hasIncrements(): boolean;
 }
 
-/** The end of the file, as it was left. */
-interface End {
+/** The state of the file after the last write. */
+interface FileState {
+  /** Identifies the file and its version, to detect a change by another program (T1). */
   readonly stamp: string;
   readonly outline: ImageOutline;
   readonly digest: Uint8Array;
@@ -38,51 +46,67 @@ interface End {
   readonly room: number;
 }
 
-/** A small table has room for this many octets of increments, in spite of T2. */
+/**
+ * A small table may have this many octets of increments, although that exceeds half its size (T2).
+ */
 const ROOM_MIN = 1024 * 1024;
 /** Each increment counts as at least so many octets, which bounds their number. */
 const COUNTED_SIZE_MIN = 16 * 1024;
 
 export function createTableFile(file: string, publisher: Publisher): TableFile {
-  let end: End | null = null;
+  let fileState: FileState | null = null;
   let hasIncrements = false;
+
   return {
     hasIncrements: () => hasIncrements,
     async append(savedAtSecs) {
-      const before = end;
-      end = null;
-      const next = before && takeIncrement(publisher, savedAtSecs, before);
-      if (before === null || next === null) return 0;
-      const { octets, outline } = next;
+      const before = fileState;
+      fileState = null;
+      const increment = before && takeIncrement(publisher, savedAtSecs, before);
+      if (before === null || increment === null) return 0;
+
+      const { octets, outline } = increment;
       const room = before.room - Math.max(octets.length, COUNTED_SIZE_MIN);
       // The whole save that follows a failure reports its reason.
-      const stamp = room < 0 ? null : await appendTo(file, before.stamp, octets).catch(() => null);
+      const stamp =
+        room < 0 ? null : await appendIfUnchanged(file, before.stamp, octets).catch(() => null);
       if (stamp === null) return 0;
-      end = { stamp, outline, digest: octets.slice(-DIGEST_SIZE), room };
+
+      fileState = { stamp, outline, digest: octets.slice(-DIGEST_SIZE), room };
       hasIncrements = true;
       return octets.length;
     },
     async replace(savedAtSecs) {
-      end = null;
+      fileState = null;
       publisher.unsaved = createUnsaved(false);
       const saved = await saveTable(file, publisher, savedAtSecs);
       if (saved === null) return 0;
+
       const { octets, outline, digest, stats } = saved;
-      end = { stamp: stampOf(stats), outline, digest, room: Math.max(ROOM_MIN, octets / 2) };
+      fileState = {
+        stamp: stampFromStats(stats),
+        outline,
+        digest,
+        room: Math.max(ROOM_MIN, octets / 2),
+      };
       hasIncrements = false;
       return octets;
     },
   };
 }
 
-/** Copied in one turn, so no publication comes in between and no hold is needed. */
+/**
+ * Builds an increment from the unsaved changes; null if they are too large. It runs synchronously,
+ * so no publication intervenes and no hold is needed.
+ */
 function takeIncrement(
   publisher: Publisher,
   savedAtSecs: number,
-  before: End,
+  before: FileState,
 ): { readonly octets: Uint8Array; readonly outline: ImageOutline } | null {
   const change = unsavedChange(publisher.unsaved, before.outline);
   if (change === null) return null;
+
   publisher.unsaved = createUnsaved(false);
   const { ranges, ...sizes } = change;
   const outline = { ...sizes, root: publisher.image.directory!.ref };
@@ -91,20 +115,24 @@ function takeIncrement(
   return { octets: buildIncrement(increment, memories, before.digest, sha256), outline };
 }
 
-/** Gives the new stamp; null if the file does not have the old one. */
-async function appendTo(file: string, stamp: string, octets: Uint8Array): Promise<string | null> {
+/** Appends only if the file still has `stamp`. Returns the new stamp, or null. */
+async function appendIfUnchanged(
+  file: string,
+  stamp: string,
+  octets: Uint8Array,
+): Promise<string | null> {
   const handle = await open(file, constants.O_WRONLY | constants.O_APPEND);
   try {
-    if (stampOf(await handle.stat({ bigint: true })) !== stamp) return null;
+    if (stampFromStats(await handle.stat({ bigint: true })) !== stamp) return null;
     await handle.appendFile(octets);
     await handle.datasync();
-    return stampOf(await handle.stat({ bigint: true }));
+    return stampFromStats(await handle.stat({ bigint: true }));
   } finally {
     await handle.close();
   }
 }
 
-/** Without the time of the last change of the inode, which a link of the history changes. */
-function stampOf({ ino, size, mtimeNs }: BigIntStats): string {
+/** Leaves out ctime, which changes when history.ts links to the file. */
+function stampFromStats({ ino, size, mtimeNs }: BigIntStats): string {
   return `${ino} ${size} ${mtimeNs}`;
 }

@@ -22,28 +22,37 @@ export interface AdmissionLimits {
 }
 
 export interface Admission {
-  /** Counts a connection of a client, as in a slot; false if it has enough. */
+  /**
+   * Counts a new connection, or returns false if the client is at its limit. `client` has 16
+   * octets, as in a packet slot.
+   */
   enter(client: Uint8Array, family: number): boolean;
-  /** Its connection is gone. Once for each that entered. */
+  /** Counts a closed connection. Call it once for each successful `enter`. */
   leave(client: Uint8Array, family: number): void;
-  /** Connections of the other threads. */
+  /** Returns the number of connections of the other threads. */
   elsewhere(): number;
 }
 
-/** The tables of all stream threads, as one of them gets them. */
+/**
+ * The connection counts of all stream threads, and the number of the thread that receives this
+ * object.
+ */
 export interface Admitted {
   readonly tables: SharedArrayBuffer;
   readonly threads: number;
   readonly thread: number;
-  /** Secret, since clients choose their addresses. */
+  /** Seed of the hash. It is secret, because clients choose their addresses. */
   readonly seed: number;
 }
 
-/** An entry has four words of an address, then these. */
+/**
+ * Word offsets in an entry: four words of address, the kind (family, and address or network), and
+ * the count.
+ */
 const KIND = 4;
 const COUNT = 5;
 const ENTRY_WORDS = 6;
-/** For connections that have come and have not replaced another one yet. */
+/** Room for new connections that have not yet displaced an older one. */
 const SPARE_CONNECTIONS = 8;
 
 export function createAdmitted(connectionsMax: number, threads: number): Omit<Admitted, "thread"> {
@@ -52,11 +61,14 @@ export function createAdmitted(connectionsMax: number, threads: number): Omit<Ad
   return { tables, threads, seed: randomInt(2 ** 32) };
 }
 
-/** Forgets the connections of a thread that has ended. A table that was never used stays unmapped. */
+/**
+ * Forgets the connections of a thread that has ended. The first entry marks a table as used, so
+ * that an unused one is not written and takes no memory.
+ */
 export function clearAdmitted(admitted: Admitted): void {
-  const own = tablesOf(admitted)[admitted.thread]!;
-  if (own[KIND] !== 0) own.fill(0);
-  own[KIND] = 1;
+  const ownWords = viewThreadTables(admitted)[admitted.thread]!;
+  if (ownWords[KIND] !== 0) ownWords.fill(0);
+  ownWords[KIND] = 1;
 }
 
 /** Clients that may transfer zones, and the connections that each of them and its network may have. */
@@ -70,39 +82,50 @@ export function createAdmission(
   admitted: Admitted,
   secondaries?: SecondaryLimit,
 ): Admission {
-  const all = tablesOf(admitted);
-  const own = all[admitted.thread]!;
-  const tables = all.map((words) => createTable(words.subarray(ENTRY_WORDS), admitted.seed));
-  const table = tables[admitted.thread]!;
-  const countOf = (key: Uint32Array): number => tables.reduce((sum, one) => sum + one.get(key), 0);
-  const keysOf = (client: Uint8Array, family: number) =>
+  const wordsByThread = viewThreadTables(admitted);
+  const ownWords = wordsByThread[admitted.thread]!;
+  const tables = wordsByThread.map((words) =>
+    createTable(words.subarray(ENTRY_WORDS), admitted.seed),
+  );
+  const ownTable = tables[admitted.thread]!;
+
+  const countConnections = (key: Uint32Array): number =>
+    tables.reduce((sum, threadTable) => sum + threadTable.get(key), 0);
+  const buildClientKeys = (client: Uint8Array, family: number) =>
     [
-      keyOf(client, family, 128, 0),
-      keyOf(client, family, family === 4 ? limits.prefixV4 : limits.prefixV6, 1),
+      buildPrefixKey(client, family, 128, 0),
+      buildPrefixKey(client, family, family === 4 ? limits.prefixV4 : limits.prefixV6, 1),
     ] as const;
-  const add = (keys: readonly Uint32Array[], by: number): void => {
-    own[COUNT] = own[COUNT]! + by;
-    for (const key of keys) table.add(key, by);
+  const addConnections = (keys: readonly Uint32Array[], delta: number): void => {
+    ownWords[COUNT] = ownWords[COUNT]! + delta;
+    for (const key of keys) ownTable.add(key, delta);
   };
+
   return {
     enter(client, family) {
-      const keys = keysOf(client, family);
-      const ofNetwork = countOf(keys[1]);
+      const keys = buildClientKeys(client, family);
+      const networkCount = countConnections(keys[1]);
       const hasRoom =
-        countOf(keys[0]) < limits.connectionsPerClientMax &&
-        ofNetwork < limits.connectionsPerPrefixMax;
-      if (!hasRoom && !hasRoomAsSecondary(secondaries, client, family, ofNetwork)) return false;
-      // A search ends at a free entry, so one has to stay.
-      if (2 * own[COUNT]! + 2 >= table.size) return false;
-      add(keys, 1);
+        countConnections(keys[0]) < limits.connectionsPerClientMax &&
+        networkCount < limits.connectionsPerPrefixMax;
+      if (!hasRoom && !hasRoomAsSecondary(secondaries, client, family, networkCount)) return false;
+
+      // Linear probing ends at a free entry, so the table must never fill.
+      if (2 * ownWords[COUNT]! + 2 >= ownTable.size) return false;
+
+      addConnections(keys, 1);
       return true;
     },
-    leave: (client, family) => add(keysOf(client, family), -1),
-    elsewhere: () => all.reduce((sum, words) => (words === own ? sum : sum + words[COUNT]!), 0),
+    leave: (client, family) => addConnections(buildClientKeys(client, family), -1),
+    elsewhere: () =>
+      wordsByThread.reduce((sum, words) => (words === ownWords ? sum : sum + words[COUNT]!), 0),
   };
 }
 
-/** `inUse`: connections of its network. */
+/**
+ * Whether the client is a secondary that is within the higher limit. `inUse` counts the connections
+ * of its network.
+ */
 export function hasRoomAsSecondary(
   secondaries: SecondaryLimit | undefined,
   client: Uint8Array,
@@ -114,56 +137,67 @@ export function hasRoomAsSecondary(
   return secondaries.networks().some((network) => contains(network, address));
 }
 
-/** The first entry of each counts the connections of its thread. */
-function tablesOf({ tables, threads }: Admitted): readonly Uint32Array[] {
+/**
+ * Returns the table of each thread. The first entry of a table counts all connections of its
+ * thread.
+ */
+function viewThreadTables({ tables, threads }: Admitted): readonly Uint32Array[] {
   const size = tables.byteLength / threads;
   return Array.from({ length: threads }, (_, i) => new Uint32Array(tables, i * size, size / 4));
 }
 
-/** Linear probing. An entry is free while its count is 0. */
+/** A hash table of counts, with linear probing. An entry is free while its count is 0. */
 function createTable(words: Uint32Array, seed: number) {
   const size = words.length / ENTRY_WORDS;
   const mask = size - 1;
   const entryAt = (place: number): Uint32Array =>
     words.subarray(place * ENTRY_WORDS, (place + 1) * ENTRY_WORDS);
   const countAt = (place: number): number => words[place * ENTRY_WORDS + COUNT]!;
-  const has = (place: number, key: Uint32Array): boolean =>
+  const hasKey = (place: number, key: Uint32Array): boolean =>
     key.every((word, i) => words[place * ENTRY_WORDS + i] === word);
-  const homeOf = (key: Uint32Array): number =>
+  const hashToPlace = (key: Uint32Array): number =>
     key.subarray(0, KIND).reduce((hash, word) => mixHash(hash ^ word), seed ^ key[KIND]!) & mask;
-  const find = (key: Uint32Array): number => {
-    let place = homeOf(key);
-    while (countAt(place) !== 0 && !has(place, key)) place = (place + 1) & mask;
+
+  const findPlace = (key: Uint32Array): number => {
+    let place = hashToPlace(key);
+    while (countAt(place) !== 0 && !hasKey(place, key)) place = (place + 1) & mask;
     return place;
   };
+
   /** Moves later entries into a gap, so that no search ends too early. */
   const closeGap = (first: number): void => {
     let gap = first;
-    for (let at = (gap + 1) & mask; countAt(at) !== 0; at = (at + 1) & mask) {
-      if (((at - homeOf(entryAt(at))) & mask) < ((at - gap) & mask)) continue;
-      entryAt(gap).set(entryAt(at));
-      entryAt(at)[COUNT] = 0;
-      gap = at;
+    for (let place = (gap + 1) & mask; countAt(place) !== 0; place = (place + 1) & mask) {
+      if (((place - hashToPlace(entryAt(place))) & mask) < ((place - gap) & mask)) continue;
+      entryAt(gap).set(entryAt(place));
+      entryAt(place)[COUNT] = 0;
+      gap = place;
     }
   };
+
   return {
     size,
     get(key: Uint32Array): number {
-      const place = find(key);
+      const place = findPlace(key);
       const count = countAt(place);
-      // Its owner may have given a free place to another key meanwhile.
-      return has(place, key) ? count : 0;
+      // The owning thread may have given a free place to another key meanwhile.
+      return hasKey(place, key) ? count : 0;
     },
-    add(key: Uint32Array, by: number): void {
-      const place = find(key);
-      entryAt(place).set([...key, countAt(place) + by]);
+    add(key: Uint32Array, delta: number): void {
+      const place = findPlace(key);
+      entryAt(place).set([...key, countAt(place) + delta]);
       if (countAt(place) === 0) closeGap(place);
     },
   };
 }
 
-/** The first `bits` of an address, and its kind. */
-function keyOf(client: Uint8Array, family: number, bits: number, isNetwork: 0 | 1): Uint32Array {
+/** Builds a key from the first `bits` of an address and its kind. */
+function buildPrefixKey(
+  client: Uint8Array,
+  family: number,
+  bits: number,
+  isNetwork: 0 | 1,
+): Uint32Array {
   const key = new Uint32Array(KIND + 1);
   for (let i = 0; i < (family === 4 ? 4 : 16) && 8 * i < bits; i += 1) {
     const mask = bits - 8 * i >= 8 ? 0xff : (0xff00 >> (bits - 8 * i)) & 0xff;

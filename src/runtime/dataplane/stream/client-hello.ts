@@ -11,33 +11,41 @@
 /** Larger ones are left to TLS, which refuses them. */
 export const HELLO_SIZE_MAX = 32 * 1024;
 
-const RECORD_HEAD = 5;
-const MESSAGE_HEAD = 4;
+const RECORD_HEADER_SIZE = 5;
+const MESSAGE_HEADER_SIZE = 4;
 const HANDSHAKE = 22;
 const CLIENT_HELLO = 1;
 
-/** False while more octets must come; true if the message is whole, or if it cannot become one. */
+/**
+ * Returns false while more octets are needed, and true if the message is complete or cannot be a
+ * ClientHello.
+ */
 export function isHelloWhole(octets: Uint8Array): boolean {
   if (octets.length >= HELLO_SIZE_MAX) return true;
+
   /** Type and length of the message, which may be spread over records. */
-  const head: number[] = [];
-  let got = 0;
-  for (let at = 0; at < octets.length; ) {
-    if (octets[at] !== HANDSHAKE) return true;
-    if (at + RECORD_HEAD > octets.length) return false;
-    const size = (octets[at + 3]! << 8) | octets[at + 4]!;
-    if (size === 0) return true;
-    at += RECORD_HEAD;
-    const end = Math.min(at + size, octets.length);
-    for (let i = at; i < end && head.length < MESSAGE_HEAD; i += 1) head.push(octets[i]!);
-    if (head.length > 0 && head[0] !== CLIENT_HELLO) return true;
-    got += end - at;
-    // A record is decoded when it is whole.
-    if (end < at + size) return false;
-    at = end;
-    if (head.length < MESSAGE_HEAD) continue;
-    const want = (head[1]! << 16) | (head[2]! << 8) | head[3]!;
-    if (got >= MESSAGE_HEAD + want) return true;
+  const messageHeader: number[] = [];
+  let receivedSize = 0;
+  for (let offset = 0; offset < octets.length; ) {
+    if (octets[offset] !== HANDSHAKE) return true;
+    if (offset + RECORD_HEADER_SIZE > octets.length) return false;
+    const recordSize = (octets[offset + 3]! << 8) | octets[offset + 4]!;
+    if (recordSize === 0) return true;
+
+    offset += RECORD_HEADER_SIZE;
+    const end = Math.min(offset + recordSize, octets.length);
+    for (let i = offset; i < end && messageHeader.length < MESSAGE_HEADER_SIZE; i += 1)
+      messageHeader.push(octets[i]!);
+    if (messageHeader.length > 0 && messageHeader[0] !== CLIENT_HELLO) return true;
+    receivedSize += end - offset;
+
+    // TLS decodes a record only when it is complete.
+    if (end < offset + recordSize) return false;
+    offset = end;
+
+    if (messageHeader.length < MESSAGE_HEADER_SIZE) continue;
+    const messageSize = (messageHeader[1]! << 16) | (messageHeader[2]! << 8) | messageHeader[3]!;
+    if (receivedSize >= MESSAGE_HEADER_SIZE + messageSize) return true;
   }
   return false;
 }

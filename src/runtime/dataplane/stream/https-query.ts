@@ -15,7 +15,10 @@ export interface HttpQuery {
   readonly contentType: string;
 }
 
-/** What a request's head says: the message, that it comes as the body, or why it cannot be one. */
+/**
+ * The result of reading a request: the DNS message, a sign that it follows in the body, or an error
+ * status.
+ */
 export type HttpHead =
   | { readonly kind: "message"; readonly octets: Uint8Array }
   | { readonly kind: "body" }
@@ -24,32 +27,34 @@ export type HttpHead =
 const refused = (status: number): HttpHead => ({ kind: "refused", status });
 
 /**
- * The path and query of an HTTP/1.1 request target. A client may send the whole URI, and a server must
- * take it (RFC 9112 §3.2.2).
+ * Returns the path and query of an HTTP/1.1 request target. A client may send the whole URI, and a
+ * server must accept it (RFC 9112 §3.2.2).
  */
 export function originForm(target: string): string {
-  const head = /^https?:\/\/[^/?#]*/i.exec(target);
-  if (head === null) return target;
-  const rest = target.slice(head[0].length);
+  const origin = /^https?:\/\/[^/?#]*/i.exec(target);
+  if (origin === null) return target;
+  const rest = target.slice(origin[0].length);
   return rest.startsWith("/") ? rest : `/${rest}`;
 }
 
-/** Looks at the head of a request to a server whose messages are at `path`. */
+/** Examines the request line and headers. `path` is the path at which the server offers DNS. */
 export function readHead({ method, target, contentType }: HttpQuery, path: string): HttpHead {
-  const mark = target.indexOf("?");
-  if ((mark < 0 ? target : target.slice(0, mark)) !== path) return refused(404);
+  const queryStart = target.indexOf("?");
+  if ((queryStart < 0 ? target : target.slice(0, queryStart)) !== path) return refused(404);
+
   if (method === "POST") {
     const type = contentType.split(";")[0]!.trim().toLowerCase();
     return type === DNS_MESSAGE_TYPE ? { kind: "body" } : refused(415);
   }
+
   if (method !== "GET") return refused(405);
-  const text = mark < 0 ? null : new URLSearchParams(target.slice(mark + 1)).get("dns");
-  // base64url without padding (RFC 8484 §6); 4 characters are 3 octets, and 1 left over is none.
+  const text = queryStart < 0 ? null : new URLSearchParams(target.slice(queryStart + 1)).get("dns");
+  // base64url has no padding here (RFC 8484 §6), and a single character left over encodes no octet.
   if (text === null || !/^[\w-]+$/.test(text) || text.length % 4 === 1) return refused(400);
   return readBody(Buffer.from(text, "base64url"));
 }
 
-/** A whole body, or what stood in the URI. */
+/** Checks the size of a message, from a complete body or from the URI. */
 export function readBody(octets: Uint8Array): HttpHead {
   if (octets.length > TCP_SIZE_MAX) return refused(413);
   return octets.length < HEADER_SIZE ? refused(400) : { kind: "message", octets };

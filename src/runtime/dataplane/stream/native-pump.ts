@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The native pump for streams as TypeScript sees it. Arguments are checked here.
+ * Declares and opens the addon's stream pump: the C++ loop that accepts TCP, TLS and HTTPS
+ * connections and answers their queries. It hands a connection over to JavaScript when that has a
+ * slow request or needs a buffer. The arguments are checked here, not in C++.
  *
- * Other side: native/src/addon/stream_handle.cc. native/src/stream/stream_pump.hh says what the pump does.
+ * Other side: native/src/addon/stream_handle.cc. The pump is described in
+ * native/src/stream/stream_pump.hh.
  */
 import type { Socket } from "node:net";
 import { assert } from "../../../base/common/assert.ts";
@@ -24,37 +27,53 @@ import type { Sessions } from "./native-sessions.ts";
 export const STREAM_ROLES = ["tcp", "tls", "https", "proxy", "proxy-tls", "proxy-https"] as const;
 export type StreamRole = (typeof STREAM_ROLES)[number];
 
-/** The clients of `Admission` are those of the whole thread. */
+/** Its `Admission` methods count all connections of the thread, also those outside the pump. */
 export interface StreamPump extends Admission {
   readonly sessions: Sessions;
-  /** Accepts from a copy of a listening socket, for a role by its index. Gives the copy, or a negative errno. */
+  /**
+   * Duplicates a listening socket and accepts from it. `role` indexes STREAM_ROLES. Returns the
+   * duplicate, or a negative errno.
+   */
   listen(descriptor: number, role: number): number;
   unlisten(descriptor: number): void;
-  /** Serves until the event loop has work. `others`: connections of the thread outside of the pump. */
+  /**
+   * Serves until the event loop has work. `others` is the number of the thread's connections
+   * outside the pump.
+   */
   run(others: number): void;
   size(): number;
-  /** Of the connection that is idle the longest. */
+  /** The longest idle time among its connections. */
   idleMs(): number;
   closeIdlest(): void;
-  /** Closes it, or hands it over if its client has not received everything. Whether it is closed. */
+  /**
+   * Closes the longest idle connection, or hands it over if its client has not received everything.
+   * Returns whether it was closed.
+   */
   expireIdlest(): boolean;
-  /** Closes the connections of this age, and gives their number. Those in use are handed over instead. */
+  /**
+   * Closes the connections that have reached this age, and returns their number. Those in use are
+   * handed over instead.
+   */
   sweep(ageMs: number): number;
   close(): void;
 }
 
+/** The callbacks from the pump into JavaScript. */
 export interface StreamPumpHooks {
   /** Called where the event loop would wait. It has to call `run`. */
   turn(): void;
-  /** Renews the settings of the kernel. */
+  /** Updates the kernel's copy of the settings. */
   follow(): void;
-  /** Answers the slot of the slab. Without it the kernel does. */
+  /** Answers the query in the slab. Without this hook the pump calls the kernel directly. */
   answer?(root: number): void;
   /** Whether a client beyond its limits may have another connection. */
   isSecondary(client: Uint8Array, family: number, ofNetwork: number): boolean;
-  /** The server has one connection too many. */
+  /** Called when the server has one connection too many. */
   makeRoom(): void;
-  /** The first step of a handover. It must do nothing else: the pump closes the descriptor if it fails. */
+  /**
+   * Wraps a descriptor in a socket, as the first step of a handover. It must do nothing else,
+   * because the pump closes the descriptor if it fails.
+   */
   socketOf(descriptor: number): Socket;
   /** The connection leaves the pump. `Handover` of native/src/stream/stream_pump.hh explains the arguments. */
   handOver(
@@ -107,16 +126,16 @@ interface StreamPumpMemory<Kernel> {
   readonly kernel: Kernel;
   readonly slab: Uint8Array;
   readonly control: Int32Array;
-  /** Those of the node. `follow` is called when they have changed. */
+  /** The node's settings. The hook `follow` is called when they change. */
   readonly settings: Int32Array;
   readonly overload: Uint32Array;
   readonly admitted: Admitted;
 }
 
-/** Null if the system has no descriptor for it. */
+/** Returns null if the system has no file descriptor for the pump. */
 export function openStreamPump<Kernel>(
   addon: StreamClasses<Kernel>,
-  { kernel, slab, control, settings: node, overload, admitted }: StreamPumpMemory<Kernel>,
+  { kernel, slab, control, settings: nodeSettings, overload, admitted }: StreamPumpMemory<Kernel>,
   settings: StreamPumpSettings,
   hooks: StreamPumpHooks,
 ): StreamPump | null {
@@ -125,32 +144,34 @@ export function openStreamPump<Kernel>(
   assert(slab.byteOffset % 4 === 0, "slots are words");
   assert(control.byteLength >= CONTROL_MEMORY_SIZE, "the control block has room for all readers");
   assert(overload.byteLength >= OVERLOAD_MEMORY_SIZE, "each reader has its ring of samples");
-  assert(node.length > 0, "the settings begin with their sequence");
+  assert(nodeSettings.length > 0, "the settings begin with their sequence");
   assert(connectionsMax >= 1 && connectionsMax < 2 ** 28, "connections are counted in a word");
   assert(admitted.thread < admitted.threads, "the thread has a table of connections");
+
   const Pump = addon.StreamPump;
   const memory = new Uint8Array(Pump.memoryFor(connectionsMax));
-  const [balancers, sessions] = [rowsOf(settings.balancers), new addon.Sessions()];
-  const all = { ...settings, ...admitted };
+  const [balancers, sessions] = [encodeNetworks(settings.balancers), new addon.Sessions()];
+  const pumpSettings = { ...settings, ...admitted };
   const pump = new Pump(
     kernel,
     hooks,
     slab,
     memory,
     control,
-    node,
+    nodeSettings,
     balancers,
     sessions,
     overload,
     new Uint8Array(admitted.tables),
-    all,
+    pumpSettings,
   );
+
   if (pump.start()) return Object.assign(pump, { sessions });
   pump.close();
   return null;
 }
 
-function rowsOf(networks: readonly Prefix[]): Uint8Array {
+function encodeNetworks(networks: readonly Prefix[]): Uint8Array {
   const rows = new Uint8Array(networks.length * ALLOW_ROW_SIZE);
   for (const [i, { octets, family, length }] of networks.entries()) {
     const row = rows.subarray(i * ALLOW_ROW_SIZE);

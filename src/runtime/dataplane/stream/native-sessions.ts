@@ -1,20 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * TLS and HTTP/2 of the addon as TypeScript sees them: the certificate in force, and the sessions of
- * connections that have left the pump. A session converts octets, and never touches its socket.
+ * Declares the addon's TLS and HTTP/2, and loads the certificate into it. JavaScript uses this for
+ * connections that the C++ pump has handed over. A session only converts octets, and never touches
+ * its socket.
  *
- * Other side: native/src/addon/sessions_handle.cc. It trusts that a session has not been released, and that
- * only one of HTTP/2 is asked for requests.
+ * Other side: native/src/addon/sessions_handle.cc. It assumes that a session has not been released,
+ * and that requests are taken only from HTTP/2 sessions.
  */
 import type { LoadedTls } from "../../net/tls-files.ts";
 import type { HttpQuery } from "./https-query.ts";
 
-/** What is spoken in a session. Twin: `Protocol` of native/src/stream/session.hh. */
+/** The protocol of a session. Twin: `Protocol` of native/src/stream/session.hh. */
 export const PROTOCOLS = ["handshake", "frames", "http/1.1", "h2"] as const;
 
 export interface Http2Request extends HttpQuery {
   readonly id: number;
-  /** Missing while more is to come. The request is then given again, unless it has its response. */
+  /**
+   * Missing while the body is incomplete. The request is then returned again later, unless it has
+   * been responded to.
+   */
   readonly body?: Uint8Array;
 }
 
@@ -31,18 +35,21 @@ export interface Sessions {
   ): boolean;
   /** Whether Node.js has nghttp2 for the addon. */
   hasHttp2(): boolean;
-  /** Takes octets from the socket, and gives their plain text. HTTP/2 has requests instead. */
+  /**
+   * Decrypts octets from the socket, and returns the plain text. With HTTP/2, use `takeRequest` for
+   * the result.
+   */
   open(session: number, wire: Uint8Array): Uint8Array;
-  /** Gives all that is to be sent, with `plain` at its end. */
+  /** Encrypts `plain`, and returns it after all other octets that wait to be sent. */
   seal(session: number, plain: Uint8Array): Uint8Array;
-  /** Gives the last octets to be sent. */
+  /** Ends the session, and returns the last octets to send. */
   shutDown(session: number): Uint8Array;
   /** Index in PROTOCOLS. */
   protocol(session: number): number;
   /** The client has closed it, or has broken the protocol. */
   hasEnded(session: number): boolean;
   isTls13(session: number): boolean;
-  /** DER. Empty unless `clientCa` vouches for it. */
+  /** The certificate in DER; empty unless it verifies against `clientCa`. */
   clientCertificate(session: number): Uint8Array;
   takeRequest(session: number): Http2Request | null;
   /** The id of the request that was taken last, here or by the pump. */
@@ -63,11 +70,20 @@ export function loadCertificate(
   httpsPath: string,
   ticketKeys: Uint8Array,
 ): boolean {
-  const names = options.ciphers!.split(":");
+  const cipherNames = options.ciphers!.split(":");
   // OpenSSL has one list for TLS 1.3, and one for older versions.
-  const listOf = (isTls13: boolean): string =>
-    names.filter((name) => name.startsWith("TLS_") === isTls13).join(":");
+  const joinCiphers = (isTls13: boolean): string =>
+    cipherNames.filter((name) => name.startsWith("TLS_") === isTls13).join(":");
+
   const [chain, key] = [Buffer.from(options.cert as Buffer), Buffer.from(options.key as Buffer)];
   const clientCa = Buffer.from((options.ca ?? "") as Buffer);
-  return sessions.load(chain, key, listOf(true), listOf(false), httpsPath, ticketKeys, clientCa);
+  return sessions.load(
+    chain,
+    key,
+    joinCiphers(true),
+    joinCiphers(false),
+    httpsPath,
+    ticketKeys,
+    clientCa,
+  );
 }

@@ -1,43 +1,58 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How much of what was written to a socket its peer has not acknowledged.
+ * Finds how many octets written to a socket its peer has not yet acknowledged. This shows whether a
+ * slow client is still reading.
  *
- * Writes do not show whether a slow client reads: Linux buffers up to 4 MiB, and reports room only
- * when a third of that is free. Node.js cannot ask a socket, so without the addon the list of all
- * sockets is read.
+ * Writes do not show that: Linux buffers up to 4 MiB, and reports room only when a third of it is
+ * free. Node.js cannot query a socket's send queue, so without the addon the list of all sockets is
+ * read from /proc.
  */
 import { fstatSync, readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { socketDescriptor } from "../../../base/system/descriptors.ts";
 
-/** Begins a round of questions. Each gives octets, or null if a later round has to ask again. */
+/**
+ * Starts a round of lookups, which share one reading of /proc. Each returns octets, or null if it
+ * must be repeated in a later round.
+ */
 export type SendQueues = () => (socket: Socket) => number | null;
 
-/** The list may be long. Reading it takes at most one part in so many of the thread's time. */
+/**
+ * The list of sockets may be long, so reading it may take only 1/TIME_PARTS of the thread's time.
+ */
 const TIME_PARTS = 20;
 
-/** `ofDescriptor` is the function of the addon. */
-export function createSendQueues(ofDescriptor?: (descriptor: number) => number): SendQueues {
-  if (ofDescriptor !== undefined) return () => (socket) => ofDescriptor(socketDescriptor(socket));
-  let nextAt = 0;
+/** `readUnacknowledged` is the addon's function, if there is an addon. */
+export function createSendQueues(readUnacknowledged?: (descriptor: number) => number): SendQueues {
+  if (readUnacknowledged !== undefined)
+    return () => (socket) => readUnacknowledged(socketDescriptor(socket));
+
+  let nextReadAt = 0;
   return () => {
     let byInode: ReadonlyMap<number, number> | null = null;
     return (socket) => {
       const descriptor = socketDescriptor(socket);
       if (descriptor < 0) return 0;
+
       if (byInode === null) {
-        const since = performance.now();
-        if (since < nextAt) return null;
-        byInode = new Map([...queuesIn("/proc/self/net/tcp"), ...queuesIn("/proc/self/net/tcp6")]);
-        nextAt = since + TIME_PARTS * (performance.now() - since);
+        const startedAt = performance.now();
+        if (startedAt < nextReadAt) return null;
+        byInode = new Map([
+          ...readSendQueues("/proc/self/net/tcp"),
+          ...readSendQueues("/proc/self/net/tcp6"),
+        ]);
+        nextReadAt = startedAt + TIME_PARTS * (performance.now() - startedAt);
       }
       return byInode.get(fstatSync(descriptor).ino) ?? 0;
     };
   };
 }
 
-/** Inode and `tx_queue` of the sockets that have one; none if the file cannot be read. */
-function queuesIn(file: string): (readonly [number, number])[] {
+/**
+ * Returns the inode and `tx_queue` of each socket with a non-empty queue, or nothing if the file
+ * cannot be read.
+ */
+function readSendQueues(file: string): (readonly [number, number])[] {
   try {
     const rows = readFileSync(file, "latin1").matchAll(
       / (?!0{8})(\w{8}):\w{8}(?: +\S+){4} +(\d+)/g,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Measures the time that a stream thread spends on each client, and charges it
- * (src/serving/answer/limit-time.ts).
+ * Measures the time that a stream thread (TCP, TLS, HTTPS) spends on each client, and charges it
+ * against that client's time limit (src/serving/answer/limit-time.ts).
  *
  * The measure is the synchronous work of one turn on the monotonic clock. The clock of the thread's
  * processor time would leave out the time of other processes, but Linux advances it in steps of 4
@@ -25,18 +25,18 @@ import { createLimiter, PASS } from "../../../serving/answer/limit.ts";
 import { chargeTime, isTimeLimited, limitTime } from "../../../serving/answer/limit-time.ts";
 import { createSettings, observeSettings } from "../../../serving/answer/settings.ts";
 
-/** Whose work it is, as in a slot. */
+/** The client that is charged, with its address in the format of a packet slot. */
 export interface Payer {
   readonly client: Uint8Array;
   readonly family: number;
 }
 
 export interface StreamTime {
-  /** Whether work may begin for a client; if not, that is counted. */
+  /** Whether the client is within its limit. A refusal is counted. */
   may(payer: Payer): boolean;
-  /** Before work: what `end` is given. */
+  /** Starts a measurement, and returns the `since` for `end`. */
   begin(): number;
-  /** After it. */
+  /** Charges the time elapsed to the client. */
   end(payer: Payer, since: number): void;
 }
 
@@ -46,19 +46,19 @@ export function createStreamTime(
   limits: Int32Array,
   counters: Float64Array,
 ): StreamTime {
-  const own = createSettings(settings);
+  const observedSettings = createSettings(settings);
   const limiter = createLimiter(limits);
   return {
     may({ client, family }) {
-      observeSettings(own);
-      if (!isTimeLimited(own)) return true;
-      return limitTime(limiter, own, counters, client, family, monotonicMs()) === PASS;
+      observeSettings(observedSettings);
+      if (!isTimeLimited(observedSettings)) return true;
+      return limitTime(limiter, observedSettings, counters, client, family, monotonicMs()) === PASS;
     },
     begin: () => performance.now(),
     end({ client, family }, since) {
-      if (!isTimeLimited(own)) return;
+      if (!isTimeLimited(observedSettings)) return;
       const micros = Math.ceil((performance.now() - since) * 1000);
-      if (!chargeTime(limiter, own, client, family, monotonicMs(), micros)) return;
+      if (!chargeTime(limiter, observedSettings, client, family, monotonicMs(), micros)) return;
       counters[COUNTER_STREAM_MICROS] = counters[COUNTER_STREAM_MICROS]! + micros;
     },
   };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sets how many queries a processor takes at XDP before it drops those of unknown clients
- * (native/xdp/triage.hh).
+ * Adapts the budget of the XDP program: the queries per second that a processor takes before it
+ * drops those of unknown clients (native/xdp/triage.hh).
  *
  * The program cannot see that its queue is full, but the network card counts the frames that found no
  * room. So there is no budget until frames are lost. Then it is cut below the rate of the busiest
@@ -11,10 +11,11 @@
 import { readFileSync } from "node:fs";
 import * as at from "../../../base/layout/gen/overload.ts";
 
-/** Queries per second. A processor that takes fewer is not the reason of lost frames. */
+/** Queries per second. A processor that takes fewer is not the cause of lost frames. */
 const RATE_MIN = 50_000;
-/** Of the queries of the busiest processor. */
+/** Lost frames count only if they reach this fraction of the busiest processor's queries. */
 const LOST_PART_MIN = 0.01;
+/** After a loss, the budget is set to this fraction of the rate taken. */
 const CUT = 0.75;
 /** Slow, because some drivers update their counters only every two seconds. */
 const GROWTH_PER_SEC = 0.02;
@@ -32,7 +33,7 @@ export interface Budget {
 
 export const NO_BUDGET: Budget = { rate: 0, secsSinceLoss: Infinity, secsSinceDrop: Infinity };
 
-/** What has happened in `secs`. */
+/** Measurements over the last `secs` seconds. */
 export interface Interval {
   readonly secs: number;
   /** Queries that the busiest processor has answered or passed. */
@@ -43,15 +44,16 @@ export interface Interval {
   readonly dropped: number;
 }
 
-export function nextBudget(before: Budget, { secs, busiest, lost, dropped }: Interval): Budget {
-  const taken = busiest / secs;
+export function nextBudget(previous: Budget, { secs, busiest, lost, dropped }: Interval): Budget {
+  const takenRate = busiest / secs;
   const isLoss =
-    lost >= busiest * LOST_PART_MIN && (before.rate > 0 ? lost > 0 : taken >= RATE_MIN);
-  const secsSinceLoss = isLoss ? 0 : before.secsSinceLoss + secs;
-  const secsSinceDrop = dropped > 0 ? 0 : before.secsSinceDrop + secs;
-  let { rate } = before;
-  if (isLoss && (rate > 0 || before.secsSinceLoss < REPEAT_SECS)) {
-    rate = Math.max(RATE_MIN, CUT * Math.min(taken, rate || taken));
+    lost >= busiest * LOST_PART_MIN && (previous.rate > 0 ? lost > 0 : takenRate >= RATE_MIN);
+  const secsSinceLoss = isLoss ? 0 : previous.secsSinceLoss + secs;
+  const secsSinceDrop = dropped > 0 ? 0 : previous.secsSinceDrop + secs;
+
+  let { rate } = previous;
+  if (isLoss && (rate > 0 || previous.secsSinceLoss < REPEAT_SECS)) {
+    rate = Math.max(RATE_MIN, CUT * Math.min(takenRate, rate || takenRate));
   } else if (Math.min(secsSinceLoss, secsSinceDrop) >= CALM_SECS) rate = 0;
   else rate *= 1 + GROWTH_PER_SEC * secs;
   return { rate, secsSinceLoss, secsSinceDrop };
@@ -66,26 +68,33 @@ export interface BudgetSources {
   readonly now: () => number;
 }
 
-/** Shorter intervals have too few frames. Milliseconds. */
+/** Shorter intervals have too few frames to judge by. */
 const INTERVAL_MS_MIN = 200;
 
-/** Gives a function that is called regularly, and writes the budget into overload memory. */
+/**
+ * Returns a function to call regularly. It adapts the budget and writes it to overload memory; a
+ * configured rate takes precedence.
+ */
 export function createBudgetKeeper(words: Uint32Array, sources: BudgetSources): () => void {
-  const read = () => ({ at: sources.now(), dropped: sources.dropped() });
+  const readTotals = () => ({ at: sources.now(), dropped: sources.dropped() });
   let budget = NO_BUDGET;
-  let last = read();
+  let last = readTotals();
   /** Null while there is little traffic: the counters of the cards are not read then. */
   let lastLost: number | null = null;
+
   const measure = (): void => {
-    const next = read();
+    const next = readTotals();
     if (next.at - last.at < INTERVAL_MS_MIN) return;
+
     const secs = (next.at - last.at) / 1000;
     const busiest = sources.takeBusiest();
-    const allLost = budget.rate > 0 || busiest >= RATE_MIN * secs ? sources.lost() : null;
-    const lost = allLost === null || lastLost === null ? 0 : allLost - lastLost;
+    const totalLost = budget.rate > 0 || busiest >= RATE_MIN * secs ? sources.lost() : null;
+    const lost = totalLost === null || lastLost === null ? 0 : totalLost - lastLost;
+
     budget = nextBudget(budget, { secs, busiest, lost, dropped: next.dropped - last.dropped });
-    [last, lastLost] = [next, allLost];
+    [last, lastLost] = [next, totalLost];
   };
+
   return () => {
     measure();
     const hasPriority = Atomics.load(words, at.OVERLOAD_HEAD_HAS_PRIORITY >> 2) !== 0;
@@ -98,15 +107,17 @@ export function createBudgetKeeper(words: Uint32Array, sources: BudgetSources): 
 /** Drivers use one or several of these. Not `rx_dropped`: some count there what the program drops. */
 const LOSS_COUNTERS = ["rx_missed_errors", "rx_fifo_errors", "rx_over_errors"];
 
-/** Frames for which these interfaces had no room. One that does not exist has none. */
+/** Sums the frames for which these interfaces had no room. A missing interface counts as 0. */
 export function lostFrames(interfaces: readonly string[], folder = "/sys/class/net"): number {
-  const read = (name: string, counter: string): number => {
+  const readCounter = (name: string, counter: string): number => {
     try {
       return Number(readFileSync(`${folder}/${name}/statistics/${counter}`, "utf8"));
     } catch {
       return 0;
     }
   };
-  const lostAt = (name: string): number => Math.max(...LOSS_COUNTERS.map((one) => read(name, one)));
-  return interfaces.reduce((sum, name) => sum + lostAt(name), 0);
+
+  const countLost = (name: string): number =>
+    Math.max(...LOSS_COUNTERS.map((counter) => readCounter(name, counter)));
+  return interfaces.reduce((sum, name) => sum + countLost(name), 0);
 }

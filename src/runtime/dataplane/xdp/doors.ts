@@ -2,10 +2,12 @@
 /**
  * Decides which frames the XDP program answers, and how it addresses the answers.
  *
- * A machine that forwards, bridges or has containers receives frames on port 53 that are for others.
- * So a **door** is a listen address together with an interface, a VLAN and a hardware address of this
- * machine. Each door has a table of **replies** by client. The program can only send on the interface
- * that it has received from; a query whose answer must leave on another one goes to the sockets.
+ * A machine that forwards, bridges or has containers also receives frames on port 53 that are meant
+ * for others. So the program answers only at a **door**: a listen address together with an
+ * interface, a VLAN and a MAC address of this machine. Each door has a table of **replies**, which
+ * gives the Ethernet addressing for each client network, like a routing table. The program can send
+ * only on the interface that it received from; a query whose answer must leave on another one is
+ * passed to the sockets.
  */
 import type { BoundAddress } from "../../../base/system/address.ts";
 import { type Interface, type Neighbour, type Network, type NextHop, RT_TABLE } from "./network.ts";
@@ -25,16 +27,20 @@ export interface Door {
   readonly address: Prefix;
   readonly port: number;
   readonly interfaceIndex: number;
-  /** "" for the door that counts the frames which no other one takes. */
+  /** The MAC address; "" for the door that only counts the frames that match no other door. */
   readonly hardware: string;
+  /** The VLAN tag in hexadecimal, or "". */
   readonly tag: string;
-  /** Of the interface in the configuration. */
+  /** Position of the interface in the configured list. */
   readonly place: number;
   /** Name of its table of replies. */
   readonly table: string;
 }
 
-/** native/src/xdp_maps.hh explains the kinds. */
+/**
+ * How an answer is addressed: its source MAC address, those of the next hops, and its VLAN tag.
+ * native/src/xdp_maps.hh explains the kinds.
+ */
 export interface Reply {
   readonly kind: "gateway" | "knownSender" | "anySender";
   readonly from: string;
@@ -53,9 +59,12 @@ export interface DoorPlan {
   readonly unconfirmed: readonly NextHop[];
 }
 
-/** An interface whose frames cross the one with the program, and the tag that they have there. */
-interface Upper extends Interface {
-  /** It has other ports too, behind which a neighbour may be. */
+/**
+ * The configured interface, or one stacked on it (VLAN, macvlan, bond, bridge). `tag` is the one
+ * that its frames have on the configured interface.
+ */
+interface StackedInterface extends Interface {
+  /** It is, or is stacked on, a bond or bridge, so a neighbour may be behind another port. */
   readonly isShared: boolean;
 }
 
@@ -65,13 +74,16 @@ const MARTIANS = ["0.0.0.0/8", "127.0.0.0/8", "224.0.0.0/3", "::/127", "ff00::/8
 );
 const isMartian = (prefix: Prefix): boolean => MARTIANS.some((net) => prefix.startsWith(net));
 
+/**
+ * Plans the doors and their replies, for each configured interface and each local listen address.
+ */
 export function planDoors(network: Network, settings: DoorSettings): DoorPlan {
   const planner = new ReplyPlanner(network, settings);
-  const local = new PrefixTable<true>();
-  for (const { kind, to } of network.routes) if (kind === "local") local.set(to, true);
+  const localAddresses = new PrefixTable<true>();
+  for (const { kind, to } of network.routes) if (kind === "local") localAddresses.set(to, true);
   const addresses = settings.listen
     .map(({ host, port }) => ({ address: parseRoutePrefix(host.split("%")[0]!), port }))
-    .filter(({ address }) => !isMartian(address) && local.find(address))
+    .filter(({ address }) => !isMartian(address) && localAddresses.find(address))
     .map((socket) => ({ ...socket, source: classifySource(network, socket.address) }));
 
   const doors: Door[] = [];
@@ -84,7 +96,7 @@ export function planDoors(network: Network, settings: DoorSettings): DoorPlan {
     const ports = network.interfaces.filter(
       ({ master, name }) => master === card.index && !settings.interfaces.includes(name),
     );
-    const uppers = listUppers(network.interfaces, card);
+    const uppers = listStackedInterfaces(network.interfaces, card);
     for (const { address, port, source } of addresses) {
       const entrances = uppers.map((upper) => {
         const table = `${card.index} ${upper.index} ${source}`;
@@ -101,8 +113,12 @@ export function planDoors(network: Network, settings: DoorSettings): DoorPlan {
   return { doors, tables, unconfirmed: [...planner.unconfirmed.values()] };
 }
 
-function listUppers(interfaces: readonly Interface[], card: Interface): Upper[] {
-  const uppers: Upper[] = [{ ...card, tag: "", isShared: false }];
+/** Lists `card` and all interfaces above it. The loop also visits the entries that it appends. */
+function listStackedInterfaces(
+  interfaces: readonly Interface[],
+  card: Interface,
+): StackedInterface[] {
+  const uppers: StackedInterface[] = [{ ...card, tag: "", isShared: false }];
   for (const { index, master, tag, isShared } of uppers) {
     for (const above of interfaces) {
       if (above.index === master) uppers.push({ ...above, tag, isShared: true });
@@ -129,8 +145,8 @@ class ReplyPlanner {
     }
   }
 
-  /** The replies from `source` to queries that have come in by `entrance`. */
-  plan(source: Prefix, entrance: Upper, uppers: readonly Upper[]): Replies {
+  /** Plans the replies from `source` to queries that arrive on `entrance`. */
+  plan(source: Prefix, entrance: StackedInterface, uppers: readonly StackedInterface[]): Replies {
     const family = `${prefixFamily(source)}`;
     const replies = new Map<Prefix, Reply | null>();
 
@@ -153,8 +169,15 @@ class ReplyPlanner {
     return replies;
   }
 
-  /** The first of `exits` is the way in, which is preferred among equal routes. */
-  #chooseReply(client: Prefix, hops: readonly NextHop[], exits: readonly Upper[]): Reply | null {
+  /**
+   * Chooses the reply for one client network. The first of `exits` is the interface of arrival,
+   * which wins among equal routes.
+   */
+  #chooseReply(
+    client: Prefix,
+    hops: readonly NextHop[],
+    exits: readonly StackedInterface[],
+  ): Reply | null {
     const entrance = exits[0]!;
     // In generic mode, a tag that the card has stripped is invisible, but returns on the answer.
     const mayHideTag =
@@ -163,21 +186,29 @@ class ReplyPlanner {
       exits.some(({ tag }) => tag !== "");
 
     for (const { index, hardware, tag, mtu, isShared } of exits) {
-      const own = hops.filter(({ interfaceIndex }) => interfaceIndex === index);
-      const to = own.flatMap((hop) => this.#resolve(hop, client) ?? []);
-      if (to.length === 0) continue;
+      const exitHops = hops.filter(({ interfaceIndex }) => interfaceIndex === index);
+      const hopAddresses = exitHops.flatMap((hop) => this.#resolveHop(hop, client) ?? []);
+      if (hopAddresses.length === 0) continue;
 
-      if (mayHideTag) return { kind: "knownSender", from: entrance.hardware, to, tag: "", mtu };
+      if (mayHideTag)
+        return { kind: "knownSender", from: entrance.hardware, to: hopAddresses, tag: "", mtu };
       // A bridge may add or remove tags at its ports.
       if (isShared && tag !== entrance.tag) continue;
       // Clients on the link are not probed, so their entries may be outdated.
-      const isSafe = !isShared && own.every(({ gateway }) => gateway !== null);
-      return { kind: isSafe ? "gateway" : "knownSender", from: hardware, to, tag, mtu };
+      const isSafe = !isShared && exitHops.every(({ gateway }) => gateway !== null);
+      return {
+        kind: isSafe ? "gateway" : "knownSender",
+        from: hardware,
+        to: hopAddresses,
+        tag,
+        mtu,
+      };
     }
     return null;
   }
 
-  #resolve(hop: NextHop, client: Prefix): string | undefined {
+  /** Returns the MAC address of a next hop, and notes a gateway that needs a probe. */
+  #resolveHop(hop: NextHop, client: Prefix): string | undefined {
     const key = `${hop.interfaceIndex} ${hop.gateway ?? client}`;
     const neighbour = this.#neighbours.get(key);
     if (hop.gateway !== null && (neighbour?.isStale ?? true)) this.unconfirmed.set(key, hop);

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Keeps the maps of the XDP program equal to a plan. native/src/xdp_maps.hh has their layout. */
+/**
+ * Writes the plan of doors.ts into the two BPF maps of the XDP program, changing only the entries
+ * that differ. One map has the doors (where queries are answered), the other the routes (how
+ * answers are addressed). native/src/xdp_maps.hh has their layout.
+ */
 import type { Door, DoorPlan, Replies, Reply } from "./doors.ts";
 import { TOO_MANY_ROUTES } from "./network.ts";
 import { type Prefix, PrefixTable, prefixAddress, prefixFamily, prefixLength } from "./prefix.ts";
@@ -12,6 +16,7 @@ const IP_AND_UDP_SIZE = { 4: 28, 6: 48 } as const;
 const HOPS_MAX = 4;
 const ROUTE_SIZE = 48;
 const ROUTE_KINDS = { gateway: 1, knownSender: 2, anySender: 3 } as const;
+/** The route that passes a query to the sockets. */
 const PASS = "00".repeat(ROUTE_SIZE);
 
 /** Keys and values in hexadecimal. */
@@ -19,7 +24,7 @@ type Entries = Map<string, string>;
 
 export class DoorMaps {
   readonly #program: Pick<XdpProgram, "changeEntry">;
-  readonly #present = { doors: new Map() as Entries, routes: new Map() as Entries };
+  readonly #written = { doors: new Map() as Entries, routes: new Map() as Entries };
   #tableNumbers = new Map<string, number>();
   #lastNumber = 0;
 
@@ -27,7 +32,10 @@ export class DoorMaps {
     this.#program = program;
   }
 
-  /** In an order in which each client has its old or its new reply at every moment. */
+  /**
+   * Updates the maps in such an order that each client has either its old or its new reply at every
+   * moment.
+   */
   write({ doors, tables }: Pick<DoorPlan, "doors" | "tables">): void {
     const numbers = new Map<string, number>();
     for (const name of tables.keys()) {
@@ -38,34 +46,36 @@ export class DoorMaps {
     const routes = new Map(
       [...tables].flatMap(([name, replies]) => encodeTable(numbers.get(name)!, replies)),
     );
-    const open = new Map(doors.map((door) => encodeDoor(door, numbers.get(door.table) ?? 0)));
+    const doorEntries = new Map(
+      doors.map((door) => encodeDoor(door, numbers.get(door.table) ?? 0)),
+    );
     if (routes.size > ENTRIES_MAX) throw new Error(TOO_MANY_ROUTES);
-    if (open.size > ENTRIES_MAX) {
+    if (doorEntries.size > ENTRIES_MAX) {
       throw new Error("there are too many addresses on too many VLANs; name fewer in node.listen");
     }
 
     this.#add("routes", routes);
-    this.#add("doors", open);
-    this.#deleteOthers("doors", open);
+    this.#add("doors", doorEntries);
+    this.#deleteOthers("doors", doorEntries);
     this.#deleteOthers("routes", routes);
   }
 
   /** The key of a route begins with its length, so narrow routes come before wide ones. */
   #add(map: "doors" | "routes", wanted: Entries): void {
-    const present = this.#present[map];
-    const changed = [...wanted.keys()].filter((key) => present.get(key) !== wanted.get(key));
+    const written = this.#written[map];
+    const changed = [...wanted.keys()].filter((key) => written.get(key) !== wanted.get(key));
     for (const key of changed.sort().reverse()) {
       const value = wanted.get(key)!;
       this.#program.changeEntry(map, Buffer.from(key, "hex"), Buffer.from(value, "hex"));
-      present.set(key, value);
+      written.set(key, value);
     }
   }
 
   #deleteOthers(map: "doors" | "routes", wanted: Entries): void {
-    const present = this.#present[map];
-    for (const key of [...present.keys()].filter((key) => !wanted.has(key)).sort()) {
+    const written = this.#written[map];
+    for (const key of [...written.keys()].filter((key) => !wanted.has(key)).sort()) {
       this.#program.changeEntry(map, Buffer.from(key, "hex"), null);
-      present.delete(key);
+      written.delete(key);
     }
   }
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Follows the network of the machine: keeps the XDP program attached, and its doors and routes current. */
+/**
+ * Tracks changes of the machine's network. It keeps the XDP program attached, and keeps its maps
+ * current: where it answers (doors.ts), and the routes of its answers.
+ */
 import type { BoundAddress } from "../../../base/system/address.ts";
 import type { XdpStatus } from "../threads.ts";
 import { type DoorSettings, planDoors } from "./doors.ts";
@@ -8,15 +11,20 @@ import type { LinkSet } from "./links.ts";
 import { probeGateway, readNetwork } from "./network.ts";
 import type { XdpProgram } from "./program.ts";
 
-/** Linux announces most changes, but not all: routes vanish silently with their next hop. */
-const QUIET_MS_MAX = 5000;
-/** Routes that change all the time take at most this part of a processor. */
+/**
+ * The network is reread at least this often, because Linux does not announce every change: routes
+ * vanish silently with their next hop.
+ */
+const REREAD_MS_MAX = 5000;
+/** Rereading constantly changing routes takes at most this fraction of a processor. */
 const BUSY_PART_MAX = 0.2;
 
 export class InterfaceKeeper {
   #states: XdpStatus["interfaces"] = [];
   #settings: DoorSettings;
+  /** The network is not reread before this time, even after a change. */
   #earliestAt = 0;
+  /** The network is reread at this time, even without a change. */
   #dueAt = 0;
   readonly #program: XdpProgram;
   readonly #maps: DoorMaps;
@@ -39,14 +47,17 @@ export class InterfaceKeeper {
     this.#dueAt = 0;
   }
 
-  /** Cheap while nothing has changed. */
+  /**
+   * Rereads the network if that is due, and returns the state of each interface. It is cheap while
+   * nothing has changed.
+   */
   update(): XdpStatus["interfaces"] {
     const now = performance.now();
     if (now < this.#earliestAt) return this.#states;
     if (!this.#program.hasNetworkChanged() && now < this.#dueAt) return this.#states;
 
     try {
-      this.#states = this.#follow(now);
+      this.#states = this.#applyNetwork(now);
     } catch (error) {
       // Outdated routes would lose answers, which the sockets can still give.
       this.#maps.write({ doors: [], tables: new Map() });
@@ -55,20 +66,20 @@ export class InterfaceKeeper {
         name,
         refusal: (error as Error).message,
       }));
-      this.#earliestAt = now + QUIET_MS_MAX;
+      this.#earliestAt = now + REREAD_MS_MAX;
     }
-    this.#dueAt = now + QUIET_MS_MAX;
+    this.#dueAt = now + REREAD_MS_MAX;
     return this.#states;
   }
 
-  #follow(startedAt: number): XdpStatus["interfaces"] {
+  #applyNetwork(startedAt: number): XdpStatus["interfaces"] {
     const { askNetlink } = this.#program;
     const network = readNetwork(askNetlink, this.#settings.replyTo !== "sender");
     const plan = planDoors(network, this.#settings);
     this.#maps.write(plan);
     for (const hop of plan.unconfirmed) probeGateway(askNetlink, hop);
     const pauseMs = (performance.now() - startedAt) / BUSY_PART_MAX;
-    this.#earliestAt = startedAt + Math.min(pauseMs, QUIET_MS_MAX);
+    this.#earliestAt = startedAt + Math.min(pauseMs, REREAD_MS_MAX);
 
     const { interfaces: names } = this.#settings;
     const cards = network.interfaces.filter(({ name }) => names.includes(name));

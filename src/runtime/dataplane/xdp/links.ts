@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the XDP program attached to the interfaces with the configured names. An interface may come
- * after the start, and one that is made anew has another index and no program.
+ * Keeps the XDP program attached, by BPF links, to the interfaces with the configured names. An
+ * interface may appear after the start, and one that is recreated has a new index and no program.
  *
  * Most drivers reset the card when an interface gains or loses its program, but not when one program
  * replaces another. So links belong to the process, and go from one thread or server to the next.
  *
  * Invariants
- *   K1  An interface that has a link keeps it: the program is replaced inside.
+ *   K1  An interface that has a link keeps it. Only the program in the link is replaced.
  *   K2  An interface that had another program is not tried again unless the operator asks. That program
  *       may only be restarting, and could not return.
- *   K3  A driver that has refused is asked again only after a change of the interface, or on request.
+ *   K3  After a driver has refused, it is tried again only when the interface changes, or on
+ *       request.
  */
 import type { XdpLink, XdpStatus } from "../threads.ts";
 import type { Interface } from "./network.ts";
@@ -19,7 +20,7 @@ import type { XdpProgram } from "./program.ts";
 type Linker = Pick<XdpProgram, "attach" | "enterLink" | "detachLink">;
 
 interface Attempt {
-  /** The interface and its ports at that time. */
+  /** The interface and its ports at that time, as JSON, to detect a change. */
   readonly shape: string;
   /** Name of the error; null if the program runs there. */
   readonly code: string | null;
@@ -31,21 +32,24 @@ const USUAL_MTU = 1500;
 export class LinkSet {
   readonly #program: Linker;
   readonly #mode: XdpStatus["mode"];
-  /** Both by the index of the interface. */
+  /** This map and the next are keyed by interface index. */
   readonly #links: Map<number, XdpLink>;
   readonly #attempts = new Map<number, Attempt>();
 
-  constructor(program: Linker, mode: XdpStatus["mode"], earlier: readonly XdpLink[]) {
+  constructor(program: Linker, mode: XdpStatus["mode"], inheritedLinks: readonly XdpLink[]) {
     this.#program = program;
     this.#mode = mode;
-    this.#links = new Map(earlier.map((link) => [link.interfaceIndex, link]));
+    this.#links = new Map(inheritedLinks.map((link) => [link.interfaceIndex, link]));
   }
 
   list(): readonly XdpLink[] {
     return [...this.#links.values()];
   }
 
-  /** Attaches the program to `card` if that is needed. Gives the reason why it has none, or null. */
+  /**
+   * Attaches the program to `card` if needed. Returns null on success, or the reason for the
+   * failure.
+   */
   keep(card: Interface | null, ports: readonly Interface[] = []): string | null {
     if (card === null) return "there is no Ethernet interface of this name";
 
@@ -58,7 +62,7 @@ export class LinkSet {
     return attempt.code === null ? null : explainRefusal(attempt.code, card, this.#mode);
   }
 
-  /** Frees all interfaces but these. */
+  /** Detaches from all interfaces except these. */
   keepOnly(indexes: readonly number[]): void {
     for (const index of [...this.#attempts.keys(), ...this.#links.keys()]) {
       if (indexes.includes(index)) continue;
@@ -67,7 +71,7 @@ export class LinkSet {
     }
   }
 
-  /** Frees the interfaces whose links still have the program of an earlier thread or server. */
+  /** Detaches the inherited links that still have the program of an earlier thread or server. */
   dropUnentered(): void {
     this.keepOnly([...this.#attempts.keys()]);
   }
@@ -77,6 +81,7 @@ export class LinkSet {
     for (const index of this.#attempts.keys()) this.#attempts.set(index, { shape: "", code: null });
   }
 
+  /** Returns null on success, or the name of the error. */
   #attach(interfaceIndex: number): string | null {
     const link = this.#links.get(interfaceIndex);
     if (link !== undefined && this.#program.enterLink(link.descriptor) === null) return null;
@@ -100,7 +105,7 @@ function isBusy(code: string | null): boolean {
   return code === "EBUSY" || code === "EEXIST";
 }
 
-/** What the system's words mean here. */
+/** Turns an error code into advice for the operator. */
 function explainRefusal(
   code: string,
   { name, kind, mtu }: Interface,
@@ -112,10 +117,11 @@ function explainRefusal(
   if (mode === "generic") return `Linux refuses the program (${code})`;
   if (kind === "vlan") return "it is a VLAN; name its parent interface in node.xdp.interfaces";
 
-  const rest = "and run azimuth reload, or set node.xdp.mode: generic";
-  const lro = `turn off LRO (ethtool -K ${name} lro off)`;
-  if (mtu > USUAL_MTU) return `its driver refuses XDP (${code}); lower its MTU of ${mtu} ${rest}`;
+  const remedy = "and run azimuth reload, or set node.xdp.mode: generic";
+  const lroAdvice = `turn off LRO (ethtool -K ${name} lro off)`;
+  if (mtu > USUAL_MTU) return `its driver refuses XDP (${code}); lower its MTU of ${mtu} ${remedy}`;
   // Some drivers give this error while LRO is on.
-  if (code === "ENOTSUP") return `its driver does not support XDP, or not with LRO; ${lro} ${rest}`;
-  return `its driver refuses XDP (${code}); use fewer queues (ethtool -L) or ${lro}, ${rest}`;
+  if (code === "ENOTSUP")
+    return `its driver does not support XDP, or not with LRO; ${lroAdvice} ${remedy}`;
+  return `its driver refuses XDP (${code}); use fewer queues (ethtool -L) or ${lroAdvice}, ${remedy}`;
 }

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The framing of netlink(7). Its numbers are little-endian, as on all machines that have the addon. */
+/**
+ * Encodes requests to the Linux kernel and decodes its replies, in the format of netlink(7).
+ * Numbers are little-endian, as on all machines that have the addon.
+ */
 import { getSystemErrorName } from "node:util";
 
-/** Sends a request to the Linux kernel. Gives the reply, or an errno. */
+/** Sends a request to the Linux kernel. Returns the reply, or an errno. */
 export type AskNetlink = (
   protocol: number,
   request: Uint8Array,
@@ -38,7 +41,10 @@ export function writeRequest(type: number, flags: number, body: Uint8Array): Buf
   return request;
 }
 
-/** Lists the objects that match `filter`, which has the form of their head. Null if there are too many. */
+/**
+ * Lists the kernel objects that match `filter`, which has the layout of their `head`. Returns null
+ * if there are too many.
+ */
 export function dump(
   ask: AskNetlink,
   type: number,
@@ -54,9 +60,9 @@ export function dump(
   }
 
   const messages: Message[] = [];
-  for (let at = 0; at < reply.length; at += align(reply.readUInt32LE(at))) {
-    const body = reply.subarray(at + HEADER_SIZE, at + reply.readUInt32LE(at));
-    const kind = reply.readUInt16LE(at + 4);
+  for (let offset = 0; offset < reply.length; offset += align(reply.readUInt32LE(offset))) {
+    const body = reply.subarray(offset + HEADER_SIZE, offset + reply.readUInt32LE(offset));
+    const kind = reply.readUInt16LE(offset + 4);
     if (kind === NLMSG_DONE || kind === NLMSG_ERROR) {
       const error = body.readInt32LE(0);
       // A kernel may have been built without rules.
@@ -75,9 +81,9 @@ function describeFailure(error: number): Error {
 
 export function readAttributes(bytes: Buffer = Buffer.alloc(0)): Attributes {
   const attributes = new Map<number, Buffer>();
-  for (let at = 0; at < bytes.length; at += align(bytes.readUInt16LE(at))) {
-    const type = bytes.readUInt16LE(at + 2) & NLA_TYPE_MASK;
-    attributes.set(type, bytes.subarray(at + 4, at + bytes.readUInt16LE(at)));
+  for (let offset = 0; offset < bytes.length; offset += align(bytes.readUInt16LE(offset))) {
+    const type = bytes.readUInt16LE(offset + 2) & NLA_TYPE_MASK;
+    attributes.set(type, bytes.subarray(offset + 4, offset + bytes.readUInt16LE(offset)));
   }
   return attributes;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the interfaces, neighbours, routes and rules of the machine. Constants have their names in Linux. */
+/**
+ * Reads the machine's interfaces, neighbours, routes and routing rules through netlink, so that the
+ * XDP program can address its answers as Linux would. Constants have the same names as in Linux.
+ */
 import {
   type AskNetlink,
   type Attributes,
@@ -49,7 +52,7 @@ export interface Route {
   readonly to: Prefix;
   readonly metric: number;
   readonly kind: "unicast" | "local" | "throw" | "other";
-  /** Without dead ones, and those that add a header. */
+  /** The next hops, except dead ones and those that encapsulate. */
   readonly hops: readonly NextHop[];
 }
 
@@ -69,7 +72,7 @@ export interface Network {
   /** Those whose hardware address is known. */
   readonly neighbours: readonly Neighbour[];
   readonly routes: readonly Route[];
-  /** In their order, without those that cannot apply to an answer. */
+  /** In order of priority, without the rules that cannot apply to an answer. */
   readonly rules: readonly Rule[];
 }
 
@@ -78,14 +81,14 @@ export const RT_TABLE = { MAIN: 254, LOCAL: 255 } as const;
 const AF = { 4: 2, 6: 10 } as const;
 const RTM = { GETLINK: 18, GETROUTE: 26, NEWNEIGH: 28, GETNEIGH: 30, GETRULE: 34 } as const;
 
-/** Every change of the network reads all of them again. */
+/** Limited because every change of the network rereads all routes. */
 export const ROUTES_MAX = 10_000;
 export const TOO_MANY_ROUTES =
   "the machine has too many routes to track; set node.xdp.replyTo: sender if the routers that send queries also forward the answers";
 
 /** Without `needsRoutes`, only the routes to the machine itself are read. */
 export function readNetwork(ask: AskNetlink, needsRoutes: boolean): Network {
-  const list = (type: number, table = 0): Message[] => {
+  const dumpIpObjects = (type: number, table = 0): Message[] => {
     const filter = new Uint8Array(12);
     filter[4] = table;
     const messages = dump(ask, type, filter);
@@ -95,14 +98,14 @@ export function readNetwork(ask: AskNetlink, needsRoutes: boolean): Network {
 
   const links = dump(ask, RTM.GETLINK, new Uint8Array(16));
   if (links === null) throw new Error("the machine has too many interfaces to track");
-  const routes = list(RTM.GETROUTE, needsRoutes ? 0 : RT_TABLE.LOCAL);
+  const routes = dumpIpObjects(RTM.GETROUTE, needsRoutes ? 0 : RT_TABLE.LOCAL);
   if (needsRoutes && routes.length > ROUTES_MAX) throw new Error(TOO_MANY_ROUTES);
 
   return {
     interfaces: links.flatMap(readInterface),
     routes: routes.flatMap(readRoute),
-    neighbours: needsRoutes ? list(RTM.GETNEIGH).flatMap(readNeighbour) : [],
-    rules: needsRoutes ? [...readIpsecRules(ask), ...readRules(list(RTM.GETRULE))] : [],
+    neighbours: needsRoutes ? dumpIpObjects(RTM.GETNEIGH).flatMap(readNeighbour) : [],
+    rules: needsRoutes ? [...readIpsecRules(ask), ...readRules(dumpIpObjects(RTM.GETRULE))] : [],
   };
 }
 
@@ -154,7 +157,9 @@ function readNeighbour({ head, attributes }: Message): Neighbour[] {
   ];
 }
 
-/** Has Linux find or confirm the hardware address of a gateway, as if a socket had sent to it. */
+/**
+ * Makes Linux resolve or confirm the hardware address of a gateway, as if a socket had sent to it.
+ */
 export function probeGateway(ask: AskNetlink, { interfaceIndex, gateway }: NextHop): void {
   const address = prefixAddress(gateway!);
   const body = Buffer.concat([Buffer.alloc(16), address]);
@@ -215,8 +220,8 @@ function readHops(attributes: Attributes): NextHop[] {
   if (paths === undefined) return readHop(readNumber(attributes, RTA.OIF) ?? 0, attributes);
 
   const hops: NextHop[] = [];
-  for (let at = 0; at < paths.length; at += align(paths.readUInt16LE(at))) {
-    const path = paths.subarray(at, at + paths.readUInt16LE(at));
+  for (let offset = 0; offset < paths.length; offset += align(paths.readUInt16LE(offset))) {
+    const path = paths.subarray(offset, offset + paths.readUInt16LE(offset));
     if ((path[2]! & RTNH_F_DEAD) !== 0) continue;
     hops.push(...readHop(path.readUInt32LE(4), readAttributes(path.subarray(8))));
   }
@@ -225,7 +230,7 @@ function readHops(attributes: Attributes): NextHop[] {
 
 function readHop(interfaceIndex: number, attributes: Attributes): NextHop[] {
   if (attributes.has(RTA.ENCAP)) return [];
-  // An IPv4 route may have an IPv6 gateway, which then follows its family.
+  // An IPv4 route may have an IPv6 gateway. RTA_VIA holds it after two octets of address family.
   const gateway = attributes.get(RTA.GATEWAY) ?? attributes.get(RTA.VIA)?.subarray(2);
   return [{ interfaceIndex, gateway: gateway === undefined ? null : makePrefix(gateway) }];
 }
@@ -239,7 +244,7 @@ const FRA = {
   L3MDEV: 19,
   PROTOCOL: 21,
 };
-const UNDERSTOOD = [RTA.DST, RTA.SRC, RTA.TABLE, ...Object.values(FRA)];
+const KNOWN_RULE_ATTRIBUTES = [RTA.DST, RTA.SRC, RTA.TABLE, ...Object.values(FRA)];
 const FR_ACT = { TO_TBL: 1, GOTO: 2, NOP: 3 };
 const FIB_RULE_INVERT = 2;
 
@@ -261,7 +266,7 @@ function readRules(messages: readonly Message[]): Rule[] {
     if (type === FR_ACT.GOTO || type === FR_ACT.NOP) continue;
 
     const mayBeSkipped = (readNumber(attributes, FRA.PRIORITY) ?? 0) < skippedUntil[family];
-    const isUnderstood = [...attributes.keys()].every((key) => UNDERSTOOD.includes(key));
+    const isUnderstood = [...attributes.keys()].every((key) => KNOWN_RULE_ATTRIBUTES.includes(key));
     rules.push({
       from: isInverted ? `${family}` : from,
       to: isInverted ? `${family}` : to,
@@ -295,7 +300,8 @@ function readIpsecRules(ask: AskNetlink): Rule[] {
 
   return policies.flatMap(({ head, attributes }) => {
     const isBypass = head[POLICY.BLOCK] === 0 && !attributes.has(XFRMA.TMPL);
-    // The routes say what enters a tunnel interface; its policies usually match every address.
+    // Routes decide what enters a tunnel interface. Its policies usually match every address, so
+    // they are skipped.
     const isOfTunnel = attributes.has(XFRMA.IF_ID) || attributes.has(XFRMA.MARK);
     if (head[POLICY.DIR] !== XFRM_POLICY_OUT || isBypass || isOfTunnel) return [];
 

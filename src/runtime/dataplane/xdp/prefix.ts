@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Networks of both families as text of bits, for the routes of the XDP program. */
+/**
+ * Represents IPv4 and IPv6 networks as strings of bits, and finds the longest matching prefix, for
+ * the routes of the XDP program.
+ */
 import { addressFromText } from "../../../base/common/address.ts";
 
 /**
- * A network or an address as its family and its bits: 192.0.0.0/3 is "4110". A network contains
- * whatever starts with it.
+ * A network or an address as its family followed by its bits: 192.0.0.0/3 is "4110". So
+ * `a.startsWith(b)` means that network `b` contains `a`.
  */
 export type Prefix = string;
 
@@ -13,7 +16,7 @@ export function makePrefix(address: Uint8Array, length = address.length * 8): Pr
   return `${address.length === 4 ? 4 : 6}${bits.slice(0, length)}`;
 }
 
-/** Of `192.0.2.0/24`, or of a whole address. */
+/** Parses a network such as `192.0.2.0/24`, or a single address. */
 export function parseRoutePrefix(text: string): Prefix {
   const [address, length] = text.split("/");
   return makePrefix(addressFromText(address!)!, length === undefined ? undefined : Number(length));
@@ -33,7 +36,7 @@ export function prefixAddress(prefix: Prefix): Uint8Array {
 
 export class PrefixTable<T> {
   readonly values = new Map<Prefix, T>();
-  /** The longest first. */
+  /** The lengths of the stored prefixes, longest first. */
   readonly #lengths: number[] = [];
 
   set(prefix: Prefix, value: T): void {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The TypeScript interface to the XDP program. Arguments for the addon are checked here, because
- * here an error can be explained.
+ * Loads the XDP program, which answers queries inside the Linux kernel, and wraps the addon's
+ * functions that control it. Their arguments are checked here, because here an error can be
+ * explained.
  *
  * Other side: native/src/addon/xdp_handle.cc. The program itself: native/xdp/answer.cc.
  */
@@ -14,16 +15,16 @@ import type { MemoryMaps } from "../memory.ts";
 import type { NativeAddon } from "../native.ts";
 import type { AskNetlink } from "./netlink.ts";
 
-/** Outcomes are counted by interface: for each so many words, in the order of its counters. */
+/** Words of outcome counters for each interface. */
 export const XDP_OUTCOMES = 16;
-/** Of all interfaces that there can be. */
+/** The same for the largest number of interfaces, 16. */
 export const XDP_OUTCOME_WORDS = 16 * XDP_OUTCOMES;
 /** Bytes of key and value, as native/src/xdp_maps.hh has them. */
 const ENTRY_SIZES = { doors: [32, 8], routes: [24, 48] } as const;
 
-/** What the program made of a frame. */
+/** The result of a test run on one frame. */
 export interface RunResult {
-  /** An answer, nothing, or the frame as it was, for the system. */
+  /** The program has answered, dropped the frame, or passed it unchanged to the network stack. */
   readonly action: "answer" | "drop" | "pass";
   /** Octets of the frame afterwards. */
   readonly size: number;
@@ -32,57 +33,66 @@ export interface RunResult {
 
 export interface RunOptions {
   readonly repeat?: number;
-  /** What the chance of this packet is made of. */
+  /** Seed for the random choices of this packet. */
   readonly chance?: number;
-  /** Lets the clock stand there; 0 lets it go. */
+  /** Freezes the clock at this time; 0 uses the real clock. */
   readonly clockMs?: number;
 }
 
 const ACTIONS = { 1: "drop", 2: "pass", 3: "answer" } as const;
 
 export interface XdpProgram {
-  /** Instructions that the verifier walked. */
+  /** Number of instructions that the BPF verifier processed. */
   readonly walked: number;
   /** Deletes the entry if there is no value. */
   changeEntry(map: "doors" | "routes", key: Uint8Array, value: Uint8Array | null): void;
   readonly askNetlink: AskNetlink;
   /** Whether an interface, a neighbour, a route or a rule has changed since the last call. */
   hasNetworkChanged(): boolean;
-  /** The descriptor of a new link, which the caller owns, or the name of the error. */
+  /** Returns the descriptor of a new link, which the caller owns, or the name of the error. */
   attach(interfaceIndex: number, mode: "native" | "generic"): number | string;
-  /** Takes the place of the program of a link. Null, or the name of the error. */
+  /**
+   * Replaces the program in an existing link with this one. Returns null, or the name of the error.
+   */
   enterLink(link: number): string | null;
-  /** Frees the interface of a link, whoever else has the link open. */
+  /** Detaches a link from its interface, even if other processes have it open. */
   detachLink(link: number): void;
-  /** It passes every query on after this time, or when this thread ends. */
+  /**
+   * Lets the program answer for `ms` more. After that, or when this thread ends, it passes every
+   * query to the sockets.
+   */
   renewLease(ms: number): void;
-  /** The lease outlasts this thread. Nobody may reuse memory of the table afterwards. */
+  /** Lets the lease outlast this thread. Table memory must not be reused afterwards. */
   leave(): void;
-  /** Adds what was counted since the last call to the block of a reader, and by interface. */
+  /**
+   * Adds the counts since the last call to a reader's counter block, and to the outcomes by
+   * interface.
+   */
   addCounters(counters: Float64Array, outcomes: Float64Array): void;
   /** Queries that the busiest processor has answered or passed since the last call. */
   takeBusiest(): number;
   /** Sets the time, for cookies; must be called regularly. */
   setTime(unixSecs: number): void;
-  /** Returns when every run that has begun is over. */
+  /** Blocks until all running invocations of the program have ended. */
   waitForRuns(): void;
   /** For tests and measurements: runs it on a frame, without any interface. */
   run(frame: Uint8Array, out: Uint8Array, options?: RunOptions): RunResult;
-  /** Steps of picker `wrr` for a plan row. */
+  /** Position of the weighted round robin (`wrr`) for a plan row. */
   cursor(row: number): number;
 }
 
 /**
- * Whether one run may begin while another is halfway on the same processor: they share its memory. `version`
- * is the text of `uname -v`. `flag` is /sys/kernel/realtime, which only patched kernels have.
+ * Detects a real-time kernel. There one run of the program can preempt another on the same
+ * processor, although they share memory. `version` is the output of `uname -v`. `flag` is the
+ * content of /sys/kernel/realtime, which only patched kernels have.
  */
 export function isRealTime(version: string, flag: string): boolean {
   return /\bPREEMPT[_ ]RT\b/.test(version) || flag.trim() === "1";
 }
 
 /**
- * Loads the program over these memories; takes a second or more. Gives why not, if it cannot. `worker` is
- * the number that an identity tells.
+ * Loads the program on these maps, which takes a second or more. Returns a message on failure.
+ * `worker` is the number that appears in the server's identity.
  */
 export function loadXdp(
   addon: NativeAddon,
@@ -91,19 +101,32 @@ export function loadXdp(
   answerSizeMax: number,
   worker = 0,
 ): XdpProgram | string {
-  // As the map is (native/src/addon/xdp_program.cc): an offset is bounded by one `and`.
-  const reach = 2 ** Math.ceil(Math.log2(tableOctets));
-  assert(reach <= XDP_TABLE_MIB.max * 1024 * 1024, "the system lets a program reach so far");
+  // The map's size is a power of two (native/src/addon/xdp_program.cc), so that one `and` bounds an
+  // offset.
+  const mapSize = 2 ** Math.ceil(Math.log2(tableOctets));
+  assert(mapSize <= XDP_TABLE_MIB.max * 1024 * 1024, "the system lets a program reach so far");
   assert(answerSizeMax >= UDP_PLAIN_SIZE_MAX, "512 octets may always be sent");
+
   const handle = new addon.Xdp();
   const { table, plans, control, settings, limits, overload } = maps;
   const refusal = handle.load(
-    ...([table, plans, control, settings, limits, overload, reach, answerSizeMax, worker] as const),
+    ...([
+      table,
+      plans,
+      control,
+      settings,
+      limits,
+      overload,
+      mapSize,
+      answerSizeMax,
+      worker,
+    ] as const),
   );
   if (refusal !== "") {
-    const last = handle.log().trim().split("\n").slice(-2).join("; ");
-    return last === "" ? refusal : `${refusal}: ${last}`;
+    const logTail = handle.log().trim().split("\n").slice(-2).join("; ");
+    return logTail === "" ? refusal : `${refusal}: ${logTail}`;
   }
+
   return {
     walked: Number(/processed (\d+) insns/.exec(handle.log())?.[1] ?? 0),
     changeEntry(map, key, value) {
@@ -116,8 +139,8 @@ export function loadXdp(
     askNetlink: (...request) => handle.askNetlink(...request),
     hasNetworkChanged: () => handle.hasNetworkChanged(),
     attach(interfaceIndex, mode) {
-      const given = handle.attach(interfaceIndex, mode === "native");
-      return given >= 0 ? given : getSystemErrorName(given);
+      const descriptor = handle.attach(interfaceIndex, mode === "native");
+      return descriptor >= 0 ? descriptor : getSystemErrorName(descriptor);
     },
     enterLink(link) {
       const error = handle.enterLink(link);

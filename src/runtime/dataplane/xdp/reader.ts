@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Represents the XDP program as a reader of the table. The program itself would need a locked
- * instruction for each packet to report its epoch. That is not necessary, because the system knows
- * when all runs have ended.
+ * Takes part in table publication on behalf of the XDP program, and renews its clock, lease,
+ * counters and interfaces. Every reader of the table reports the epoch (version) that it uses, so
+ * that older memory can be freed. The program would need a locked instruction per packet for that,
+ * so this thread reports for it, after Linux has confirmed that all its runs have ended:
  *
  *        e = epoch
  *        wait until every run that had begun is over
@@ -29,23 +30,23 @@ import { LinkSet } from "./links.ts";
 import type { XdpProgram } from "./program.ts";
 
 const EPOCH = CONTROL_BLOCK_EPOCH >> 2;
-/** How old counters and the time may be. Milliseconds. */
+/** The interval at which counters and the program's clock are updated. */
 const POLL_MS = 250;
-/** How long the program answers without a server, and so without failover. Milliseconds. */
+/** How long the program goes on answering without a server, and so without failover. */
 const LEASE_MS = 9000;
 
 export interface XdpSettings extends DoorSettings {
-  /** What became of queries, by interface. */
+  /** Counts of queries by outcome, for each interface. */
   readonly outcomes: Float64Array;
   readonly overload: Uint32Array;
   readonly links: readonly XdpLink[];
 }
 
 export interface XdpReader {
-  /** Both at the start. */
+  /** `status` and `links` are those at the start. Later ones are passed to `onChange`. */
   readonly status: XdpStatus;
   readonly links: readonly XdpLink[];
-  /** The sockets have other addresses now. */
+  /** Sets the listen addresses after a change. */
   setAddresses(listen: readonly BoundAddress[]): void;
   /** Tries each interface once more. */
   retry(): void;
@@ -53,7 +54,7 @@ export interface XdpReader {
   close(): Promise<void>;
 }
 
-/** Puts the program to its interfaces, and follows the table until it is closed. */
+/** Attaches the program to its interfaces, and follows the table's epochs until it is closed. */
 export function startXdpReader(
   program: XdpProgram,
   control: Int32Array,
@@ -65,45 +66,49 @@ export function startXdpReader(
   const { interfaces: names, mode, outcomes } = settings;
   const linkSet = new LinkSet(program, mode, settings.links);
   const keeper = new InterfaceKeeper(program, settings, linkSet);
-  const keepInterfaces = (): XdpStatus => ({
+  const updateInterfaces = (): XdpStatus => ({
     mode,
     refusal: null,
     interfaces: keeper.update(),
     outcomes,
   });
-  const keepBudget = createBudgetKeeper(settings.overload, {
+  const updateBudget = createBudgetKeeper(settings.overload, {
     takeBusiest: program.takeBusiest,
     lost: () => lostFrames(names),
     dropped: () => counters[COUNTER_DROPPED_LATE]!,
     now: () => performance.now(),
   });
-  keepBudget();
-  let seen = currentEpoch(control);
-  observeEpoch(control, reader, seen);
+  updateBudget();
+
+  let observedEpoch = currentEpoch(control);
+  observeEpoch(control, reader, observedEpoch);
   program.setTime(Date.now() / 1000);
   program.renewLease(LEASE_MS);
-  let status = keepInterfaces();
+  let status = updateInterfaces();
   let links = linkSet.list();
 
   let isOpen = true;
   const follow = async (): Promise<void> => {
     while (isOpen) {
-      await changed(control, seen);
+      await waitForEpochChange(control, observedEpoch);
       const epoch = currentEpoch(control);
-      if (epoch !== seen) program.waitForRuns();
+      if (epoch !== observedEpoch) program.waitForRuns();
+
       program.setTime(Date.now() / 1000);
       program.renewLease(LEASE_MS);
       program.addCounters(counters, settings.outcomes);
-      if (epoch !== seen) observeEpoch(control, reader, epoch);
-      seen = epoch;
-      keepBudget();
+      if (epoch !== observedEpoch) observeEpoch(control, reader, epoch);
+      observedEpoch = epoch;
+      updateBudget();
+
       if (!isOpen) continue;
       const before = [status.interfaces, links];
-      status = keepInterfaces();
+      status = updateInterfaces();
       links = linkSet.list();
       if (!isDeepStrictEqual([status.interfaces, links], before)) onChange(status, links);
     }
   };
+
   const following = follow();
   return {
     status,
@@ -119,7 +124,7 @@ export function startXdpReader(
   };
 }
 
-/** Until there is another epoch than `seen`, or it is time to look. */
-async function changed(control: Int32Array, seen: number): Promise<void> {
-  await Atomics.waitAsync(control, EPOCH, encodeEpoch(seen), POLL_MS).value;
+/** Waits for an epoch other than `observedEpoch`, for at most POLL_MS. */
+async function waitForEpochChange(control: Int32Array, observedEpoch: number): Promise<void> {
+  await Atomics.waitAsync(control, EPOCH, encodeEpoch(observedEpoch), POLL_MS).value;
 }

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Makes one table of the rules and routes of the machine: the next hops that Linux would give an
- * answer from one address. The result can only change at a prefix that a route, a rule or a
- * neighbour names, so each of those is looked up once.
+ * Flattens the machine's routing rules and routes into one table for the XDP program: for each
+ * destination, the next hops that Linux would choose for an answer from a given source address. The
+ * result can change only at a prefix that a route, a rule or a neighbour names, so each of those is
+ * looked up once.
  */
 import { type Network, type NextHop, type Route, RT_TABLE, type Rule } from "./network.ts";
 import { type Prefix, PrefixTable, prefixFamily, prefixLength } from "./prefix.ts";
 
-/** Sources with the same text have the same next hops. */
+/**
+ * Returns the narrowest source prefix of any rule or route that contains `source`. Sources with the
+ * same result have the same next hops.
+ */
 export function classifySource({ rules, routes }: Network, source: Prefix): string {
   let narrowest = `${prefixFamily(source)}`;
   for (const { from } of [...rules, ...routes]) {
@@ -16,7 +20,10 @@ export function classifySource({ rules, routes }: Network, source: Prefix): stri
   return narrowest;
 }
 
-/** A destination without next hops cannot be reached, or its route cannot be known. */
+/**
+ * Returns the next hops by destination. An empty list means that it is unreachable, or that its
+ * route cannot be determined.
+ */
 export function listNextHops(network: Network, source: Prefix): Map<Prefix, readonly NextHop[]> {
   const family = `${prefixFamily(source)}`;
   const routes = network.routes.filter(({ from }) => source.startsWith(from));
@@ -43,8 +50,9 @@ export function listNextHops(network: Network, source: Prefix): Map<Prefix, read
 }
 
 /**
- * With `fwmark 1 lookup 100` before the main table, only hops that both tables have are safe. Uncertain
- * rules that reject a packet or keep it on the machine, as VPNs and proxies add them, are ignored: if
+ * Follows the rules as Linux does. A rule is uncertain if it depends on more than addresses: with
+ * `fwmark 1 lookup 100` before the main table, only hops in both tables are safe. Uncertain rules
+ * that reject a packet or keep it on the machine, as VPNs and proxies add them, are ignored: if
  * they applied, the sockets could not answer either.
  */
 function findNextHops(
@@ -52,7 +60,7 @@ function findNextHops(
   tables: ReadonlyMap<number, PrefixTable<Route>>,
   destination: Prefix,
 ): readonly NextHop[] {
-  const possible: Route[] = [];
+  const uncertainRoutes: Route[] = [];
 
   for (const { to, table, suppressedLength, isCertain } of rules) {
     if (!destination.startsWith(to)) continue;
@@ -64,8 +72,9 @@ function findNextHops(
     const route = tables.get(table)?.find(destination);
     if (route === undefined || route.kind === "throw") continue;
     if (route.kind === "unicast" && prefixLength(route.to) <= suppressedLength) continue;
-    if (isCertain) return route.hops.filter((hop) => possible.every((other) => hasHop(other, hop)));
-    if (route.kind === "unicast") possible.push(route);
+    if (isCertain)
+      return route.hops.filter((hop) => uncertainRoutes.every((other) => hasHop(other, hop)));
+    if (route.kind === "unicast") uncertainRoutes.push(route);
   }
   return [];
 }
