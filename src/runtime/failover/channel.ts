@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The channel between the control thread and the failover thread.
+ * Defines the messages between the control thread and the failover thread, which computes health
+ * and plans, and lets the control thread wait for them synchronously.
  *
- * Only the control thread ever waits, and it does so without returning to its event loop. So a
- * publication stays one turn, and after a drain the next line of code sees it in force.
+ * Only the control thread ever waits, and it blocks without returning to its event loop. So a
+ * publication stays within one turn, and the code that follows a drain sees it in force.
  */
 
 import { receiveMessageOnPort } from "node:worker_threads";
@@ -31,6 +32,7 @@ export type Request =
   /** Answered with `done`, after which the thread writes nothing. */
   | { readonly kind: "release" };
 
+/** The state from which the failover thread takes over. */
 export interface Handover {
   readonly kind: "handover";
   readonly node: Membership;
@@ -46,11 +48,11 @@ export type News =
   | { readonly kind: "stepped"; readonly event: SteeringEvent }
   | { readonly kind: "probed"; readonly report: ProberReport; readonly now: number }
   | { readonly kind: "written"; readonly words: number; readonly unsaved: Unsaved }
-  /** The requested step has this place among the events. */
+  /** The requested step has begun. This message marks its position in the order of events. */
   | { readonly kind: "begun" }
   | { readonly kind: "done" };
 
-/** Words of `signal`. */
+/** Indices in `signal`, the shared words on which the control thread waits. */
 const SENT = 0;
 const ENDED = 1;
 
@@ -61,7 +63,7 @@ export function sendNews({ port, signal }: FailoverChannel, news: News): void {
   wake(signal);
 }
 
-/** For the main thread, when the failover thread has ended. */
+/** Wakes a waiting control thread. The main thread calls it when the failover thread has ended. */
 export function signalEnd(signal: Int32Array): void {
   Atomics.store(signal, ENDED, 1);
   wake(signal);

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Exchanges health with the thread of the cluster, so that no other work stands between the servers. */
+/**
+ * Exchanges the health of endpoints with the cluster thread directly, so that no other work delays
+ * it. A voting server reports its own probe results (its vantage). Every server reports the
+ * statuses and loads that it acts on (its beliefs), which followers take over.
+ */
 
 import { sameValue } from "../../base/common/same-value.ts";
 import type { NodeConfig } from "../../state/config/node.ts";
@@ -16,23 +20,32 @@ import type { BeliefsReport, ClusterHealth, ClusterReport } from "../threads/mes
 
 export type Membership = Pick<NodeConfig, "name" | "cluster">;
 
-/** Loads change all the time, so they are reported with every fourth tick. Statuses go at once. */
+/**
+ * Loads change all the time, so they are reported on every fourth tick. Statuses are reported at
+ * once.
+ */
 const LOAD_TICKS = 4;
 
-/** `votes`: it judges together with the other servers. `follows`: it takes their verdicts. */
+/**
+ * `votes`: the server decides on health together with the others. `follows`: it takes over their
+ * verdicts.
+ */
 export function healthRole({ cluster }: Membership): "alone" | "votes" | "follows" {
   if (cluster?.verdicts !== "majority") return "alone";
   return "follow" in cluster ? "follows" : "votes";
 }
 
-const speaking = ({ cluster }: Membership) =>
+const pickSpeaksFor = ({ cluster }: Membership) =>
   cluster && "speaksFor" in cluster ? { speaksFor: cluster.speaksFor } : {};
 
-/** Null if it does not concern this server. */
+/**
+ * Converts health from the cluster to a steering event; null if it does not concern this server's
+ * role.
+ */
 export function eventOf(node: Membership, news: ClusterHealth, now: number): SteeringEvent | null {
   const role = healthRole(node);
   if (news.kind === "vantages") {
-    const vantages = news.vantages && { ...news.vantages, name: node.name, ...speaking(node) };
+    const vantages = news.vantages && { ...news.vantages, name: node.name, ...pickSpeaksFor(node) };
     return role === "votes" ? { kind: "vantages", now, vantages } : null;
   }
   const { kind, unixMs, ...followed } = news;
@@ -40,30 +53,36 @@ export function eventOf(node: Membership, news: ClusterHealth, now: number): Ste
   return role === "follows" ? { kind, now, followed: { ...followed, at } } : null;
 }
 
-/** Gives the function to call after each tick. It posts what has changed. */
+/**
+ * Returns a function to call after each tick, which posts the vantage and the beliefs if they have
+ * changed.
+ */
 export function createHealthReporter(
   node: Membership,
   core: SteeringCore,
   post: (report: ClusterReport) => void,
 ): () => void {
   if (!node.cluster) return () => {};
+
   const reportBeliefs = createBeliefReporter(core, post);
-  const describeOwn = describeWhenChanged(reportOf);
-  let last: VantageReport | null = null;
+  const describeVantage = describeWhenChanged(reportOf);
+  let lastReport: VantageReport | null = null;
+
   return () => {
     reportBeliefs();
     if (healthRole(node) !== "votes") return;
+
     const { probes: latencies } = core.measured;
-    const own = describeOwn(targetList(core.probed), core.tracks);
-    const report = { ...own, ...(latencies ? { latencies } : {}), ...speaking(node) };
-    if (!sameValue(report, last)) post({ kind: "vantage", report });
-    last = report;
+    const vantage = describeVantage(targetList(core.probed), core.tracks);
+    const report = { ...vantage, ...(latencies ? { latencies } : {}), ...pickSpeaksFor(node) };
+    if (!sameValue(report, lastReport)) post({ kind: "vantage", report });
+    lastReport = report;
   };
 }
 
 type Describer<T> = (list: TargetList, tracks: ReadonlyMap<string, Track>) => T;
 
-/** Keeps the result while outcomes only confirm the tracks. */
+/** Caches the result of `describe` until the targets or their health tracks change. */
 function describeWhenChanged<T>(describe: Describer<T>): Describer<T> {
   const changes = new TrackChanges();
   let last: { readonly list: TargetList; readonly result: T } | undefined;
@@ -74,14 +93,18 @@ function describeWhenChanged<T>(describe: Describer<T>): Describer<T> {
   };
 }
 
-/** For followers. A follower reports what it has taken over, to start from there again. */
+/**
+ * Returns a function that posts this server's beliefs for followers. A follower reports those it
+ * has taken over, so that it can start from them again.
+ */
 export function createBeliefReporter(
   core: SteeringCore,
   post: (report: ClusterReport) => void,
 ): () => void {
-  let last: BeliefsReport | null = null;
+  let lastReport: BeliefsReport | null = null;
   let ticks = 0;
   const describeBelieved = describeWhenChanged(statusesOf);
+
   return () => {
     const { probed, loadTable, vantages, agreed, following } = core;
     const list = targetList(probed);
@@ -89,23 +112,26 @@ export function createBeliefReporter(
     const revision = following?.taken?.revision ?? 0;
     const doubted = following?.doubted.size ?? 0;
     const regions = vantages === null ? undefined : regionsOf(list, core.places, agreed);
-    // A server that follows has them from the others.
+    // A follower gets latencies from the other servers, and reports none.
     const latencies = following === null ? packLatencies(allProbeLatencies(core)) : undefined;
     const { digest } = list;
+
     ticks += 1;
     const isSame =
-      last?.beliefs.digest === digest &&
-      last.beliefs.statuses === statuses &&
-      sameValue(last.beliefs.regions, regions) &&
-      sameValue(last.beliefs.latencies, latencies) &&
-      last.revision === revision &&
-      last.doubted === doubted;
+      lastReport?.beliefs.digest === digest &&
+      lastReport.beliefs.statuses === statuses &&
+      sameValue(lastReport.beliefs.regions, regions) &&
+      sameValue(lastReport.beliefs.latencies, latencies) &&
+      lastReport.revision === revision &&
+      lastReport.doubted === doubted;
     if (isSame && ticks % LOAD_TICKS !== 0) return;
+
     const { plan, facts, draining } = loadTable;
     const loads = following === null ? packLoads(plan.endpoints.keys(), facts, draining) : null;
-    if (isSame && loads === null && last?.beliefs.loads === null) return;
+    if (isSame && loads === null && lastReport?.beliefs.loads === null) return;
+
     const measured = { ...(regions && { regions }), ...(latencies && { latencies }) };
-    last = { revision, doubted, beliefs: { digest, statuses, loads, ...measured } };
-    post({ kind: "beliefs", ...last });
+    lastReport = { revision, doubted, beliefs: { digest, statuses, loads, ...measured } };
+    post({ kind: "beliefs", ...lastReport });
   };
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The control thread's link to the failover thread. The control thread computes health and plans
- * itself until that thread has started, and again if it dies.
+ * Lets the control thread apply steering events (probe results, drains, new configuration) without
+ * regard to which thread writes the plans. The control thread computes health and plans itself
+ * until the failover thread has started, and again if that dies. In between it sends events to that
+ * thread, and keeps a copy of its state, the core.
  *
  * Invariants
  *   one-writer  Plans are written by the failover thread from the handover until it is released or has ended.
@@ -39,10 +41,11 @@ export interface Failover {
   isHandedOver(): boolean;
   /** The failover thread was requested, and has not started yet. */
   isAwaited(): boolean;
-  /** How long that thread has had no event; 0 without one. Milliseconds. */
+  /** How long that thread has reported no event; 0 if there is no such thread. */
   silentMs(): number;
   handOver(channel: FailoverChannel): void;
   setProber(port: MessagePort): void;
+  /** Accepts health from the other servers of the cluster. */
   take(news: ClusterHealth): void;
   /** Releases the failover thread, and ends the prober. */
   close(): void;
@@ -97,7 +100,7 @@ export function createFailover(options: FailoverOptions): Failover {
       else if (link.channel === null) link.runner.setProber(port);
       else passProber(link.channel, port);
     },
-    take: (news) => take(link, news),
+    take: (news) => acceptClusterHealth(link, news),
     close() {
       link.isClosed = true;
       if (link.channel !== null) {
@@ -113,16 +116,16 @@ export function createFailover(options: FailoverOptions): Failover {
   };
 }
 
-function openRunner(options: FailoverOptions, link: () => Link): Runner {
+function openRunner(options: FailoverOptions, getLink: () => Link): Runner {
   const onProbes = (report: ProberReport): void => {
     options.onProbes(report);
     const event = eventOfReport(report, options.now());
-    if (event !== null) options.onNotes(steer(link(), event));
+    if (event !== null) options.onNotes(steer(getLink(), event));
   };
   return createRunner({ ...options, onProbes });
 }
 
-function take(link: Link, news: ClusterHealth): void {
+function acceptClusterHealth(link: Link, news: ClusterHealth): void {
   const { node, now, onNotes } = link.options;
   if (link.channel !== null) {
     link.clusterNews.set(news.kind, news);
@@ -135,7 +138,7 @@ function take(link: Link, news: ClusterHealth): void {
 function steer(link: Link, event: SteeringEvent, layout?: PlanLayout): readonly NoteEffect[] {
   const { channel } = link;
   const notes =
-    channel === null ? link.runner.step(event, layout) : stepInThread(link, event, layout);
+    channel === null ? link.runner.step(event, layout) : stepInFailoverThread(link, event, layout);
   const { core, post } = link.options;
 
   const hasTargets = core.probed.size + core.loadTable.plan.targets.size > 0;
@@ -147,19 +150,19 @@ function steer(link: Link, event: SteeringEvent, layout?: PlanLayout): readonly 
 }
 
 /** Sends the event to the failover thread. If that has died, this thread takes over. */
-function stepInThread(
+function stepInFailoverThread(
   link: Link,
   event: SteeringEvent,
   layout?: PlanLayout,
 ): readonly NoteEffect[] {
   const { channel, options } = link;
-  const sent =
+  const sentEvent =
     event.kind === "wanted"
       ? { ...event, state: packRules(event.state, options.core.desired) }
       : event;
   channel!.port.postMessage({
     kind: "step",
-    event: sent,
+    event: sentEvent,
     layout: layout && omitTally(layout),
   } satisfies Request);
   if (!replayUntil(link, "begun")) {
@@ -178,12 +181,12 @@ function stepInThread(
 function replayUntil(link: Link, kind: News["kind"]): boolean {
   for (let news = awaitNews(link.channel!); news !== null; news = awaitNews(link.channel!)) {
     if (news.kind === kind) return true;
-    onNews(link, news);
+    handleNews(link, news);
   }
   return false;
 }
 
-function onNews(link: Link, news: News): void {
+function handleNews(link: Link, news: News): void {
   const { writer, onProbes, onWritten } = link.options;
   if (news.kind === "stepped") replay(link, news.event);
   else if (news.kind === "probed") {
@@ -199,6 +202,10 @@ function onNews(link: Link, news: News): void {
   }
 }
 
+/**
+ * Applies an event to this thread's copy of the core. It keeps the notes, and drops the other
+ * effects.
+ */
 function replay(link: Link, event: SteeringEvent): void {
   link.latest = event.now;
   for (const effect of stepSteering(link.options.core, event)) {
@@ -229,7 +236,7 @@ function handOver(link: Link, channel: FailoverChannel): void {
   const prober = link.runner.releaseProber();
   if (prober !== null) passProber(channel, prober);
   channel.port.on("message", (news: News) => {
-    onNews(link, news);
+    handleNews(link, news);
     onNotes(link.notes.splice(0));
   });
   channel.port.on("close", () => {
@@ -239,9 +246,9 @@ function handOver(link: Link, channel: FailoverChannel): void {
   });
 }
 
-function passProber({ port: to }: FailoverChannel, port: MessagePort): void {
+function passProber({ port: failoverPort }: FailoverChannel, port: MessagePort): void {
   try {
-    to.postMessage({ kind: "prober", port } satisfies Request, [port]);
+    failoverPort.postMessage({ kind: "prober", port } satisfies Request, [port]);
   } catch {
     // The prober has ended, and its port is closed. Its successor gets a new port.
   }
@@ -255,9 +262,11 @@ function takeBack(link: Link): void {
   writer.written.clear();
   writer.unsaved.isAll = true;
 
-  const news = [...link.clusterNews.values()].flatMap((sent) => eventOf(node, sent, now()) ?? []);
+  const healthEvents = [...link.clusterNews.values()].flatMap(
+    (health) => eventOf(node, health, now()) ?? [],
+  );
   link.clusterNews.clear();
-  for (const event of [...news, { kind: "tick", now: now() } as const]) replay(link, event);
+  for (const event of [...healthEvents, { kind: "tick", now: now() } as const]) replay(link, event);
   if (probedHere(core).length > 0) post({ kind: "probes" });
   if (core.policies.size === 0) return;
   putPlans(writer, writer.layout, plansOf(core));

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs health and plans: steps their core, sends the targets to the prober and writes the plans. */
+/**
+ * Applies events to the steering core (the state machine of health and plans) and carries out the
+ * effects: it sends targets to the prober and writes plans. It runs in the failover thread, or in
+ * the control thread while there is none.
+ */
 
 import type { MessagePort } from "node:worker_threads";
 import type { ProberReport, ProbeTarget } from "../../steering/health/types.ts";
@@ -14,7 +18,7 @@ import { type PlanWriter, putPlans, writePlans } from "../dataplane/plan-writer.
 import type { HealthReport } from "../threads/messages.ts";
 import { createHealthReporter, type Membership } from "./cluster-health.ts";
 
-/** From one tick to the next, and so the longest that a verdict waits for its plan. Milliseconds. */
+/** The interval between ticks, and so the longest that a health verdict waits for its plan. */
 export const TICK_MS = 250;
 
 export interface Runner {
@@ -22,7 +26,7 @@ export interface Runner {
   step(event: SteeringEvent, layout?: PlanLayout): readonly NoteEffect[];
   /** Takes the channel to a prober, and sends it the targets. */
   setProber(port: MessagePort): void;
-  /** Stops listening to the prober, and gives its channel; null if there is none. */
+  /** Stops listening to the prober, and returns its port; null if there is none. */
   releaseProber(): MessagePort | null;
 }
 
@@ -41,15 +45,18 @@ export function createRunner(options: RunnerOptions): Runner {
   const { core, writer, post, onProbes, onWritten } = options;
   const reportHealth = createHealthReporter(options.node, core, post);
   let prober: MessagePort | null = null;
+
   const sendTargets = (targets: readonly ProbeTarget[]): void => {
     if (targets.length > 0) post({ kind: "probes" });
     prober?.postMessage({ kind: "targets", targets });
   };
+
   const releaseProber = (): MessagePort | null => {
     const port = prober?.off("message", onProbes) ?? null;
     prober = null;
     return port;
   };
+
   return {
     step(event, layout) {
       const effects = stepSteering(core, event);
@@ -60,6 +67,7 @@ export function createRunner(options: RunnerOptions): Runner {
         else if (effect.kind === "write-plans")
           onWritten(writePlans(writer, effect.groups, effect.rows));
       }
+
       if (event.kind === "tick") reportHealth();
       return effects.filter((effect) => effect.kind === "note");
     },
@@ -73,7 +81,7 @@ export function createRunner(options: RunnerOptions): Runner {
   };
 }
 
-/** Null for a report that the core does not need. */
+/** Converts a report of the prober to an event; null if the core does not need it. */
 export function eventOfReport(report: ProberReport, now: number): SteeringEvent | null {
   if (report.kind === "loads") return { kind: "load-reported", now, readings: report.readings };
   return report.kind === "outcomes"

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A configuration on its way to the failover thread. A resource that this thread has already is sent as its
- * index there. That saves the copy, and keeps the object, by which all that was computed from it is found.
+ * Packs a new configuration for the failover thread, and unpacks it there. A resource that this
+ * thread already has is sent as its index in the previous configuration. That saves a copy, and
+ * preserves the object's identity, on which cached results depend.
  */
 
 import { alignRows } from "../../base/common/sorted-list.ts";
@@ -14,28 +15,29 @@ type Part = (typeof RULE_PARTS)[number];
 
 export type SentRules = Omit<DesiredState, Part> & Record<Part, readonly (object | number)[]>;
 
-export function packRules(state: DesiredState, before: DesiredState): SentRules {
+export function packRules(state: DesiredState, previous: DesiredState): SentRules {
   const sent: SentRules = { loads: [], ...steeringRules(state) };
   for (const part of RULE_PARTS) {
     const list: readonly { readonly id: string }[] = state[part] ?? [];
-    const places = alignRows(before[part] ?? [], list, ({ id }) => id);
-    sent[part] = list.map((resource, i) => (places[i]! < 0 ? resource : places[i]!));
+    const oldIndexes = alignRows(previous[part] ?? [], list, ({ id }) => id);
+    sent[part] = list.map((resource, i) => (oldIndexes[i]! < 0 ? resource : oldIndexes[i]!));
   }
   return sent;
 }
 
-export function unpackRules(sent: SentRules, before: DesiredState): DesiredState {
+export function unpackRules(sent: SentRules, previous: DesiredState): DesiredState {
   const state = { ...sent };
   for (const part of RULE_PARTS) {
-    const [list, old = []] = [sent[part], before[part]];
-    const isSame = list.length === old.length && list.every((entry, i) => entry === i);
+    const [list, oldList = []] = [sent[part], previous[part]];
+    const isSame = list.length === oldList.length && list.every((entry, i) => entry === i);
     state[part] = isSame
-      ? old
-      : list.map((entry) => (typeof entry === "number" ? old[entry]! : entry));
+      ? oldList
+      : list.map((entry) => (typeof entry === "number" ? oldList[entry]! : entry));
   }
+
   const { pools, ...others } = state as DesiredState;
   return {
     ...others,
-    pools: pools.map((pool) => reusePool(pool, resourceOf(before.pools, pool.id))),
+    pools: pools.map((pool) => reusePool(pool, resourceOf(previous.pools, pool.id))),
   };
 }

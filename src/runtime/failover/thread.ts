@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The work of the failover thread, from a handover to its release. */
+/**
+ * Runs one session of the failover thread: from the control thread's handover until its release,
+ * this thread takes probe results, ticks and health from the cluster, and writes the plans. It
+ * reports each event to the control thread, which replays it on a copy (link.ts).
+ */
 
 import type { MessagePort } from "node:worker_threads";
 import { nowMs } from "../../base/system/clock.ts";
@@ -21,6 +25,7 @@ import { createRunner, eventOfReport, notBefore, TICK_MS } from "./runner.ts";
 import { unpackRules } from "./sent-rules.ts";
 
 export interface Session {
+  /** Accepts health from the other servers of the cluster. */
   take(news: ClusterHealth): void;
   /** For a prober that has started during the session: it must not wait for the control thread. */
   setProber(port: MessagePort): void;
@@ -33,11 +38,12 @@ export function openSession(
   channel: FailoverChannel,
   post: (report: HealthReport) => void,
 ): Session {
-  let running: Running | null = null;
+  let running: ActiveSession | null = null;
   /** Messages of the cluster that arrived before the handover. */
-  const early: ClusterHealth[] = [];
+  const earlyHealth: ClusterHealth[] = [];
   /** This port comes from the main thread, so it is newer than any that the control thread may still pass on. */
   let prober: MessagePort | null = null;
+
   const end = (): KnownHealth | null => {
     const known = running?.stop() ?? null;
     prober?.close();
@@ -48,8 +54,8 @@ export function openSession(
 
   function onRequest(request: Request): void {
     if (request.kind === "handover") {
-      running = run(channel, request, post);
-      for (const news of early.splice(0)) running.take(news);
+      running = startSteering(channel, request, post);
+      for (const news of earlyHealth.splice(0)) running.take(news);
       if (prober !== null) running.setProber(prober);
     } else if (request.kind === "release") {
       end();
@@ -64,10 +70,11 @@ export function openSession(
   channel.port.once("close", () => {
     isOpen = false;
   });
+
   return {
     take(news) {
       if (running !== null) running.take(news);
-      else if (isOpen) early.push(news);
+      else if (isOpen) earlyHealth.push(news);
     },
     setProber(port) {
       prober = port;
@@ -77,25 +84,28 @@ export function openSession(
   };
 }
 
-interface Running {
+interface ActiveSession {
   step(request: Extract<Request, { readonly kind: "step" }>): void;
   setProber(port: MessagePort): void;
   take(news: ClusterHealth): void;
   stop(): KnownHealth;
 }
 
-function run(
+function startSteering(
   channel: FailoverChannel,
   { node, core, layout, words: memory }: Handover,
   post: (report: HealthReport) => void,
-): Running {
+): ActiveSession {
   const unsaved = createUnsaved(false);
   const writer: PlanWriter = { plans: { words: memory }, layout, written: new Map(), unsaved };
-  let latest = Number.NEGATIVE_INFINITY;
+  // The time of the last event.
+  let latestEventAt = Number.NEGATIVE_INFINITY;
+
   const sendWritten = (words: number): void => {
     sendNews(channel, { kind: "written", words, unsaved: writer.unsaved });
     writer.unsaved = createUnsaved(false);
   };
+
   const runner = createRunner({
     node,
     core,
@@ -103,21 +113,22 @@ function run(
     post,
     onWritten: sendWritten,
     onProbes(report) {
-      latest = nowMs();
-      const event = eventOfReport(report, latest);
+      latestEventAt = nowMs();
+      const event = eventOfReport(report, latestEventAt);
       if (event !== null) runner.step(event);
-      sendNews(channel, { kind: "probed", report, now: latest });
+      sendNews(channel, { kind: "probed", report, now: latestEventAt });
     },
   });
 
   // The control thread is informed after the step, so that the API is never ahead of the answers.
-  const stepOwn = (event: SteeringEvent | null): void => {
+  const stepAndReport = (event: SteeringEvent | null): void => {
     if (event === null) return;
-    latest = event.now;
+    latestEventAt = event.now;
     runner.step(event);
     sendNews(channel, { kind: "stepped", event });
   };
-  const timer = setInterval(() => stepOwn({ kind: "tick", now: nowMs() }), TICK_MS);
+  const timer = setInterval(() => stepAndReport({ kind: "tick", now: nowMs() }), TICK_MS);
+
   return {
     setProber: runner.setProber,
     step(request) {
@@ -125,17 +136,19 @@ function run(
       const sent = request.event;
       const event = notBefore(
         sent.kind === "wanted" ? { ...sent, state: unpackRules(sent.state, core.desired) } : sent,
-        latest,
+        latestEventAt,
       );
-      latest = event.now;
+
+      latestEventAt = event.now;
       runner.step(event, request.layout);
       if (request.layout !== undefined) sendWritten(0);
       sendNews(channel, { kind: "done" });
     },
-    take: (news) => stepOwn(eventOf(node, news, nowMs())),
+    take: (news) => stepAndReport(eventOf(node, news, nowMs())),
     stop() {
       clearInterval(timer);
       runner.releaseProber()?.close();
+
       const now = nowMs();
       const recalled = { learned: learnedBy(core, now), ageMs: 0 };
       return { earlier: targetsToRemember(core, now), recalled, delays: served(core).delays };
