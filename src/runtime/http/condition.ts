@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * ETag and If-Match (RFC 9110 §8.8.3, §13.1.1): if two clients change the same version, the second
- * one gets an error and must read again.
+ * Handles conditional API requests with ETag and If-Match (RFC 9110 §8.8.3, §13.1.1). If two
+ * clients change the same version of a resource, the second one gets an error and must read it
+ * again.
  *
  * Invariant
  *   C1  Between the comparison and the end of a change, no other conditional request changes the
@@ -13,7 +14,7 @@ import type { RouteRequest, RouteRow } from "./route.ts";
 import { createTurns } from "./turns.ts";
 import type { ControlView } from "./view.ts";
 
-const inTurn = createTurns();
+const runExclusively = createTurns();
 type TagOf = Exclude<RouteRow["tagOf"], "own" | undefined>;
 
 /** The ETag of a document that is small and changes as a whole. */
@@ -22,6 +23,7 @@ export function digestTag(document: unknown): string {
   return `"${hash.digest("hex").slice(0, 16)}"`;
 }
 
+/** Runs the handler of a route, after checking If-Match and If-None-Match. */
 export function handleIf(
   row: RouteRow,
   view: ControlView,
@@ -34,8 +36,10 @@ export function handleIf(
       return fieldReply("If-None-Match", "If-None-Match must be *.");
     }
   }
-  const isPlain = tagOf === undefined && (method === "GET" || request.ifMatch === undefined);
-  if (tagOf === "own" || isPlain) return row.handle(view, request);
+
+  const isUnconditional =
+    tagOf === undefined && (method === "GET" || request.ifMatch === undefined);
+  if (tagOf === "own" || isUnconditional) return row.handle(view, request);
   return handleTagged({ ...row, tagOf }, view, request);
 }
 
@@ -46,31 +50,37 @@ async function handleTagged(
 ): Promise<Reply> {
   const { method, path } = row;
   const { ifMatch, params } = request;
+
   const handle = async (): Promise<Reply> => {
     const reply = await row.handle(view, request);
     // A change without a condition needs no ETag in its reply.
-    const isWanted = reply.status < 300 && (method === "GET" || ifMatch !== undefined);
-    const tag = isWanted ? tagOf?.(view, request) : null;
+    const needsTag = reply.status < 300 && (method === "GET" || ifMatch !== undefined);
+    const tag = needsTag ? tagOf?.(view, request) : null;
     return tag ? { ...reply, headers: { etag: tag, ...reply.headers } } : reply;
   };
+
   if (method === "GET" || ifMatch === undefined || ifMatch.trim() === "*") return handle();
-  const wanted = tagsIn(ifMatch);
-  if (wanted === null) {
+  const expectedTags = tagsIn(ifMatch);
+  if (expectedTags === null) {
     return fieldReply("If-Match", 'If-Match must be an ETag, such as "7", or *.');
   }
   if (tagOf === undefined)
     return problemReply(412, "This path has no ETag, so it does not support If-Match.");
-  // What is done to a thing has the last part of its path.
-  const thing = `${path.slice(0, path.lastIndexOf("/"))} ${JSON.stringify(params)}`;
-  return inTurn(thing, async () => {
+
+  // The last segment of the path names the action, so the rest identifies the resource.
+  const resource = `${path.slice(0, path.lastIndexOf("/"))} ${JSON.stringify(params)}`;
+  return runExclusively(resource, async () => {
     const tag = tagOf(view, request);
-    if (tag !== null && wanted.includes(tag)) return handle();
-    const now = tag === null ? "it does not exist" : `its ETag is ${tag}`;
-    return problemReply(412, `The resource has changed since you read it: ${now} now.`);
+    if (tag !== null && expectedTags.includes(tag)) return handle();
+    const currentState = tag === null ? "it does not exist" : `its ETag is ${tag}`;
+    return problemReply(412, `The resource has changed since you read it: ${currentState} now.`);
   });
 }
 
-/** Null for anything else than a list of ETags. A weak one is among them and matches nothing. */
+/**
+ * Returns null unless the header is a list of ETags. Weak ETags are returned too, but match
+ * nothing.
+ */
 export function tagsIn(ifMatch: string): readonly string[] | null {
   const tags = ifMatch.match(/(?:W\/)?"[^"]*"/g) ?? [];
   return tags.length > 0 && /^[\s,]*$/.test(ifMatch.replaceAll(/(?:W\/)?"[^"]*"/g, ""))

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Completes the replies of release 0.1.0, which lack members that are required now. Between the
- * installation of a version and the restart, the new command line asks the old server.
+ * Adds the members that replies of release 0.1.0 lack and later schemas require. This is needed
+ * between an installation and the restart, when the new command line talks to the old server.
  */
 
 /** That release had no forced states. */
@@ -11,18 +11,18 @@ export function completeStatus(status: unknown): unknown {
 
 export function completeEndpoints(list: unknown): unknown {
   return Array.isArray(list)
-    ? list.map((one) => (isObject(one) ? completeEndpoint(one) : one))
+    ? list.map((entry) => (isObject(entry) ? completeEndpoint(entry) : entry))
     : list;
 }
 
-function completeEndpoint(one: Readonly<Record<string, unknown>>): unknown {
-  const { endpoint, status, addresses } = one;
-  if ("probed" in one || !Array.isArray(addresses)) return one;
+function completeEndpoint(entry: Readonly<Record<string, unknown>>): unknown {
+  const { endpoint, status, addresses } = entry;
+  if ("probed" in entry || !Array.isArray(addresses)) return entry;
   return {
     pool: String(endpoint).split("/")[0],
     probed: status,
     forced: null,
-    ...one,
+    ...entry,
     addresses: addresses.map((address) => ({ certificateExpiresAt: null, ...address })),
   };
 }

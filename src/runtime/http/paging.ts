@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Long lists in parts: `limit` entries after `cursor`, which is the key of the last one that the
- * client has. So entries that are added or removed meanwhile cause no repeated or missing ones.
+ * Splits the API's long lists into pages: `limit` entries after `cursor`, which is the key of the
+ * last entry that the client has. So entries that are added or removed meanwhile cause no repeated
+ * or missing ones.
  *
- * The list itself stays an array. The next part is named in the header Link (RFC 8288), and in the
+ * The body is always a plain array. The next page is named in the header Link (RFC 8288), or in the
  * field `next` over gRPC. Without `limit` the whole list is sent, in its own order.
  */
 import * as z from "zod";
@@ -11,7 +12,7 @@ import { deferStrictObject } from "../../base/common/deferred-object.ts";
 import { JSON_MEDIA, jsonReply, type Reply } from "./problem.ts";
 import { inSlices } from "./work-queue.ts";
 
-/** Entries of one part. */
+/** The most entries of one page. */
 export const LIMIT_MAX = 10_000;
 
 export const pageQuery = deferStrictObject(() => ({
@@ -34,18 +35,21 @@ export function pageReply<T>(
   path: string,
 ): Reply {
   if (limit === undefined && cursor === "") return jsonReply(rows);
+
   const keyed = rows.map((row) => ({ key: keyOf(row), row }));
-  const left = keyed.filter(({ key }) => key > cursor).sort((a, b) => (a.key < b.key ? -1 : 1));
-  const part = left.slice(0, limit ?? LIMIT_MAX);
-  const next = part.length < left.length ? part.at(-1)!.key : null;
+  const remaining = keyed
+    .filter(({ key }) => key > cursor)
+    .sort((a, b) => (a.key < b.key ? -1 : 1));
+  const page = remaining.slice(0, limit ?? LIMIT_MAX);
+  const next = page.length < remaining.length ? page.at(-1)!.key : null;
   return partReply(
-    part.map(({ row }) => row),
+    page.map(({ row }) => row),
     next,
     { path, limit },
   );
 }
 
-/** A list that may be too long to be made in one turn of the thread. */
+/** A list that may be too long to build in one turn of the event loop. */
 export interface LongList<T> {
   /** The rows after the cursor, by key. */
   readonly all: Iterable<T>;
@@ -53,60 +57,69 @@ export interface LongList<T> {
   readonly keyOf: (row: T) => string;
 }
 
-/** The same reply as that of `pageReply`. Other work goes on while it is made. */
+/** Builds the same reply as `pageReply`, but lets other work run in between. */
 export async function longPageReply<T>(
   { all, isShown, keyOf }: LongList<T>,
   { cursor, ...query }: PageQuery,
   path: string,
 ): Promise<Reply> {
-  const max = query.limit ?? (cursor === "" ? Number.POSITIVE_INFINITY : LIMIT_MAX);
+  const rowsMax = query.limit ?? (cursor === "" ? Number.POSITIVE_INFINITY : LIMIT_MAX);
   const rows: T[] = [];
   const texts: string[] = [];
-  let next: string | null = null;
+  let nextCursor: string | null = null;
+
   const untilFull = function* (): Generator<T> {
     for (const row of all) {
       yield row;
-      if (next !== null) return;
+      if (nextCursor !== null) return;
     }
   };
+
   await inSlices(untilFull(), (row) => {
     if (!isShown(row)) return;
-    if (rows.length === max) next = keyOf(rows.at(-1)!);
+    if (rows.length === rowsMax) nextCursor = keyOf(rows.at(-1)!);
     else {
       rows.push(row);
+      // Serializes the row with the indentation that it has inside the array.
       texts.push(JSON.stringify([row], null, 2).slice(2, -2));
     }
   });
+
   const body = rows.length === 0 ? "[]\n" : `[\n${texts.join(",\n")}\n]\n`;
   const reply = { status: 200, media: JSON_MEDIA, document: rows, body };
-  return next === null ? reply : { ...reply, ...linkTo(next, { ...query, path }) };
+  return nextCursor === null
+    ? reply
+    : { ...reply, ...buildNextLink(nextCursor, { ...query, path }) };
 }
 
-/** A part of a list; `next` is the cursor of the rest, null for none. */
+/** Replies with one page of a list. `next` is the cursor for the rest, or null. */
 export function partReply(
   rows: readonly unknown[],
   next: string | null,
   request: PartRequest,
 ): Reply {
   const reply = jsonReply(rows);
-  return next === null ? reply : { ...reply, ...linkTo(next, request) };
+  return next === null ? reply : { ...reply, ...buildNextLink(next, request) };
 }
 
 /** `path`, `limit` and the other parameters of the query. */
 type PartRequest = Readonly<Record<string, string | number | undefined>>;
 
-function linkTo(
+function buildNextLink(
   next: string,
   { path, limit, ...query }: PartRequest,
 ): Pick<Reply, "next" | "headers"> {
-  const words = new URLSearchParams();
+  const parameters = new URLSearchParams();
   for (const [key, value] of Object.entries({ ...query, limit, cursor: next })) {
-    if (value !== undefined) words.set(key, String(value));
+    if (value !== undefined) parameters.set(key, String(value));
   }
-  return { next, headers: { link: `<${path}?${words}>; rel="next"` } };
+  return { next, headers: { link: `<${path}?${parameters}>; rel="next"` } };
 }
 
-/** The link to the next part relative to `path`, so that it is also right below the folder of a proxy. */
+/**
+ * Makes the link to the next page relative to `path`, so that it also works below a proxy's path
+ * prefix.
+ */
 export function withRelativeLink(reply: Reply, path: string): Reply {
   const link = reply.headers?.["link"];
   if (link === undefined) return reply;

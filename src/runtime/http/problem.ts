@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Replies of the API, and problem documents for those that are refusals.
+ * Builds the replies of the API, and the problem documents of its errors.
  *
  * All errors have the same shape, whether they come from the router, the HTTP parser or a route.
  * `type` is about:blank, because the status gives the kind of problem and `detail` explains what to
@@ -10,7 +10,7 @@
  * RFC 9457 §3, §4.2.1.
  */
 
-/** Not imported as a module: every export would be made, and one of them loads a whole HTTP client. */
+/** An `import` would evaluate every export, and one of them loads a whole HTTP client. */
 const { STATUS_CODES } = process.getBuiltinModule("node:http");
 
 export const JSON_MEDIA = "application/json; charset=utf-8";
@@ -21,19 +21,19 @@ export interface Reply {
   readonly status: number;
   readonly media: string;
   readonly body: string;
-  /** In place of `body`: a long text that is made while it is sent. A piece may be empty. */
+  /** Replaces `body` for a long text that is generated while it is sent. A piece may be empty. */
   readonly pieces?: Iterable<string>;
-  /** Called when `pieces` are sent or given up. */
+  /** Called when `pieces` have been sent or abandoned. */
   readonly release?: () => void;
-  /** For the audit log, of a route that has read the body by itself: what was asked for. */
+  /** The request's content for the audit log, from a route that reads the body itself. */
   readonly audited?: Readonly<Record<string, unknown>>;
-  /** The request has changed nothing and is repeated all the time: no log has it. */
+  /** The request is frequent and has changed nothing, so it is not logged. */
   readonly isRoutine?: true;
   /** The value of `body`, if that is JSON. */
   readonly document?: unknown;
-  /** Of a part of a list: the cursor of the next one. */
+  /** For a page of a list: the cursor of the next page. */
   readonly next?: string;
-  /** Beside those that every reply has. */
+  /** Added to the headers that every reply has. */
   readonly headers?: Readonly<Record<string, string>>;
 }
 
@@ -52,13 +52,15 @@ export interface Problem {
   readonly status: number;
   readonly detail: string;
   readonly code?: ProblemCode;
-  /** One sentence per thing that is wrong, where there may be several. */
+  /** One sentence for each fault, if there may be several. */
   readonly reasons?: readonly string[];
   /** The invalid fields of the request, if they are known. */
   readonly errors?: readonly FieldError[];
-  /** Of a change of records with `ifTag` that is saved, though not served everywhere. */
+  /**
+   * The new tags, for a change of records with `ifTag` that is saved but not yet served everywhere.
+   */
   readonly tags?: readonly string[];
-  /** With status 401, if browsers can sign in by OpenID Connect: where they begin. */
+  /** With status 401: where a browser starts to sign in, if OpenID Connect is configured. */
   readonly signInUrl?: string;
 }
 
@@ -71,7 +73,7 @@ export interface FieldError {
   readonly line?: number;
 }
 
-/** A document as JSON, on lines of its own and ended by a line end: people read it with curl. */
+/** Replies with indented JSON that ends in a newline, because people read it with curl. */
 export function jsonReply(document: unknown, status = 200, indent = 2): Reply {
   return {
     status,
@@ -88,7 +90,10 @@ export function textReply(body: string, status = 200, media = TEXT_MEDIA): Reply
   return { status, media, body };
 }
 
-/** The same as octets, for a connection on which no request could be read. It ends with them. */
+/**
+ * Returns a complete HTTP error response as text, for a connection whose request could not be
+ * parsed. It announces that the connection closes.
+ */
 export function rawReply(status: number, detail: string): string {
   const { media, body } = problemReply(status, detail);
   const head = [
@@ -100,7 +105,7 @@ export function rawReply(status: number, detail: string): string {
   return `${head.join("\r\n")}\r\n\r\n${body}`;
 }
 
-/** A refusal. `detail` is a sentence for people that names what they sent. */
+/** Builds an error reply. `detail` is a sentence for people that names what they sent. */
 export function problemReply(
   status: number,
   detail: string,

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Lists that can be searched and ordered by trouble. Only the entries that are sent get a document. */
+/**
+ * Builds paged API lists that can be searched, and sorted with the worst entries first. Documents
+ * are built only for the entries that are sent.
+ */
 import * as z from "zod";
 import { LIMIT_MAX, pageQuery, partReply } from "./paging.ts";
 import type { Reply } from "./problem.ts";
@@ -20,22 +23,26 @@ export interface Ranked<T> {
 
 /** The header X-Total-Count has the number of all entries that match. */
 export function rankedReply<T>(
-  all: readonly Ranked<T>[],
+  entries: readonly Ranked<T>[],
   { cursor, ...query }: z.infer<typeof rankedQuery>,
   path: string,
 ): Reply {
-  const wanted = query.find?.toLowerCase() ?? "";
-  const found =
-    wanted === "" ? all : all.filter((one) => one.words().toLowerCase().includes(wanted));
-  const left = found
+  const searchText = query.find?.toLowerCase() ?? "";
+  const matches =
+    searchText === ""
+      ? entries
+      : entries.filter((entry) => entry.words().toLowerCase().includes(searchText));
+
+  const remaining = matches
     .map((row) => ({ key: query.order === "trouble" ? `${row.rank} ${row.id}` : row.id, row }))
     .filter(({ key }) => key > cursor)
     .sort((a, b) => (a.key < b.key ? -1 : 1));
-  const part = left.slice(0, query.limit ?? (cursor === "" ? undefined : LIMIT_MAX));
-  const next = part.length < left.length ? part.at(-1)!.key : null;
-  const documents = part.map(({ row }) => row.document());
+  const page = remaining.slice(0, query.limit ?? (cursor === "" ? undefined : LIMIT_MAX));
+  const next = page.length < remaining.length ? page.at(-1)!.key : null;
+
+  const documents = page.map(({ row }) => row.document());
   const reply = partReply(documents, next, { ...query, path });
-  // A copy of the reply would make its text, which gRPC never needs.
-  const headers = { ...reply.headers, "x-total-count": String(found.length) };
+  // Spreading the reply would serialize its body, which gRPC never needs.
+  const headers = { ...reply.headers, "x-total-count": String(matches.length) };
   return Object.assign(reply, { headers });
 }

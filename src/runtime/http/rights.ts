@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How a route asks for the rights of its caller. A route that does so declares it in `RouteRow.rights`;
- * all other routes refuse callers with rights (src/app/api/gate.ts).
+ * Checks what the caller of an API route may do in a zone. A token or certificate may have
+ * `rights`, which restrict it to certain zones and records; without them its role alone decides. A
+ * route that makes these checks declares so in `RouteRow.rights`. All other routes refuse
+ * restricted callers (src/app/api/gate.ts).
  *
- * A zone is given as text, in any case and with or without final dot. Routes ask before they look for
- * the zone, so that a refusal does not reveal whether it exists.
+ * A zone is given as text, in any case and with or without a final dot. Routes check before they
+ * look the zone up, so that a refusal does not reveal whether it exists.
  */
 
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
@@ -18,20 +20,20 @@ export type Holder = Pick<RouteRequest, "caller" | "user" | "rights">;
 const ALL: ZoneRights = { mayRead: true, mayManage: true, firstDenied: () => null };
 const NONE: ZoneRights = { mayRead: false, mayManage: false, firstDenied: () => "any record" };
 
-function rightsOf({ rights }: Pick<Holder, "rights">, zone: string): ZoneRights {
+function findZoneRights({ rights }: Pick<Holder, "rights">, zone: string): ZoneRights {
   if (rights === undefined) return ALL;
   const apex = nameFromText(zone);
   return apex === null ? NONE : rightsIn(rights, apex);
 }
 
 export function mayRead(request: Pick<Holder, "rights">, zone: string): boolean {
-  return rightsOf(request, zone).mayRead;
+  return findZoneRights(request, zone).mayRead;
 }
 
-/** The most that the caller may do in a zone that it may read. */
+/** Returns the caller's highest level of access to a zone that it may read. */
 export function accessTo(request: Holder & Pick<RouteRequest, "role">, zone: string) {
   if (!includesRole(request.role, "operate")) return "read";
-  return rightsOf(request, zone).mayManage ? "manage" : "write";
+  return findZoneRights(request, zone).mayManage ? "manage" : "write";
 }
 
 export function mayCreateZones({ role, rights }: Pick<RouteRequest, "role" | "rights">): boolean {
@@ -39,45 +41,53 @@ export function mayCreateZones({ role, rights }: Pick<RouteRequest, "role" | "ri
 }
 
 /**
- * The same as `mayRead`, for going through all zones. These are absolute and in lower case, so most can
- * be ruled out by their ends, without being parsed.
+ * Returns a faster `mayRead` for iterating over all zones. Their apexes are absolute and in lower
+ * case, so most can be ruled out by suffix, without parsing.
  */
 export function createReadTest(request: Pick<Holder, "rights">): (apex: string) => boolean {
   if (request.rights === undefined) return () => true;
-  const ends = new Set(request.rights.flatMap(({ zones }) => zones.map(plainEnd)));
+
+  const suffixes = new Set(request.rights.flatMap(({ zones }) => zones.map(findLiteralSuffix)));
   return (apex) => {
-    let at = 0;
-    while (at < apex.length && !ends.has(apex.slice(at))) at = apex.indexOf(".", at) + 1;
-    return (at < apex.length || ends.has("")) && mayRead(request, apex);
+    let labelStart = 0;
+    while (labelStart < apex.length && !suffixes.has(apex.slice(labelStart)))
+      labelStart = apex.indexOf(".", labelStart) + 1;
+    return (labelStart < apex.length || suffixes.has("")) && mayRead(request, apex);
   };
 }
 
-/** The labels of a pattern after its last wildcard; "" if they may be spelled in another way. */
-function plainEnd(pattern: string): string {
-  const end = pattern
+/**
+ * Returns the labels of a pattern after its last wildcard, or "" if escapes could spell them
+ * differently.
+ */
+function findLiteralSuffix(pattern: string): string {
+  const suffix = pattern
     .toLowerCase()
     .replace(/^.*\*\.?/, "")
     .replace(/\.?$/, ".");
-  return /^([\w-]+\.)+$/.test(end) && !pattern.includes("\\") ? end : "";
+  return /^([\w-]+\.)+$/.test(suffix) && !pattern.includes("\\") ? suffix : "";
 }
 
+/** The `refuse` functions return a 403 reply, or null if the caller is allowed. */
 export function refuseRead(request: Holder, zone: string): Reply | null {
-  return mayRead(request, zone) ? null : refusal(request, "has no rights in", zone);
+  return mayRead(request, zone) ? null : buildForbiddenReply(request, "has no rights in", zone);
 }
 
 export function refuseManage(request: Holder, zone: string): Reply | null {
-  return rightsOf(request, zone).mayManage ? null : refusal(request, "may not manage", zone);
+  return findZoneRights(request, zone).mayManage
+    ? null
+    : buildForbiddenReply(request, "may not manage", zone);
 }
 
 /** `sets`: all RRsets that the request adds to, replaces or deletes. */
 export function refuseWrite(request: Holder, zone: string, sets: Iterable<Target>): Reply | null {
-  const denied = rightsOf(request, zone).firstDenied(sets);
+  const denied = findZoneRights(request, zone).firstDenied(sets);
   if (denied === null) return refuseRead(request, zone);
-  return refusal(request, `may not change ${denied} in`, zone);
+  return buildForbiddenReply(request, `may not change ${denied} in`, zone);
 }
 
-function refusal({ caller }: Holder, what: string, zone: string): Reply {
+function buildForbiddenReply({ caller }: Holder, denial: string, zone: string): Reply {
   const apex = nameFromText(zone);
   const name = apex === null ? `${JSON.stringify(zone)}.` : nameToText(lowerName(apex));
-  return problemReply(403, `The ${caller} ${what} the zone ${name}`);
+  return problemReply(403, `The ${caller} ${denial} the zone ${name}`);
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The type of a route, and the common check of queries and bodies. */
+/**
+ * Defines what an API route is (`RouteRow`), and provides the functions with which features declare
+ * their routes. A route made with them validates its query and body before its handler runs.
+ */
 
 import * as z from "zod";
 import { isNameText } from "../../dns/protocol/names.ts";
@@ -26,7 +29,9 @@ export interface RouteRequest {
   /** Id of the session of a signed-in user. */
   readonly session?: string | undefined;
   readonly role: Role;
-  /** Of the token or certificate; not given: all that the role allows. See rights.ts. */
+  /**
+   * Restrictions of the token or certificate. Without them the role alone decides. See rights.ts.
+   */
   readonly rights?: Rights | undefined;
   /** The header If-Match, or metadata of that name. */
   readonly ifMatch?: string | undefined;
@@ -42,6 +47,7 @@ export interface RouteRequest {
   readonly upload?: AsyncIterable<Uint8Array>;
 }
 
+/** Describes one possible reply of a route, for OpenAPI. */
 export interface ReplyRow {
   readonly status: number;
   readonly doc: string;
@@ -51,7 +57,10 @@ export interface ReplyRow {
   readonly defines?: NamedShape;
 }
 
-/** Routes that the operator may open to all. `sign-in`: what a browser needs before it has a session. */
+/**
+ * Kinds of route that the operator may open to anonymous callers. `sign-in` is what a browser needs
+ * before it has a session.
+ */
 export type OpenKind = "health" | "metrics" | "sign-in";
 
 export interface RouteRow {
@@ -60,51 +69,63 @@ export interface RouteRow {
   /** Name of the service that handles it; null for a route of the whole server. */
   readonly service: string | null;
   readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
-  /** A parameter is `:zone`. */
+  /** Parameters are written like `:zone`. */
   readonly path: string;
   readonly doc: string;
   /** The role that is needed; each role includes those before it. */
   readonly role: Role;
   /**
-   * Opens the route to callers with rights. `read`, `manage`: they need that right for the parameter
-   * `zone`. `own`: the handler asks by itself, or shows nothing about zones. A handler that changes
-   * records must call `refuseWrite` in any case.
+   * Opens the route to callers that are restricted to zones. With `read` or `manage` they need that
+   * right for the parameter `zone`. With `own` the handler checks by itself, or shows nothing about
+   * zones. A handler that changes records must always call `refuseWrite`.
    */
   readonly rights?: "read" | "manage" | "own" | undefined;
   /** It needs the agreement of the cluster, so a follower refuses it, and does not offer it. */
   readonly needsMember?: true;
-  /** A follower passes it on if it has a token, which the cluster checks (src/app/api/passed-on.ts). */
+  /**
+   * A follower forwards the request if it has a token, which the cluster checks
+   * (src/app/api/passed-on.ts).
+   */
   readonly isPassedOn?: true;
   readonly openAs?: OpenKind;
-  /** A sentence with an alternative, for a caller without that role. */
+  /** Suggests an alternative to a caller that lacks the role. */
   readonly otherwise?: () => string;
   /** Meaning of each parameter of the path. */
   readonly params: Readonly<Record<string, string>>;
   readonly query: z.ZodObject;
   /** The document that a request must have; null if it has no body. */
   readonly body: z.ZodObject | null;
-  /** Octets that its body may have over REST, if that is more than other routes take. */
+  /** The largest body over REST in octets, if it exceeds the default. */
   readonly bodyMax?: number;
   /** Its body has secrets, so the audit log gets none of it. */
   readonly hasSecrets?: true;
-  /** What the file is that a request has as its body, of any type and size; such a route has no `body`. */
+  /**
+   * Describes the file that the route takes as its body, of any type and size. Such a route has no
+   * `body`.
+   */
   readonly upload?: string;
   /**
-   * The ETag of what the route shows or changes; null if that does not exist. `own`: it compares by itself,
-   * where the change is made. Without it, If-Match holds for nothing.
+   * Returns the ETag of the resource that the route shows or changes, or null if that does not
+   * exist. With `own` the handler compares it while making the change. Without `tagOf`, no ETag in
+   * If-Match matches.
    */
   readonly tagOf?:
     | ((view: ControlView, request: RouteRequest) => string | null)
     | "own"
     | undefined;
-  /** It makes its change with `If-None-Match: *` only if the thing does not exist yet. */
+  /**
+   * The route supports `If-None-Match: *`, which creates the resource only if it does not exist.
+   */
   readonly canCreateOnly?: true;
-  /** Replies of its own; 400 and 500 come with every route. */
+  /** The replies specific to this route. Every route can also reply with 400 and 500. */
   readonly replies: readonly ReplyRow[];
   readonly handle: (view: ControlView, request: RouteRequest) => Reply | Promise<Reply>;
 }
 
-/** What comes all the time, and decides nothing by itself: neither the log nor the audit log has it. */
+/**
+ * Ids of frequent routes that decide nothing by themselves. They are left out of the log and the
+ * audit log.
+ */
 export const REPORTS: ReadonlySet<string> = new Set([
   "reportLoad",
   "reportLatencies",
@@ -133,10 +154,13 @@ export const questionName = z
 
 export const noQuery = z.strictObject({});
 
-/** The body of a request that has none. */
+/** Passed as the body to a route that has none. */
 const NOTHING = {} as never;
 
-/** A route as it is written. `S` is the first argument of its functions. */
+/**
+ * A route as a feature declares it. `S` is the service that its functions get as their first
+ * argument.
+ */
 type RouteInput<S, Q extends z.ZodObject, B extends z.ZodObject> = Omit<
   RouteRow,
   "query" | "body" | "handle" | "params" | "tagOf" | "service"
@@ -154,14 +178,14 @@ type RouteInput<S, Q extends z.ZodObject, B extends z.ZodObject> = Omit<
 };
 
 /** Makes a route of the whole server. Its query and body are checked before `handle` gets them. */
-export const route = routeMaker((view) => view, null);
+export const route = createRouteMaker((view) => view, null);
 
-/** The same for the routes of a feature, which get its service. */
+/** Returns a function like `route` for a feature, whose handlers get that feature's service. */
 export function routeOf<S>(service: ServiceKey<S>) {
-  return routeMaker((view) => view.get(service), service.name);
+  return createRouteMaker((view) => view.get(service), service.name);
 }
 
-function routeMaker<S>(find: (view: ControlView) => S, service: string | null) {
+function createRouteMaker<S>(findService: (view: ControlView) => S, service: string | null) {
   return <Q extends z.ZodObject, B extends z.ZodObject = z.ZodObject>(
     input: RouteInput<S, Q, B>,
   ): RouteRow => {
@@ -171,38 +195,50 @@ function routeMaker<S>(find: (view: ControlView) => S, service: string | null) {
       service,
       params,
       body,
-      tagOf: typeof tagOf === "function" ? (view, request) => tagOf(find(view), request) : tagOf,
+      tagOf:
+        typeof tagOf === "function" ? (view, request) => tagOf(findService(view), request) : tagOf,
       handle: (view, request) => {
         const query = row.query.safeParse(request.query);
         if (!query.success)
-          return refuse("A query parameter is not valid.", query.error, request.query);
-        if (body === null) return handle(find(view), query.data as z.infer<Q>, request, NOTHING);
-        const read = body.safeParse(request.body ?? {});
-        if (!read.success) return refuse("The body is not valid.", read.error, request.body);
-        return handle(find(view), query.data as z.infer<Q>, request, read.data as z.infer<B>);
+          return refuseInvalid("A query parameter is not valid.", query.error, request.query);
+
+        if (body === null)
+          return handle(findService(view), query.data as z.infer<Q>, request, NOTHING);
+        const parsedBody = body.safeParse(request.body ?? {});
+        if (!parsedBody.success)
+          return refuseInvalid("The body is not valid.", parsedBody.error, request.body);
+        return handle(
+          findService(view),
+          query.data as z.infer<Q>,
+          request,
+          parsedBody.data as z.infer<B>,
+        );
       },
     };
   };
 }
 
-/** Errors that one refusal names. */
+/** The most errors that one reply lists. */
 export const ERRORS_MAX = 100;
 
-function refuse(detail: string, { issues }: z.ZodError, sent: unknown): Reply {
-  const errors = issues.slice(0, ERRORS_MAX + 1).flatMap((issue) => errorsOf(issue, sent));
+function refuseInvalid(detail: string, { issues }: z.ZodError, sent: unknown): Reply {
+  const errors = issues
+    .slice(0, ERRORS_MAX + 1)
+    .flatMap((issue) => issueToFieldErrors(issue, sent));
   return errorsReply(detail, errors);
 }
 
-/** The refusal of a request with these errors. */
-export function errorsReply(detail: string, all: readonly FieldError[], status = 400): Reply {
-  const errors = all.slice(0, ERRORS_MAX);
-  const reasons = errors.map((each) => `${each.field}: ${each.detail}`);
-  const more = all.length > ERRORS_MAX ? ` Only the first ${ERRORS_MAX} errors are listed.` : "";
-  return problemReply(status, detail + more, reasons, errors);
+/** Builds an error reply that lists these invalid fields. */
+export function errorsReply(detail: string, allErrors: readonly FieldError[], status = 400): Reply {
+  const errors = allErrors.slice(0, ERRORS_MAX);
+  const reasons = errors.map((error) => `${error.field}: ${error.detail}`);
+  const truncationNote =
+    allErrors.length > ERRORS_MAX ? ` Only the first ${ERRORS_MAX} errors are listed.` : "";
+  return problemReply(status, detail + truncationNote, reasons, errors);
 }
 
-/** Keys that are unknown are one issue for zod, and no field of it. */
-function errorsOf(issue: z.core.$ZodIssue, sent: unknown): readonly FieldError[] {
+/** Zod reports all unknown keys in one issue. Here each becomes a separate error. */
+function issueToFieldErrors(issue: z.core.$ZodIssue, sent: unknown): readonly FieldError[] {
   const path = issue.path.map(String);
   if (issue.code !== "unrecognized_keys") {
     const detail = requirementText(issue, valueAt(sent, issue.path as Path));
@@ -219,13 +255,13 @@ export interface NamedShape {
   readonly shape: z.ZodType;
 }
 
-/** A reply with one document: one of `shapes` by its name, or one of the feature. */
+/** Declares a reply with one document: one of `shapes` by its name, or a shape of the feature. */
 export function one(document: ShapeName | NamedShape, doc: string, status = 200): ReplyRow {
   if (typeof document === "string") return { status, doc, body: { one: document } };
   return { status, doc, body: { one: document.name }, defines: document };
 }
 
-/** A reply with a list of documents. */
+/** Declares a reply with a list of documents. */
 export function list(document: ShapeName | NamedShape, doc: string): ReplyRow {
   if (typeof document === "string") return { status: 200, doc, body: { list: document } };
   return { status: 200, doc, body: { list: document.name }, defines: document };

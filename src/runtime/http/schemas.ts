@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The documents by their names in OpenAPI, and their readers for the command line. */
+/**
+ * Lists the schemas (shapes) of the API's common documents by their names in OpenAPI, and provides
+ * the functions with which the command line validates replies.
+ */
 
 import * as z from "zod";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
@@ -112,36 +115,39 @@ export const shapes = {
 
 export type ShapeName = keyof typeof shapes;
 
-function reader<T>(shape: z.ZodType<T>): (value: unknown) => T | null {
+function createReader<T>(shape: z.ZodType<T>): (value: unknown) => T | null {
   return (value) => {
-    const read = shape.safeParse(value);
-    return read.success ? read.data : null;
+    const result = shape.safeParse(value);
+    return result.success ? result.data : null;
   };
 }
 
-/** Readers of what the server sends, for a client: the document, or null if it has not the shape. */
+/**
+ * Each function validates a reply of the server, and returns the document, or null if it does not
+ * match.
+ */
 export const readers = {
-  status: (value: unknown) => reader(statusShape)(completeStatus(value)),
-  zones: reader(z.array(zoneShape)),
-  endpoints: (value: unknown) => reader(z.array(endpointShape))(completeEndpoints(value)),
-  pops: reader(z.array(popShape)),
-  history: reader(z.array(historyShape)),
-  busiest: reader(busiestShape),
-  transitions: reader(z.array(transitionShape)),
-  audit: reader(z.array(auditShape)),
-  challenge: reader(challengeShape),
-  challenges: reader(z.array(challengeShape)),
-  explain: reader(explainShape),
-  select: reader(selectShape),
-  condition: reader(conditionShape),
-  databases: reader(z.array(databaseShape)),
-  databaseChange: reader(databaseChangeShape),
-  forced: reader(forcedResultShape),
-  upgrade: reader(upgradeShape),
-  fleet: reader(clusterShape),
-  revision: reader(revisionShape),
-  rollout: reader(rolloutShape),
-  revisions: reader(z.array(revisionShape)),
-  filePart: reader(filePartShape),
-  preview: reader(previewShape),
+  status: (value: unknown) => createReader(statusShape)(completeStatus(value)),
+  zones: createReader(z.array(zoneShape)),
+  endpoints: (value: unknown) => createReader(z.array(endpointShape))(completeEndpoints(value)),
+  pops: createReader(z.array(popShape)),
+  history: createReader(z.array(historyShape)),
+  busiest: createReader(busiestShape),
+  transitions: createReader(z.array(transitionShape)),
+  audit: createReader(z.array(auditShape)),
+  challenge: createReader(challengeShape),
+  challenges: createReader(z.array(challengeShape)),
+  explain: createReader(explainShape),
+  select: createReader(selectShape),
+  condition: createReader(conditionShape),
+  databases: createReader(z.array(databaseShape)),
+  databaseChange: createReader(databaseChangeShape),
+  forced: createReader(forcedResultShape),
+  upgrade: createReader(upgradeShape),
+  fleet: createReader(clusterShape),
+  revision: createReader(revisionShape),
+  rollout: createReader(rolloutShape),
+  revisions: createReader(z.array(revisionShape)),
+  filePart: createReader(filePartShape),
+  preview: createReader(previewShape),
 } as const;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** For routes that count the queries of this server, or of its whole cluster. */
+/**
+ * Helps routes that report query counts either of this server or of its whole cluster, chosen by
+ * the parameter `scope`.
+ */
 import * as z from "zod";
 import { type Coverage, scopeField } from "../../state/documents/survey.ts";
 import type { Reply } from "./problem.ts";

@@ -14,7 +14,7 @@ import { connect } from "node:net";
 /** Name of the control socket in the state folder. */
 export const CONTROL_SOCKET_NAME = "control.sock";
 
-/** Octets; longer paths would be cut by the system without a word. */
+/** In octets. The system would silently truncate a longer path. */
 export const SOCKET_PATH_MAX = 107;
 
 /** Makes the path free to bind, or rejects with an error whose message is for people. */
@@ -25,15 +25,16 @@ export async function freeSocketPath(path: string): Promise<void> {
       `the path of the control socket has ${size} bytes, but the maximum is ${SOCKET_PATH_MAX}: ${path}`,
     );
   }
-  const found = lstatSync(path, { throwIfNoEntry: false });
-  if (found === undefined) return;
-  if (!found.isSocket()) throw new Error(`${path} exists and is not a socket`);
-  if (await answers(path)) throw new Error(`another server listens on ${path}`);
+
+  const stats = lstatSync(path, { throwIfNoEntry: false });
+  if (stats === undefined) return;
+  if (!stats.isSocket()) throw new Error(`${path} exists and is not a socket`);
+  if (await isListening(path)) throw new Error(`another server listens on ${path}`);
   unlinkSync(path);
 }
 
 /** Whether a process accepts connections; rejects if that cannot be found out. */
-function answers(path: string): Promise<boolean> {
+function isListening(path: string): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const socket = connect(path);
     socket.once("connect", () => {

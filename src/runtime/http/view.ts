@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The interface between the control thread and the API: what concerns the whole server, and the way
- * to the service of each feature. Tests of routes give one without a server.
+ * Defines what API routes can use of the control thread: operations of the whole server, and the
+ * service of each feature. Tests of routes supply an implementation without a server.
  */
 import type {
   AuditDocument,
@@ -20,9 +20,9 @@ export interface ServiceKey<S> {
 export interface ControlView {
   /** The running service of a feature. */
   get<S>(service: ServiceKey<S>): S;
-  /** Of this server. */
+  /** The name of this server. */
   name(): string;
-  /** The servers of a cluster that this one only follows; none if it is no follower. */
+  /** The servers of the cluster that this one follows; empty if it is not a follower. */
   follows(): readonly string[];
   /** `node.requireForce` is set. */
   requiresForce(): boolean;
@@ -30,7 +30,10 @@ export interface ControlView {
   signInUrl?(): string | undefined;
   /** The server may take traffic: a table is in force, its data is recent, readers keep up. */
   ready(): Condition;
-  /** At most `limit`, the newest, oldest first; only those after this sequence number, and of these kinds. */
+  /**
+   * Returns the latest `limit` transitions, oldest first, optionally only those after a sequence
+   * number and of certain kinds.
+   */
   transitions(
     limit: number,
     after?: number,
@@ -38,7 +41,7 @@ export interface ControlView {
   ): readonly TransitionDocument[];
   /** Calls back soon after each transition, until the returned function is called. */
   onTransition(listener: () => void): () => void;
-  /** The last changes over the API: at most `limit`, the newest, oldest first. */
+  /** Returns the latest `limit` changes made through the API, oldest first. */
   audit(limit: number, query?: AuditQuery): Promise<readonly AuditDocument[]>;
   /** Reads the configuration again; resolves when it is in force or refused. */
   reload(): Promise<ReloadResult>;

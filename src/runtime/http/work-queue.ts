@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Shares the control thread between requests and its main work, failover.
+ * Schedules API requests so that they share the control thread with its main work, failover.
  *
  * Node.js handles all requests that have arrived before it looks at timers and messages again, so a
  * burst of them would delay probe results by the sum of their costs. The state is that of the
@@ -14,12 +14,12 @@
  */
 import { problemReply, type Reply } from "./problem.ts";
 
-/** Small beside the quarter of a second between two computations of the plans. */
+/** Small compared with the quarter of a second between two computations of the plans. */
 const SLICE_MS = 10;
-/** Q3 */
+/** Work that has taken this long is followed by a pause of PAUSE_MS (Q3). */
 const COSTLY_MS = 100;
 const PAUSE_MS = 50;
-/** Of one kind. */
+/** The most waiting requests of one kind. */
 const WAITING_MAX = 1024;
 
 export const BUSY: Reply = {
@@ -27,7 +27,7 @@ export const BUSY: Reply = {
   headers: { "retry-after": "1" },
 };
 
-/** By kind; the first kind is next. */
+/** A queue for each kind of work. The first in the map's order runs next. */
 const waiting = new Map<string, (() => void)[]>();
 let spentMs = 0;
 let isScheduled = false;
@@ -35,20 +35,20 @@ let isScheduled = false;
 /** Runs `work` now if there is time, or else in a later turn. False if too much is waiting. */
 export function queueWork(kind: string, work: () => void): boolean {
   if ((waiting.get(kind)?.length ?? 0) >= WAITING_MAX) return false;
-  if (waiting.size === 0 && spentMs < SLICE_MS) run(work);
+  if (waiting.size === 0 && spentMs < SLICE_MS) runTimed(work);
   else enqueue(kind, work);
   return true;
 }
 
-/** Calls `each` for all items, over as many turns as that takes. */
-export function inSlices<T>(items: Iterable<T>, each: (item: T) => void): Promise<void> {
+/** Calls `visit` for all items, over as many turns as that takes. */
+export function inSlices<T>(items: Iterable<T>, visit: (item: T) => void): Promise<void> {
   const iterator = items[Symbol.iterator]();
   return new Promise((resolve, reject) => {
     const slice = (): void => {
       const end = performance.now() + SLICE_MS;
       try {
         for (let step = iterator.next(); !step.done; step = iterator.next()) {
-          each(step.value);
+          visit(step.value);
           if (performance.now() < end) continue;
           enqueue("slices", slice);
           return;
@@ -62,7 +62,7 @@ export function inSlices<T>(items: Iterable<T>, each: (item: T) => void): Promis
   });
 }
 
-/** The same for a generator that yields between its steps; resolves to its result. */
+/** Like `inSlices`, for a generator that yields between its steps. Resolves to its result. */
 export async function finishInSlices<T>(work: Generator<void, T>): Promise<T> {
   let result!: T;
   const steps = (function* () {
@@ -79,11 +79,11 @@ function enqueue(kind: string, work: () => void): void {
   schedule();
 }
 
-function run(work: () => void): void {
+function runTimed(work: () => void): void {
   schedule();
-  const began = performance.now();
+  const startedAt = performance.now();
   work();
-  spentMs += performance.now() - began;
+  spentMs += performance.now() - startedAt;
 }
 
 function schedule(): void {
@@ -97,14 +97,15 @@ function nextTurn(): void {
     setTimeout(nextTurn, PAUSE_MS);
     return;
   }
+
   isScheduled = false;
   spentMs = 0;
-  // A kind that is set again comes last in this same loop.
+  // Reinserting a kind moves it to the end of the map, where this loop reaches it again.
   for (const [kind, queue] of waiting) {
     if (spentMs >= SLICE_MS) return;
     const work = queue.shift()!;
     waiting.delete(kind);
     if (queue.length > 0) waiting.set(kind, queue);
-    run(work);
+    runTimed(work);
   }
 }
