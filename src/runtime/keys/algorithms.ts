@@ -23,7 +23,7 @@ export const ALGORITHMS: ReadonlyMap<number, Algorithm> = new Map<number, Algori
   [16, { name: "ED448", kind: "ed448", hash: null, curve: "Ed448" }],
 ]);
 
-/** Throws for one that is not supported. */
+/** Throws if the algorithm is not supported. */
 export function algorithmOf(number: number): Algorithm {
   const algorithm = ALGORITHMS.get(number);
   if (algorithm === undefined) throw new Error(`algorithm ${number} is not supported`);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** An empty file in the state folder whose time is that of the last backup. Later keys are in none. */
+/**
+ * Records the time of the last backup, as the modification time of an empty file in the state
+ * folder. Keys created after that time are in no backup.
+ */
 import { lstatSync, lutimesSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -8,16 +11,16 @@ const MARK_NAME = "backup.made";
 export function markBackup(stateFolder: string, begunAt: Date): void {
   const file = join(stateFolder, MARK_NAME);
   try {
-    // The last one may belong to root.
+    // The previous mark may belong to root, so it is removed rather than updated.
     rmSync(file, { force: true });
     writeFileSync(file, "", { flag: "wx", mode: 0o600 });
     lutimesSync(file, begunAt, begunAt);
   } catch {
-    // A backup needs no right to write there.
+    // A backup must also succeed without write access to the folder.
   }
 }
 
-/** Seconds of UNIX time; null if none is known. */
+/** Returns Unix time in seconds, or null if no backup is known. */
 export function lastBackupAt(stateFolder: string): number | null {
   try {
     return Math.floor(lstatSync(join(stateFolder, MARK_NAME)).mtimeMs / 1000);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Batches of ECDSA signatures. With the addon they depend on key and message alone (RFC 6979), so
- * all signers of a cluster make the same octets. Without it they are random, and just as valid.
+ * Computes ECDSA signatures in batches. With the addon they depend only on key and message (RFC
+ * 6979), so all signers of a cluster produce the same octets. Without it they are random, and just
+ * as valid.
  *
  * Other side: native/src/addon/ecdsa.hh.
  */
@@ -20,13 +21,16 @@ export interface Ecdsa {
   readonly whyRandom: string;
 }
 
-/** A thread can be terminated only between two calls of the addon. */
+/**
+ * Signatures per call of the addon. It is limited because a thread can be terminated only between
+ * two calls.
+ */
 const CALL_SIGNATURES = 512;
-/** What DER adds to both halves at most. Octets. */
+/** The most octets that DER adds to the two halves of a signature. */
 const DER_OVERHEAD = 8;
 
 /** The public test vector of RFC 6979, A.2.5, with the head of PKCS #8. */
-const VECTOR = {
+const TEST_VECTOR = {
   pkcs8:
     "3041020100301306072a8648ce3d020106082a8648ce3d030107042730250201010420" +
     "c9afa9d845ba75166b5c215767b1d6934e50c3db36e89b127b8a622b120f6721",
@@ -38,7 +42,7 @@ const VECTOR = {
 
 let chosen: Ecdsa | undefined;
 
-/** It is chosen once in a thread. */
+/** Returns the implementation for this thread, which is chosen on first use. */
 export function currentEcdsa(): Ecdsa {
   chosen ??= chooseEcdsa(currentAddon());
   return chosen;
@@ -49,20 +53,23 @@ export function whyNotDeterministic(): string {
   return currentEcdsa().whyRandom;
 }
 
+/** Chooses the addon if it reproduces the test vector, or else Node.js. */
 export function chooseEcdsa(addon: Pick<NativeAddon, "signEcdsa"> | null): Ecdsa {
   if (addon === null) return { sign: signByNode, whyRandom: "the addon is not loaded" };
+
   const byAddon: SignEcdsa = (...batch) => signByAddon(addon, ...batch);
-  if (signsVector(byAddon)) return { sign: byAddon, whyRandom: "" };
+  if (passesTestVector(byAddon)) return { sign: byAddon, whyRandom: "" };
+
   const whyRandom = `the addon cannot sign by RFC 6979 with OpenSSL ${process.versions.openssl}`;
   return { sign: signByNode, whyRandom };
 }
 
-function signsVector(signEcdsa: SignEcdsa): boolean {
-  const octets = Buffer.from(VECTOR.message);
+function passesTestVector(signEcdsa: SignEcdsa): boolean {
+  const octets = Buffer.from(TEST_VECTOR.message);
   const messages = { octets, ends: Uint32Array.of(octets.length) };
   try {
-    const signature = signEcdsa(Buffer.from(VECTOR.pkcs8, "hex"), 32, messages);
-    return Buffer.from(signature).toString("hex") === VECTOR.signature;
+    const signature = signEcdsa(Buffer.from(TEST_VECTOR.pkcs8, "hex"), 32, messages);
+    return Buffer.from(signature).toString("hex") === TEST_VECTOR.signature;
   } catch {
     return false;
   }
@@ -75,18 +82,23 @@ function signByAddon(
   { octets, ends }: Messages,
 ): Uint8Array {
   const signatures = new Uint8Array(2 * size * ends.length);
-  const room = 2 * size + DER_OVERHEAD;
-  const der = new Uint8Array(room * Math.min(ends.length, CALL_SIGNATURES));
+  const derSizeMax = 2 * size + DER_OVERHEAD;
+  const der = new Uint8Array(derSizeMax * Math.min(ends.length, CALL_SIGNATURES));
   const bounds = new Uint32Array(ends.length + 1);
   bounds.set(ends, 1);
+
   for (let first = 0; first < ends.length; first += CALL_SIGNATURES) {
-    const part = bounds.subarray(first, first + CALL_SIGNATURES + 1);
-    const count = part.length - 1;
-    if (!addon.signEcdsa(pkcs8, 8 * size, octets, part, der.subarray(0, count * room))) {
+    const callBounds = bounds.subarray(first, first + CALL_SIGNATURES + 1);
+    const count = callBounds.length - 1;
+    if (
+      !addon.signEcdsa(pkcs8, 8 * size, octets, callBounds, der.subarray(0, count * derSizeMax))
+    ) {
       throw new Error("OpenSSL cannot sign with this key");
     }
-    for (let i = 0; i < count; i += 1) copyDer(der, i * room, signatures, first + i, size);
+    for (let i = 0; i < count; i += 1)
+      copyDerSignature(der, i * derSizeMax, signatures, first + i, size);
   }
+
   return signatures;
 }
 
@@ -95,20 +107,27 @@ function signByNode(pkcs8: Uint8Array, size: number, { octets, ends }: Messages)
   const key = privateKeyObject(pkcs8);
   ends.forEach((end, i) => {
     const der = sign(`sha${8 * size}`, octets.subarray(ends[i - 1] ?? 0, end), key);
-    copyDer(der, 0, signatures, i, size);
+    copyDerSignature(der, 0, signatures, i, size);
   });
   return signatures;
 }
 
 /**
- * Writes signature `index` as DNSSEC has it: both integers with `size` octets. Node's own conversion
- * takes longer than the signature. With these curves all lengths of DER have the short form.
+ * Converts a DER signature to the DNSSEC format, two integers of `size` octets each, and stores it
+ * as signature `index`. Node's own conversion takes longer than signing. With these curves all DER
+ * lengths have the short form.
  */
-function copyDer(der: Uint8Array, from: number, to: Uint8Array, index: number, size: number): void {
-  for (let half = 1, at = from + 2; half <= 2; half += 1) {
-    const length = Math.min(der[at + 1]!, size);
+function copyDerSignature(
+  der: Uint8Array,
+  derStart: number,
+  signatures: Uint8Array,
+  index: number,
+  size: number,
+): void {
+  for (let half = 1, offset = derStart + 2; half <= 2; half += 1) {
+    const length = Math.min(der[offset + 1]!, size);
     const end = (2 * index + half) * size;
-    at += 2 + der[at + 1]!;
-    for (let i = 1; i <= length; i += 1) to[end - i] = der[at - i]!;
+    offset += 2 + der[offset + 1]!;
+    for (let i = 1; i <= length; i += 1) signatures[end - i] = der[offset - i]!;
   }
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The file of a private key: PKCS #8 as PEM, which `openssl pkey` reads (RFC 7468 §10). The lines in
- * front of it have the DNSKEY record, and a checksum.
+ * Formats and parses the file of a DNSSEC private key: PKCS #8 as PEM, which `openssl pkey` reads
+ * (RFC 7468 §10). The lines before the PEM block hold the DNSKEY record and a checksum.
  *
- * To parse a key takes ten times as long as to read its file. So a file with the right checksum is
- * taken as it is, and only others are compared with the id of the key.
+ * Parsing a key takes ten times as long as reading its file. So a file with the right checksum is
+ * accepted as it is, and only other files are parsed and compared with the key's id.
  */
 import { createPrivateKey, hash } from "node:crypto";
 import { dnskeyOf, dnskeyText, FLAGS_KSK } from "../../serving/sign/key-records.ts";
@@ -27,16 +27,20 @@ function checksumLine(id: string, pkcs8: Uint8Array): string {
   return `Checksum: ${hash("sha256", Buffer.concat([Buffer.from(id), pkcs8])).slice(0, 16)}\n`;
 }
 
-/** The private key with this id, or what is wrong with the text. No reason has a part of the text. */
+/** Returns the private key with this id, or an error message. A message never quotes the text. */
 export function privateKeyIn(text: string, id: string): Uint8Array | string {
   const body = text.slice(text.indexOf(BEGIN) + BEGIN.length, text.indexOf(END));
   const pkcs8 = new Uint8Array(Buffer.from(body, "base64"));
   if (text.includes(checksumLine(id, pkcs8))) return pkcs8;
+
   const pair = keyPairIn(text, id);
   return typeof pair === "string" ? pair : pair.pkcs8;
 }
 
-/** The same with its public half. Without a line `DNSKEY` it has the flags of a KSK. */
+/**
+ * Like `privateKeyIn`, and also derives the public key. Without a `DNSKEY` line it gets the flags
+ * of a KSK.
+ */
 export function keyPairIn(text: string, id: string): KeyPair | string {
   let pkcs8: Uint8Array;
   try {
@@ -44,19 +48,20 @@ export function keyPairIn(text: string, id: string): KeyPair | string {
   } catch {
     return "it has no private key in PEM form, or one with a password";
   }
+
   const flags = Number(/^DNSKEY: (\d{1,3}) /m.exec(text)?.[1] ?? FLAGS_KSK);
-  const key = keyWithId(pkcs8, id, flags);
+  const key = findPublicKeyWithId(pkcs8, id, flags);
   return key === null ? "the key in it does not match the file name" : { key, pkcs8 };
 }
 
 /** An RSA key fits several algorithms; the id decides. */
-function keyWithId(pkcs8: Uint8Array, id: string, flags: number): PublicKey | null {
+function findPublicKeyWithId(pkcs8: Uint8Array, id: string, flags: number): PublicKey | null {
   for (const algorithm of ALGORITHMS.keys()) {
     try {
       const key = publicKeyOf(pkcs8, algorithm, flags);
       if (key.id === id) return key;
     } catch {
-      // It is of another kind.
+      // The key does not fit this algorithm.
     }
   }
   return null;

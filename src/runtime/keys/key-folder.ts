@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The keys in the state folder: `dnssec/<zone>/<id>.pem`, those that are no longer used in `retired/`
- * there, and `state.json`, a copy of the zone's row of the store.
+ * Reads and writes the DNSSEC keys in the state folder. A zone's folder `dnssec/<zone>/` has a file
+ * `<id>.pem` for each key, `retired/` for keys no longer in use, and `state.json`, a copy of the
+ * zone's row in the store.
  *
  * Invariants
  *   F1  A key file is never overwritten. Only `deleteRetiredKeys` deletes any.
  *   F2  When `writeKey` resolves, the key survives a power failure.
- *   F3  No fault has a part of a key.
+ *   F3  A fault never quotes any part of a key.
  *
  * Writes do not block the thread. Only one may run at a time for a zone.
  */
@@ -28,26 +29,28 @@ export const KEYS_FOLDER = "dnssec";
 const RETIRED = "retired";
 const STATE_COPY = "state.json";
 const KEY_FILE = /^([0-9a-f]{16})\.pem$/;
-/** An RSA key of 4,096 bits has 4 kB. Octets. */
+/** In octets. An RSA key of 4,096 bits takes 4 kB. */
 const FILE_SIZE_MAX = 1024 * 1024;
 /** File systems take names of 255 octets. */
 const NAME_SIZE_MAX = 200;
 
-/** What the folder of a zone has, without retired keys. */
+/** The contents of a zone's folder, without retired keys. */
 export interface FoundKeys {
   readonly keys: readonly KeyPair[];
-  /** Of the files that cannot be used. With one, the zone must not get new keys. */
+  /**
+   * A fault for each file that cannot be used. While there is any, the zone must not get new keys.
+   */
   readonly faults: readonly Fault[];
-  /** The row as this server has seen it last; null if there is no copy. */
+  /** The zone's row of the store as this server last saw it; null if there is no copy. */
   readonly state: Uint8Array | null;
 }
 
 /** A key could not be saved. */
 export class KeyError extends Error {
   readonly fault: Fault;
-  constructor(found: Fault) {
-    super(found.detail);
-    this.fault = found;
+  constructor(failure: Fault) {
+    super(failure.detail);
+    this.fault = failure;
   }
 }
 
@@ -55,10 +58,13 @@ export function keyFault(key: FaultKey, file: string, detail: string): Fault {
   return fault(key, { file, line: 0, column: 0 }, detail);
 }
 
-/** The name of a zone as that of a file. Octets that file systems mind are written as %xx. */
+/**
+ * Converts an apex to a file name. Unsafe characters are written as %xx, and a long name is
+ * shortened with a hash.
+ */
 export function zoneFileName(apex: string): string {
-  const escaped = (c: string): string => `%${c.charCodeAt(0).toString(16)}`;
-  const name = (apex.slice(0, -1) || ".").replaceAll(/[^a-z0-9._-]|^\./g, escaped);
+  const escapeCharacter = (c: string): string => `%${c.charCodeAt(0).toString(16)}`;
+  const name = (apex.slice(0, -1) || ".").replaceAll(/[^a-z0-9._-]|^\./g, escapeCharacter);
   if (name.length <= NAME_SIZE_MAX) return name;
   return `${name.slice(0, NAME_SIZE_MAX)}+${hash("sha256", apex).slice(0, 32)}`;
 }
@@ -67,12 +73,15 @@ export function zoneFolder(stateFolder: string, apex: string): string {
   return join(stateFolder, KEYS_FOLDER, zoneFileName(apex));
 }
 
-/** Also a retired key: a store from a backup may name it. */
+/**
+ * Reads a private key. It also looks among the retired ones, because a store restored from a backup
+ * may name one.
+ */
 export function readKey(stateFolder: string, apex: string, id: string): Uint8Array | Fault {
   return readKeyFile(zoneFolder(stateFolder, apex), apex, id, privateKeyIn);
 }
 
-/** The same with its public half, which takes longer. */
+/** Like `readKey`, and also derives the public key, which takes longer. */
 export function readKeyPair(stateFolder: string, apex: string, id: string): KeyPair | Fault {
   return readKeyFile(zoneFolder(stateFolder, apex), apex, id, keyPairIn);
 }
@@ -91,16 +100,18 @@ function readKeyFile<T>(
       const detail = `a key of ${apex} cannot be read: ${octets.reason}. Let the server's user read ${file}`;
       return keyFault("DNSSEC_KEY_UNREADABLE", file, detail);
     }
-    const found = parse(textOf(octets), id);
-    if (typeof found !== "string") return found;
-    const detail = `a key of ${apex} is damaged: ${found}. Restore ${file} from a backup or another signer`;
+
+    const parsed = parse(textOf(octets), id);
+    if (typeof parsed !== "string") return parsed;
+    const detail = `a key of ${apex} is damaged: ${parsed}. Restore ${file} from a backup or another signer`;
     return keyFault("DNSSEC_KEY_DAMAGED", file, detail);
   }
+
   const detail = `a key of ${apex} is missing. Restore ${files[0]} from a backup or another signer`;
   return keyFault("DNSSEC_KEY_MISSING", files[0]!, detail);
 }
 
-/** Does nothing if the key is there. Rejects with a `KeyError`. */
+/** Saves a key durably, unless it is already there. Rejects with a `KeyError`. */
 export async function writeKey(stateFolder: string, apex: string, pair: KeyPair): Promise<void> {
   await placeKey(stateFolder, apex, pair);
   await syncKeysFolder(stateFolder).catch((error) => {
@@ -108,19 +119,23 @@ export async function writeKey(stateFolder: string, apex: string, pair: KeyPair)
   });
 }
 
-/** The same for one of many: F2 holds after `syncKeysFolder`. */
+/**
+ * Like `writeKey`, for one of many keys. They survive a power failure (F2) only after
+ * `syncKeysFolder`.
+ */
 export async function placeKey(stateFolder: string, apex: string, pair: KeyPair): Promise<void> {
   const folder = zoneFolder(stateFolder, apex);
   const file = join(folder, `${pair.key.id}.pem`);
-  const found = readKey(stateFolder, apex, pair.key.id);
-  if ("key" in found && found.key !== "DNSSEC_KEY_MISSING") throw new KeyError(found);
+  const storedKey = readKey(stateFolder, apex, pair.key.id);
+  if ("key" in storedKey && storedKey.key !== "DNSSEC_KEY_MISSING") throw new KeyError(storedKey);
+
   try {
     const existing = tryReadRegular(file, FILE_SIZE_MAX);
     if ("reason" in existing && existing.code === "ENOENT") {
-      for (const one of [dirname(folder), folder]) makeFolder(one, 0o700);
+      for (const path of [dirname(folder), folder]) makeFolder(path, 0o700);
       await writeSynced(file, keyFileText(apex, pair));
     }
-    // Also for a file that is there: an earlier attempt may have failed at this step.
+    // Sync even if the file existed, because an earlier attempt may have failed at this step.
     await syncFolderAsync(folder);
   } catch (error) {
     throw unsaved(apex, file, error);
@@ -129,7 +144,7 @@ export async function placeKey(stateFolder: string, apex: string, pair: KeyPair)
 
 /** Rejects with errors of the file system. */
 export async function syncKeysFolder(stateFolder: string): Promise<void> {
-  for (const one of [join(stateFolder, KEYS_FOLDER), stateFolder]) await syncFolderAsync(one);
+  for (const folder of [join(stateFolder, KEYS_FOLDER), stateFolder]) await syncFolderAsync(folder);
 }
 
 export function unsaved(apex: string, file: string, error: unknown): KeyError {
@@ -137,13 +152,15 @@ export function unsaved(apex: string, file: string, error: unknown): KeyError {
   return new KeyError(keyFault("DNSSEC_KEY_UNSAVED", file, detail));
 }
 
-/** Does nothing if the key is not there. Rejects with errors of the file system. */
+/** Moves a key to `retired/`, if it exists. Rejects with errors of the file system. */
 export async function retireKey(stateFolder: string, apex: string, id: string): Promise<void> {
   const folder = zoneFolder(stateFolder, apex);
   const file = join(folder, `${id}.pem`);
-  // A damaged file stays where its fault names it, and never takes the place of a sound one.
+  // A damaged file stays at the path that its fault reports, and never replaces an intact retired
+  // copy.
   const octets = readRegular(file, FILE_SIZE_MAX);
   if (typeof octets === "string" || typeof privateKeyIn(textOf(octets), id) === "string") return;
+
   makeFolder(join(folder, RETIRED), 0o700);
   await rename(file, join(folder, RETIRED, `${id}.pem`));
 }
@@ -170,7 +187,7 @@ export async function writeStateCopy(
   state: Uint8Array,
 ): Promise<void> {
   const folder = zoneFolder(stateFolder, apex);
-  for (const one of [dirname(folder), folder]) makeFolder(one, 0o700);
+  for (const path of [dirname(folder), folder]) makeFolder(path, 0o700);
   await writeSynced(join(folder, STATE_COPY), state);
 }
 
@@ -185,11 +202,12 @@ export function findKeys(stateFolder: string, apex: string): FoundKeys {
     const faults = isEmpty ? [] : [keyFault("DNSSEC_KEY_UNREADABLE", folder, detail)];
     return { keys: [], faults, state: null };
   }
+
   const ids = names.flatMap((name) => KEY_FILE.exec(name)?.[1] ?? []);
-  const found = ids.map((id) => readKeyPair(stateFolder, apex, id));
+  const results = ids.map((id) => readKeyPair(stateFolder, apex, id));
   return {
-    keys: found.filter((one) => "pkcs8" in one),
-    faults: found.filter((one) => "place" in one),
+    keys: results.filter((result) => "pkcs8" in result),
+    faults: results.filter((result) => "place" in result),
     state: readStateCopy(stateFolder, apex),
   };
 }

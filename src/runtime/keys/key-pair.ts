@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Makes keys, and converts between the forms of node:crypto and the public key of a DNSKEY record. */
+/**
+ * Generates DNSSEC key pairs, and converts between the key formats of node:crypto and the public
+ * key of a DNSKEY record.
+ */
 import {
   createPrivateKey,
   createPublicKey,
@@ -33,33 +36,40 @@ export const digest: Digest = (name, octets) => hash(name, octets, "buffer");
 
 /** An RSA key blocks the thread for up to a second. */
 export function generateKey(algorithm: number, flags: number): KeyPair {
-  return pairOf(generateKeyPairSync(...parametersOf(algorithm)).privateKey, algorithm, flags);
+  return keyObjectToPair(
+    generateKeyPairSync(...buildKeyParameters(algorithm)).privateKey,
+    algorithm,
+    flags,
+  );
 }
 
 /** The same without blocking the thread. */
 export async function generateKeyAsync(algorithm: number, flags: number): Promise<KeyPair> {
-  const { privateKey } = await promisify(generateKeyPair)(...parametersOf(algorithm));
-  return pairOf(privateKey, algorithm, flags);
+  const { privateKey } = await promisify(generateKeyPair)(...buildKeyParameters(algorithm));
+  return keyObjectToPair(privateKey, algorithm, flags);
 }
 
-/** The types of node:crypto have one overload for each kind; all give key objects. */
-function parametersOf(number: number): ["ec", { namedCurve: string }] {
+/**
+ * Returns the arguments for generating a key. The cast picks one overload of node:crypto; all of
+ * them return key objects.
+ */
+function buildKeyParameters(number: number): ["ec", { namedCurve: string }] {
   const algorithm = algorithmOf(number);
   const options =
     algorithm.kind === "rsa" ? { modulusLength: RSA_BITS } : { namedCurve: algorithm.curve };
   return [algorithm.kind, options] as ["ec", { namedCurve: string }];
 }
 
-function pairOf(privateKey: KeyObject, algorithm: number, flags: number): KeyPair {
+function keyObjectToPair(privateKey: KeyObject, algorithm: number, flags: number): KeyPair {
   const pkcs8 = new Uint8Array(privateKey.export({ type: "pkcs8", format: "der" }));
   // Not from `privateKey`: Node can deadlock if it collects the job that made a key during its export as JWK.
   return { key: publicKeyOf(pkcs8, algorithm, flags), pkcs8 };
 }
 
-/** Throws if the octets are no private key of that algorithm. */
+/** Derives the public key. Throws if `pkcs8` is not a private key of that algorithm. */
 export function publicKeyOf(pkcs8: Uint8Array, algorithm: number, flags: number): PublicKey {
   const jwk = createPublicKey(privateKeyObject(pkcs8)).export({ format: "jwk" });
-  const publicKey = publicOctets(jwk, algorithmOf(algorithm));
+  const publicKey = jwkToDnskeyOctets(jwk, algorithmOf(algorithm));
   return keyOfDnskey(dnskeyRdata(flags, algorithm, publicKey), digest);
 }
 
@@ -67,30 +77,43 @@ export function privateKeyObject(pkcs8: Uint8Array): KeyObject {
   return createPrivateKey({ key: Buffer.from(pkcs8), type: "pkcs8", format: "der" });
 }
 
-function publicOctets(jwk: JsonWebKey, algorithm: Algorithm): Uint8Array {
-  const isFit = algorithm.kind === "rsa" ? jwk.kty === "RSA" : jwk.crv === algorithm.curve;
-  if (!isFit) throw new Error(`it is a key for ${jwk.crv ?? jwk.kty}, not for ${algorithm.name}`);
-  const octets = (text = ""): Buffer => Buffer.from(text, "base64url");
-  if (algorithm.kind !== "rsa") return Buffer.concat([octets(jwk.x), octets(jwk.y)]);
-  const exponent = octets(jwk.e);
+function jwkToDnskeyOctets(jwk: JsonWebKey, algorithm: Algorithm): Uint8Array {
+  const fitsAlgorithm = algorithm.kind === "rsa" ? jwk.kty === "RSA" : jwk.crv === algorithm.curve;
+  if (!fitsAlgorithm)
+    throw new Error(`it is a key for ${jwk.crv ?? jwk.kty}, not for ${algorithm.name}`);
+
+  const decode = (text = ""): Buffer => Buffer.from(text, "base64url");
+  if (algorithm.kind !== "rsa") return Buffer.concat([decode(jwk.x), decode(jwk.y)]);
+
+  // RSA has the length of the exponent, the exponent, and the modulus (RFC 3110 §2).
+  const exponent = decode(jwk.e);
   const { length } = exponent;
-  const size = length < 256 ? [length] : [0, length >> 8, length & 0xff];
-  return Buffer.concat([Buffer.from(size), exponent, octets(jwk.n)]);
+  const lengthOctets = length < 256 ? [length] : [0, length >> 8, length & 0xff];
+  return Buffer.concat([Buffer.from(lengthOctets), exponent, decode(jwk.n)]);
 }
 
 /** Throws if the DNSKEY record has no valid key. */
 export function publicKeyObject(key: PublicKey): KeyObject {
   const octets = Buffer.from(dnskeyOf(key).subarray(DNSKEY_HEAD_SIZE));
-  return createPublicKey({ key: jwkOf(octets, algorithmOf(key.algorithm)), format: "jwk" });
+  return createPublicKey({
+    key: dnskeyOctetsToJwk(octets, algorithmOf(key.algorithm)),
+    format: "jwk",
+  });
 }
 
-function jwkOf(octets: Buffer, algorithm: Algorithm): JsonWebKey {
-  const text = (from: number, to?: number): string => octets.toString("base64url", from, to);
+function dnskeyOctetsToJwk(octets: Buffer, algorithm: Algorithm): JsonWebKey {
+  const encode = (from: number, to?: number): string => octets.toString("base64url", from, to);
   if (algorithm.kind === "rsa") {
-    const from = octets[0] === 0 ? 3 : 1;
-    const to = from + (octets[0] || octets.readUInt16BE(1));
-    return { kty: "RSA", e: text(from, to), n: text(to) };
+    const exponentStart = octets[0] === 0 ? 3 : 1;
+    const exponentEnd = exponentStart + (octets[0] || octets.readUInt16BE(1));
+    return { kty: "RSA", e: encode(exponentStart, exponentEnd), n: encode(exponentEnd) };
   }
-  if (algorithm.kind !== "ec") return { kty: "OKP", crv: algorithm.curve, x: text(0) };
-  return { kty: "EC", crv: algorithm.curve, x: text(0, algorithm.size), y: text(algorithm.size) };
+
+  if (algorithm.kind !== "ec") return { kty: "OKP", crv: algorithm.curve, x: encode(0) };
+  return {
+    kty: "EC",
+    crv: algorithm.curve,
+    x: encode(0, algorithm.size),
+    y: encode(algorithm.size),
+  };
 }

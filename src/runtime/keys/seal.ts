@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Encrypts private keys for their way through a cluster, with the secret of `node.signing.secretFile`.
+ * Encrypts (seals) private keys for transport between the servers of a cluster, with the secret in
+ * `node.signing.secretFile`.
  *
- * A sealed key is nonce, ciphertext and tag of AES-256-GCM. Zone and id are its associated data, so it
- * cannot be opened as another key.
+ * A sealed key consists of the nonce, ciphertext and tag of AES-256-GCM. Zone and key id are the
+ * associated data, so it cannot be passed off as another key.
  */
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
 import { textOf } from "../../base/common/text.ts";
@@ -11,7 +12,7 @@ import { readRegular } from "../../base/system/file.ts";
 
 export interface Secret {
   readonly key: Uint8Array;
-  /** Public: servers compare their secrets by it. 16 hexadecimal digits. */
+  /** 16 hexadecimal digits by which servers compare their secrets. It is public. */
   readonly fingerprint: string;
   /** The fingerprint of the secret that this one is to replace; "" for none. */
   readonly replaces: string;
@@ -25,7 +26,7 @@ const SECRET_LENGTH_MIN = 32;
 const FILE_SIZE_MAX = 4096;
 const REPLACES = /^replaces\s+([0-9a-f]{16})$/;
 
-/** The secret, or what is wrong with the file. No reason has a part of it. */
+/** Returns the secret, or an error message. A message never quotes the file. */
 export function readSecret(file: string): Secret | string {
   const octets = readRegular(file, FILE_SIZE_MAX);
   return typeof octets === "string" ? octets : secretOf(textOf(octets));
@@ -33,12 +34,14 @@ export function readSecret(file: string): Secret | string {
 
 export function secretOf(text: string): Secret | string {
   const lines = text.split("\n").map((line) => line.trim());
-  const [secret = "", ...more] = lines.filter((line) => line !== "" && !line.startsWith("#"));
+  const [secret = "", ...otherLines] = lines.filter((line) => line !== "" && !line.startsWith("#"));
   if (secret.length < SECRET_LENGTH_MIN || REPLACES.test(secret)) {
     return `its first line must be a secret of at least ${SECRET_LENGTH_MIN} characters, as from \`openssl rand -base64 32\``;
   }
-  const replaces = more.length === 0 ? "" : REPLACES.exec(more.join("\n"))?.[1];
+
+  const replaces = otherLines.length === 0 ? "" : REPLACES.exec(otherLines.join("\n"))?.[1];
   if (replaces === undefined) return "only the line `replaces <fingerprint>` may follow the secret";
+
   const derive = (purpose: string, size: number): Buffer =>
     Buffer.from(hkdfSync("sha256", secret, "", `azimuth dnssec ${purpose}`, size));
   return {

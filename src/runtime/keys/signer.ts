@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Signs and verifies with the OpenSSL of Node.js. RSA and EdDSA are deterministic by themselves. */
+/**
+ * Signs and verifies DNSSEC data with the OpenSSL of Node.js. RSA and EdDSA are always
+ * deterministic; ecdsa.ts makes ECDSA so where it can.
+ */
 import { type KeyObject, sign, verify } from "node:crypto";
 import type { PrivateKeys, PublicKey, Signer } from "../../serving/sign/types.ts";
 import { algorithmOf } from "./algorithms.ts";
@@ -7,18 +10,21 @@ import { currentEcdsa } from "./ecdsa.ts";
 import { privateKeyObject, publicKeyObject } from "./key-pair.ts";
 
 export function createSigner(privateKeys: PrivateKeys): Signer {
-  const pkcs8Of = ({ id, tag }: PublicKey): Uint8Array => {
+  const requirePkcs8 = ({ id, tag }: PublicKey): Uint8Array => {
     const pkcs8 = privateKeys.get(id);
     if (pkcs8 === undefined) throw new Error(`the private key with the tag ${tag} is missing`);
     return pkcs8;
   };
-  const privateKey = remembering((key) => privateKeyObject(pkcs8Of(key)));
-  const publicKey = remembering(publicKeyObject);
+
+  const privateKey = cacheParsedKeys((key) => privateKeyObject(requirePkcs8(key)));
+  const publicKey = cacheParsedKeys(publicKeyObject);
+
   return {
     sign(key, messages) {
       const algorithm = algorithmOf(key.algorithm);
       if (algorithm.kind === "ec")
-        return currentEcdsa().sign(pkcs8Of(key), algorithm.size, messages);
+        return currentEcdsa().sign(requirePkcs8(key), algorithm.size, messages);
+
       const { octets, ends } = messages;
       const signatures = Array.from(ends, (end, i) =>
         sign(algorithm.hash, octets.subarray(ends[i - 1] ?? 0, end), privateKey(key)),
@@ -37,8 +43,8 @@ export function createSigner(privateKeys: PrivateKeys): Signer {
   };
 }
 
-/** To parse a key takes longer than a signature. */
-function remembering(parse: (key: PublicKey) => KeyObject): typeof parse {
+/** Caches parsed keys, because parsing one takes longer than signing. */
+function cacheParsedKeys(parse: (key: PublicKey) => KeyObject): typeof parse {
   const parsed = new Map<string, KeyObject>();
   return (key) => {
     if (!parsed.has(key.dnskey)) parsed.set(key.dnskey, parse(key));
