@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tries whether a server can be reached, before others are told its address. */
+/** Tests whether a server accepts TCP connections, before its address is given to other servers. */
 import { once } from "node:events";
 import { connect } from "node:net";
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Resolves the names of other servers, with a cache: thousands of zones mostly share a few names.
+ * Resolves the host names of other name servers to addresses. It caches the results, because
+ * thousands of zones mostly share a few names.
  *
  * It uses c-ares and not getaddrinfo, whose few threads also write the files of this process.
  */
@@ -8,22 +9,28 @@ import type { Resolver } from "node:dns/promises";
 import { parseServer, type ServerAddress } from "../../steering/resource/server-address.ts";
 
 export interface AddressLookup {
-  /** IPv4 and IPv6 addresses; none if the lookup fails. Without `resolvers` those of the system are asked. */
+  /**
+   * Returns IPv4 and IPv6 addresses, or none if the lookup fails. With empty `resolvers` it uses
+   * those of the system.
+   */
   addressesOf(name: string, resolvers: readonly string[]): Promise<readonly string[]>;
-  /** Lookups under way never end. */
+  /** Cancels running lookups. Their promises never settle. */
   close(): void;
 }
 
-/** How long a result is kept, whatever its TTL. The lower limit also holds for failures. */
-const KEPT_SECS = { min: 5, max: 3600 } as const;
-const NAMES_KEPT_MAX = 10_000;
+/**
+ * Bounds for the time that a result is cached, whatever its TTL. Failures are cached for the
+ * minimum.
+ */
+const CACHE_SECS = { min: 5, max: 3600 } as const;
+const CACHE_ENTRIES_MAX = 10_000;
 /** More lookups wait for their turn, so that a start with many zones does not flood the resolver. */
 const RUNNING_MAX = 64;
-const PATIENCE = { timeout: 2000, tries: 3 } as const;
+const RESOLVER_OPTIONS = { timeout: 2000, tries: 3 } as const;
 
 interface Entry {
   readonly hosts: Promise<readonly string[]>;
-  /** By `now`; infinite while the lookup runs. */
+  /** When the entry expires, on the clock `now`; infinite while the lookup runs. */
   until: number;
 }
 
@@ -31,15 +38,16 @@ export function createAddressLookup(now = () => performance.now()): AddressLooku
   const cache = new Map<string, Entry>();
   const running = new Set<Resolver>();
   const waiting = new Set<() => void>();
-  let places = RUNNING_MAX;
+  let freeSlots = RUNNING_MAX;
   let isClosed = false;
 
   const resolve = async (name: string, resolvers: readonly string[]) => {
-    if (places > 0) places -= 1;
+    if (freeSlots > 0) freeSlots -= 1;
     else await new Promise<void>((begin) => waiting.add(begin));
-    // A new one each time, so that a changed resolv.conf is seen.
-    const resolver = new (process.getBuiltinModule("node:dns").promises.Resolver)(PATIENCE);
-    if (resolvers.length > 0) resolver.setServers(resolvers.map(serverText));
+
+    // A new resolver each time picks up a changed resolv.conf.
+    const resolver = new (process.getBuiltinModule("node:dns").promises.Resolver)(RESOLVER_OPTIONS);
+    if (resolvers.length > 0) resolver.setServers(resolvers.map(formatResolverAddress));
     running.add(resolver);
     const results = await Promise.allSettled([
       resolver.resolve4(name, { ttl: true }),
@@ -47,24 +55,28 @@ export function createAddressLookup(now = () => performance.now()): AddressLooku
     ]);
     running.delete(resolver);
     if (isClosed) return new Promise<never>(() => {});
+
+    // Pass the slot on to the first waiting lookup, or free it.
     const [next] = waiting;
-    if (next === undefined) places += 1;
+    if (next === undefined) freeSlots += 1;
     else if (waiting.delete(next)) next();
-    return results.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
+
+    return results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
   };
 
   return {
     addressesOf(name, resolvers) {
       const key = `${name} ${resolvers}`;
-      const known = cache.get(key);
-      if (known !== undefined && known.until > now()) return known.hosts;
+      const cached = cache.get(key);
+      if (cached !== undefined && cached.until > now()) return cached.hosts;
+
       const hosts = resolve(name, resolvers).then((records) => {
-        const ttl = records.length === 0 ? 0 : Math.min(...records.map((one) => one.ttl));
-        entry.until = now() + 1000 * Math.min(Math.max(ttl, KEPT_SECS.min), KEPT_SECS.max);
+        const ttl = records.length === 0 ? 0 : Math.min(...records.map((record) => record.ttl));
+        entry.until = now() + 1000 * Math.min(Math.max(ttl, CACHE_SECS.min), CACHE_SECS.max);
         return records.map(({ address }) => address);
       });
       const entry: Entry = { hosts, until: Number.POSITIVE_INFINITY };
-      if (cache.size >= NAMES_KEPT_MAX) cache.clear();
+      if (cache.size >= CACHE_ENTRIES_MAX) cache.clear();
       cache.set(key, entry);
       return hosts;
     },
@@ -75,7 +87,7 @@ export function createAddressLookup(now = () => performance.now()): AddressLooku
   };
 }
 
-function serverText(text: string): string {
+function formatResolverAddress(text: string): string {
   const { host, port } = parseServer(text, 53) as ServerAddress;
   return `${host.includes(":") ? `[${host}]` : host}:${port}`;
 }

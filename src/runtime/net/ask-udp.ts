@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Sends one query to a server over UDP, from a port of its own. */
+/** Sends one DNS query to a server over UDP, from a new socket, and waits for the reply. */
 import { createSocket } from "node:dgram";
 
 export interface AskOptions {
-  /** Whether a reply is the answer; others are ignored. The first one is if this is not given. */
+  /**
+   * Decides whether a datagram is the answer; others are ignored. By default the first one is
+   * accepted.
+   */
   readonly accepts?: (reply: Uint8Array) => boolean;
   /** The query is sent once more after that time, since datagrams get lost. */
   readonly againMs?: number;
 }
 
-/** The answer; null without one in time. A closed port fails at once. */
+/** Resolves to the answer, or to null after `waitMs`. A closed port gives null at once. */
 export function askUdp(
   { host, port }: { readonly host: string; readonly port: number },
   query: Uint8Array,
@@ -18,22 +21,24 @@ export function askUdp(
 ): Promise<Uint8Array | null> {
   return new Promise((resolve) => {
     const socket = createSocket(host.includes(":") ? "udp6" : "udp4");
-    const end = (reply: Uint8Array | null): void => {
+    const finish = (reply: Uint8Array | null): void => {
       clearTimeout(timer);
-      clearTimeout(again);
+      clearTimeout(resendTimer);
       socket.removeAllListeners();
       // An error that is still on its way must not end the process.
       socket.on("error", () => {});
       socket.close();
       resolve(reply);
     };
+
     const send = (): void => socket.send(query);
-    const timer = setTimeout(end, waitMs, null);
-    const again = againMs === undefined ? undefined : setTimeout(send, againMs);
+    const timer = setTimeout(finish, waitMs, null);
+    const resendTimer = againMs === undefined ? undefined : setTimeout(send, againMs);
+
     socket.on("message", (reply) => {
-      if (accepts(reply)) end(reply);
+      if (accepts(reply)) finish(reply);
     });
-    socket.once("error", () => end(null));
+    socket.once("error", () => finish(null));
     socket.connect(port, host, send);
   });
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * TLS contexts for outgoing connections. There is one for each file of trusted CA certificates and
- * each client certificate, if one is used.
+ * Creates TLS contexts for outgoing connections: one for each combination of trusted CA
+ * certificates (the authorities) and client certificate.
  *
  * Contexts are cached, because making one costs more than a handshake. A context is made again when
  * its file has changed. While the new content is unusable, the last good context stays in use.
@@ -12,58 +12,67 @@ import type { SecureContext } from "node:tls";
 import { readRegular } from "../../base/system/file.ts";
 import { PEM_SIZE_MAX, tls } from "./tls-files.ts";
 
-/** Gives the context for a file, "" for the authorities of the system; or the reason as text. */
+/**
+ * Returns a caching function from file paths to a context, or to an error message. A `ca` of ""
+ * means the system's authorities.
+ */
 export function createAuthorities(): (
   ca: string,
   certificate?: string,
   key?: string,
 ) => SecureContext | string {
-  const known = new Map<string, { stamp: string; context: SecureContext | string }>();
+  const cache = new Map<string, { stamp: string; context: SecureContext | string }>();
   return (ca, certificate = "", key = "") => {
     const files = [ca, certificate, key];
-    const name = files.join("\n");
-    const stamp = files.map((file) => (file === "" ? "" : stampOf(file))).join();
-    const before = known.get(name);
-    if (before?.stamp === stamp) return before.context;
-    const loaded = certificate === "" ? contextOf(ca) : loadIdentity(ca, certificate, key);
-    const keep = typeof loaded === "string" && typeof before?.context === "object";
-    const context = keep ? before.context : loaded;
-    known.set(name, { stamp, context });
+    const cacheKey = files.join("\n");
+    const stamp = files.map((file) => (file === "" ? "" : readFileStamp(file))).join();
+    const cached = cache.get(cacheKey);
+    if (cached?.stamp === stamp) return cached.context;
+
+    const loaded = certificate === "" ? loadTrustContext(ca) : loadIdentity(ca, certificate, key);
+    const keepsLastGood = typeof loaded === "string" && typeof cached?.context === "object";
+    const context = keepsLastGood ? cached.context : loaded;
+    cache.set(cacheKey, { stamp, context });
     return context;
   };
 }
 
-function contextOf(ca: string): SecureContext | string {
+function loadTrustContext(ca: string): SecureContext | string {
   return ca === "" ? tls().createSecureContext(systemAuthorities()) : loadAuthorities(ca);
 }
 
-/** With a certificate of one's own. */
+/** Creates a context with a client certificate, or returns an error message. */
 export function loadIdentity(ca: string, certificate: string, key: string): SecureContext | string {
   const files = [certificate, key, ...(ca === "" ? [] : [ca])];
-  const read = files.map((file) => readRegular(file, PEM_SIZE_MAX));
-  const wrong = read.findIndex((one) => typeof one === "string");
-  if (wrong >= 0) return `${files[wrong]}: ${read[wrong]}`;
-  const [own, secret, authorities] = read.map((one) => Buffer.from(one));
+  const contents = files.map((file) => readRegular(file, PEM_SIZE_MAX));
+  const failedIndex = contents.findIndex((content) => typeof content === "string");
+  if (failedIndex >= 0) return `${files[failedIndex]}: ${contents[failedIndex]}`;
+
+  const [certificatePem, keyPem, authorities] = contents.map((content) => Buffer.from(content));
   try {
     const trusted = authorities === undefined ? systemAuthorities() : { ca: authorities };
-    return tls().createSecureContext({ ...trusted, cert: own!, key: secret! });
+    return tls().createSecureContext({ ...trusted, cert: certificatePem!, key: keyPem! });
   } catch {
     return `${certificate} and ${key} are not a certificate and its key`;
   }
 }
 
-let system: { readonly ca?: string[] } | null = null;
+let cachedSystemAuthorities: { readonly ca?: string[] } | null = null;
 
 /**
- * Options of a context that trusts the authorities of the system and those that come with Node, which
- * by itself uses only its own. Read once in each thread, since that takes some 100 ms.
+ * Returns context options that trust both the system's authorities and those bundled with Node,
+ * which by default uses only its own. They are read once per thread, because that takes some 100
+ * ms.
  */
 export function systemAuthorities(): { readonly ca?: string[] } {
-  system ??= readSystem(tls());
-  return system;
+  cachedSystemAuthorities ??= readSystem(tls());
+  return cachedSystemAuthorities;
 }
 
-/** Node before 22.15, and 23 before 23.10, cannot list them: there its own must do. */
+/**
+ * Node before 22.15, and 23 before 23.10, cannot list certificates. There only the bundled ones are
+ * trusted.
+ */
 export function readSystem({
   getCACertificates: list,
 }: Partial<Pick<ReturnType<typeof tls>, "getCACertificates">>): { readonly ca?: string[] } {
@@ -71,12 +80,12 @@ export function readSystem({
   return list === undefined ? {} : { ca: [...new Set([...list("default"), ...list("system")])] };
 }
 
-/** The context, or in a few words why the file cannot be used. */
+/** Creates a context that trusts the certificates in `ca`, or returns an error message. */
 export function loadAuthorities(ca: string): SecureContext | string {
   const octets = readRegular(ca, PEM_SIZE_MAX);
   if (typeof octets === "string") return `${ca}: ${octets}`;
   try {
-    // Of a text without certificates a context would be made as well, and trust nobody.
+    // Parse it first: a file without certificates would yield a context that trusts nobody.
     new X509Certificate(octets);
     return tls().createSecureContext({ ca: Buffer.from(octets) });
   } catch {
@@ -84,9 +93,9 @@ export function loadAuthorities(ca: string): SecureContext | string {
   }
 }
 
-function stampOf(file: string): string {
-  const found = statSync(file, { throwIfNoEntry: false });
-  return found === undefined
+function readFileStamp(file: string): string {
+  const stats = statSync(file, { throwIfNoEntry: false });
+  return stats === undefined
     ? "none"
-    : `${found.ino} ${found.size} ${found.mtimeMs} ${found.ctimeMs}`;
+    : `${stats.ino} ${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}`;
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Connections to other name servers, over TCP or TLS. Each thread keeps those that it has just used for
- * its next queries (RFC 7766 §6.2.1, RFC 9103 §6.3).
+ * Opens and pools connections to other name servers, over TCP or TLS. Each thread keeps those that
+ * it has just used for its next queries (RFC 7766 §6.2.1, RFC 9103 §6.3).
  *
- * The side that closes a connection cannot use its port for a minute. With a connection for each
- * query, Linux's 28,000 ports are gone after as many zones.
+ * The side that closes a connection cannot reuse its port for a minute. With one connection per
+ * query, Linux's 28,000 ports would be used up after as many zones.
  *
  * A connection carries one query at a time. Not every server interleaves transfers, and a large zone
  * would delay the queries behind it.
@@ -31,10 +31,10 @@ import { PEM_SIZE_MAX } from "./tls-files.ts";
 const IDLE_MS = 2000;
 /** Idle connections to all servers together. */
 const IDLE_MAX = 64;
-/** So long no connection is kept to a server that has ignored a second query. */
+/** For this long, no connection is kept to a server that has ignored a second query. */
 const SINGLE_USE_MS = 60_000;
 
-/** Everything that decides who is at each end of a connection. */
+/** Everything that identifies the two ends of a connection. */
 export interface Route {
   /** Equal for routes that may share a connection. */
   readonly key: string;
@@ -43,7 +43,7 @@ export interface Route {
   readonly tls: RouteTls | null;
 }
 
-/** The contents of the files. */
+/** The TLS name, and the contents of the PEM files. */
 interface RouteTls {
   readonly hostname: string;
   readonly ca?: Buffer;
@@ -53,34 +53,37 @@ interface RouteTls {
 
 export interface Connection {
   readonly route: Route;
-  /** For messages. */
+  /** The socket that carries DNS messages. */
   readonly stream: Socket;
-  /** The same, or the socket below TLS. */
+  /** The same socket, or with TLS the one below it. */
   readonly tcp: Socket;
 }
 
-interface Idle {
+interface IdleConnection {
   readonly connection: Connection;
-  /** Of the last query. */
+  /** The message id of the last query. */
   readonly id: number;
-  /** Takes it off the list. */
+  /** Removes it from the pool. */
   readonly remove: () => void;
 }
 
-/** The oldest first. */
-const idle: Idle[] = [];
-/** Keys of routes. */
+/** The pool, oldest first. */
+const idleConnections: IdleConnection[] = [];
+/** Keys of the routes whose connections are not reused. */
 const singleUse = new Set<string>();
 
-/** A text says why a file of its TLS cannot be read. */
+/**
+ * Builds the route to one address of a remote. Returns a message if one of its TLS files cannot be
+ * read.
+ */
 export function routeTo({ source, tls }: Remote, address: ServerAddress): Route | string {
-  const read = tls && readTls(tls);
-  if (typeof read === "string") return read;
+  const tlsFiles = tls && readTls(tls);
+  if (typeof tlsFiles === "string") return tlsFiles;
 
-  const digests = [read?.ca, read?.cert].map((pem) => pem && hash("sha256", pem));
-  const identity = read && [read.hostname, ...digests];
+  const digests = [tlsFiles?.ca, tlsFiles?.cert].map((pem) => pem && hash("sha256", pem));
+  const identity = tlsFiles && [tlsFiles.hostname, ...digests];
   const key = JSON.stringify([address.host, address.port, source, identity]);
-  return { key, address, source, tls: read };
+  return { key, address, source, tls: tlsFiles };
 }
 
 function readTls({ hostname, ca, own }: NonNullable<Remote["tls"]>): RouteTls | string {
@@ -95,30 +98,38 @@ function readTls({ hostname, ca, own }: NonNullable<Remote["tls"]>): RouteTls | 
 }
 
 /**
- * The connection that was used last, so that spare ones expire. Its last query had another id than
- * `id`, so a late message cannot pass for the new answer.
+ * Takes a connection from the pool: the most recently used one, so that spare ones expire. Its last
+ * query had a different id from `id`, so a late message cannot be mistaken for the new answer.
  */
 export function takeKept({ key }: Route, id: number): Connection | null {
-  const found = idle.findLast(
-    (one) => one.connection.route.key === key && one.id !== id && one.connection.stream.writable,
+  const entry = idleConnections.findLast(
+    (candidate) =>
+      candidate.connection.route.key === key &&
+      candidate.id !== id &&
+      candidate.connection.stream.writable,
   );
-  if (found === undefined) return null;
-  found.remove();
-  found.connection.stream.ref();
-  return found.connection;
+  if (entry === undefined) return null;
+
+  entry.remove();
+  entry.connection.stream.ref();
+  return entry.connection;
 }
 
-/** Keeps a connection whose query with this id is answered completely. It keeps no thread alive. */
+/**
+ * Puts a connection into the pool after the query with this id has been answered completely. It
+ * does not keep the thread alive.
+ */
 export function keep(connection: Connection, id: number): void {
   const { route, stream } = connection;
   if (singleUse.has(route.key) || stream.destroyed) {
     reset(connection);
     return;
   }
+
   const remove = (): void => {
     clearTimeout(timer);
     stream.off("data", discard).off("close", discard);
-    idle.splice(idle.indexOf(entry), 1);
+    idleConnections.splice(idleConnections.indexOf(entry), 1);
   };
   const discard = (): void => {
     remove();
@@ -128,10 +139,12 @@ export function keep(connection: Connection, id: number): void {
     remove();
     stream.destroy();
   }, IDLE_MS).unref();
-  const entry: Idle = { connection, id, remove };
+
+  const entry: IdleConnection = { connection, id, remove };
   stream.on("data", discard).on("close", discard).unref();
-  if (idle.push(entry) <= IDLE_MAX) return;
-  const oldest = idle[0]!;
+
+  if (idleConnections.push(entry) <= IDLE_MAX) return;
+  const oldest = idleConnections[0]!;
   oldest.remove();
   reset(oldest.connection);
 }
@@ -141,18 +154,22 @@ export function reset({ stream, tcp }: Connection): void {
   stream.destroy();
 }
 
-/** The server answers only the first query of a connection, and leaves it open. */
+/**
+ * Stops reusing connections to a server that answers only the first query on each, but leaves it
+ * open.
+ */
 export function useOnce({ key }: Route): void {
   if (singleUse.has(key)) return;
   singleUse.add(key);
   setTimeout(() => singleUse.delete(key), SINGLE_USE_MS).unref();
-  for (const one of idle.filter(({ connection }) => connection.route.key === key)) {
-    one.remove();
-    reset(one.connection);
+
+  for (const entry of idleConnections.filter(({ connection }) => connection.route.key === key)) {
+    entry.remove();
+    reset(entry.connection);
   }
 }
 
-/** A new connection that is ready to be written to, or why there is none. */
+/** Opens a connection. Resolves when it can be written to, or to an error message. */
 export function open(
   route: Route,
   connectMs: number,
@@ -162,7 +179,7 @@ export function open(
   return new Promise((resolve) => {
     let connection: Connection;
     try {
-      const secureContext = tls === null ? null : contextOf(tls);
+      const secureContext = tls === null ? null : provideSecureContext(tls);
       const local = source === null ? {} : { localAddress: source };
       const { host, port } = address;
       const tcp = connect({ host, port, ...local, noDelay: true }).on("error", () => {});
@@ -173,36 +190,46 @@ export function open(
       resolve(reasonOf(error));
       return;
     }
+
     const { stream } = connection;
-    const end = (reason: string | null): void => {
+    const finish = (reason: string | null): void => {
       clearTimeout(timer);
       signal?.removeEventListener("abort", onAbort);
       stream.off("error", onError).on("error", () => {});
       if (reason !== null) reset(connection);
       resolve(reason ?? connection);
     };
-    const onAbort = (): void => end("the request was cancelled");
-    const onError = (error: Error): void => end(reasonOf(error));
-    const timer = setTimeout(end, connectMs, "the connection timed out");
+    const onAbort = (): void => finish("the request was cancelled");
+    const onError = (error: Error): void => finish(reasonOf(error));
+    const timer = setTimeout(finish, connectMs, "the connection timed out");
+
     signal?.addEventListener("abort", onAbort);
-    stream.on("error", onError).once(tls === null ? "connect" : "secureConnect", () => end(null));
+    stream
+      .on("error", onError)
+      .once(tls === null ? "connect" : "secureConnect", () => finish(null));
   });
 }
 
-/** By the digest of the client certificate; "" for none. */
-const ofSystem = new Map<string, SecureContext>();
-/** Each renewal of a client certificate leaves one behind. */
+/**
+ * Contexts that trust the system's authorities, by the digest of the client certificate ("" for
+ * none).
+ */
+const systemContexts = new Map<string, SecureContext>();
+/** Each renewal of a client certificate leaves an unused context behind. */
 const SYSTEM_CONTEXTS_MAX = 16;
 
-/** That of the system is made once: it costs more than a handshake. */
-function contextOf({ hostname: _, ...files }: RouteTls): SecureContext {
+/**
+ * Contexts with the system's authorities are cached, because creating one costs more than a
+ * handshake.
+ */
+function provideSecureContext({ hostname: _, ...files }: RouteTls): SecureContext {
   if (files.ca !== undefined) return createSecureContext({ minVersion: "TLSv1.3", ...files });
 
   const id = files.cert === undefined ? "" : hash("sha256", files.cert);
-  if (!ofSystem.has(id)) {
-    if (ofSystem.size >= SYSTEM_CONTEXTS_MAX) ofSystem.clear();
+  if (!systemContexts.has(id)) {
+    if (systemContexts.size >= SYSTEM_CONTEXTS_MAX) systemContexts.clear();
     const options = { minVersion: "TLSv1.3", ...systemAuthorities(), ...files } as const;
-    ofSystem.set(id, createSecureContext(options));
+    systemContexts.set(id, createSecureContext(options));
   }
-  return ofSystem.get(id)!;
+  return systemContexts.get(id)!;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Downloads one document of unknown size and duration.
+ * Downloads one document over HTTP or HTTPS, with limits on size and time, and skips it if it is
+ * unchanged.
  *
  * Invariants
  *   D1  Every download ends: after `timeoutMs` in total, after IDLE_MS without data, or when it
@@ -15,7 +16,7 @@ import { reasonOf } from "../../base/common/reason.ts";
 import { readBody, sendRequest } from "./http-client.ts";
 
 const REDIRECTS_MAX = 5;
-/** Between two pieces, and before the first. Milliseconds. */
+/** The longest wait for data. */
 const IDLE_MS = 30_000;
 
 export interface DownloadRequest {
@@ -27,7 +28,7 @@ export interface DownloadRequest {
   readonly timeoutMs: number;
   /** The trusted authorities for https URLs; called only for those. */
   readonly secureContext: () => SecureContext | string;
-  /** The version of the last download: an equal document is not sent again. */
+  /** The version from the last download, for a conditional request. */
   readonly known?: Version | undefined;
 }
 
@@ -45,11 +46,12 @@ export type Downloaded =
 /** Never rejects. */
 export async function download(request: DownloadRequest): Promise<Downloaded> {
   const signal = AbortSignal.timeout(request.timeoutMs);
-  const first = new URL(request.url);
-  let url = first;
+  const firstUrl = new URL(request.url);
+  let url = firstUrl;
+
   try {
     for (let i = 0; i <= REDIRECTS_MAX; i += 1) {
-      const response = await get(request, url, url.origin === first.origin, signal);
+      const response = await sendGet(request, url, url.origin === firstUrl.origin, signal);
       const { statusCode = 0, headers } = response;
       if (statusCode === 304) return { kind: "unchanged" };
       if (statusCode === 200) {
@@ -58,6 +60,7 @@ export async function download(request: DownloadRequest): Promise<Downloaded> {
         const octets = await readBody(response, request.sizeMax, tooLarge);
         return { kind: "document", octets, version: { etag, lastModified } };
       }
+
       response.destroy();
       if (statusCode < 300 || statusCode > 399 || headers.location === undefined) {
         return failed(`the server answered with status ${statusCode}`);
@@ -80,20 +83,22 @@ function failed(reason: string): Downloaded {
   return { kind: "failed", reason };
 }
 
-function get(
+function sendGet(
   { credentials, secureContext, known }: DownloadRequest,
   url: URL,
-  isFirst: boolean,
+  isFirstOrigin: boolean,
   signal: AbortSignal,
 ): Promise<IncomingMessage> {
   const context = url.protocol === "https:" ? secureContext() : undefined;
   if (typeof context === "string") return Promise.reject(new Error(context));
+
   const headers: Record<string, string> = { "user-agent": "azimuth", accept: "*/*" };
-  if (isFirst && credentials !== "") {
+  if (isFirstOrigin && credentials !== "") {
     headers["authorization"] = `Basic ${Buffer.from(credentials).toString("base64")}`;
   }
   if (known?.etag) headers["if-none-match"] = known.etag;
   else if (known?.lastModified) headers["if-modified-since"] = known.lastModified;
+
   const idle = { ms: IDLE_MS, message: `the server sent nothing for ${IDLE_MS / 1000} seconds` };
   return sendRequest({ url, headers, signal, idle, secureContext: context });
 }

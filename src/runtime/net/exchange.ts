@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * One query and its answer over TCP or TLS, on a kept connection if there is one (connections.ts). The
- * addresses of a server are tried in order until one can be reached.
+ * Sends one query to another name server over TCP or TLS, and receives the messages of its answer.
+ * It reuses a pooled ("kept") connection if there is one (connections.ts). The addresses of the
+ * server are tried in order until one can be reached.
  *
  * Invariants
  *   always ends   A promise always ends: there is a deadline between two messages, and one for all of
@@ -19,7 +20,7 @@ import type { Remote } from "../../steering/resource/types.ts";
 import { type Connection, keep, open, reset, routeTo, takeKept, useOnce } from "./connections.ts";
 import { tsigCrypto } from "./tsig.ts";
 
-/** A server, with the key that it is asked with. */
+/** A server, with the TSIG key for queries to it. */
 export interface ZoneServer {
   readonly remote: Remote;
   /** Null for none. */
@@ -39,13 +40,16 @@ export interface Deadlines {
   readonly wholeMs: number;
 }
 
-/** True after the last message, false if more are to come; "unwanted" if more may come in vain. */
+/**
+ * Returns true after the last message, false if more are expected, or "unwanted" to stop although
+ * more may follow.
+ */
 export type OnMessage = (octets: Uint8Array) => boolean | "unwanted";
 
 export interface ExchangeFailure {
   /**
-   * `cut-short`: a kept connection has ended in the middle of an answer. A new one may last longer, but only
-   * the caller can drop the messages that it has got.
+   * `cut-short`: a reused connection ended in the middle of an answer. A retry on a new one may
+   * succeed, but it is left to the caller, which must first drop the messages received.
    */
   readonly kind: "cut-short" | "closed" | "silent" | "other";
   readonly reason: string;
@@ -77,8 +81,8 @@ interface Outcome {
 }
 
 /**
- * Sends a query and hands the messages of the answer to `onMessage` until that ends it. Null if it has;
- * else why not.
+ * Sends a query, and passes each message of the answer to `onMessage` until that reports the end.
+ * Resolves to null on success, or else to the failure.
  */
 export async function exchange(
   server: ZoneServer,
@@ -89,31 +93,42 @@ export async function exchange(
   const { remote, signal } = server;
   const request = { server, query, deadlines, onMessage };
   const reasons: string[] = [];
+
   for (const address of remote.addresses) {
     if (signal?.aborted) return CANCELLED;
     const route = routeTo(remote, address);
     if (typeof route === "string") return failed(`${address.host}: ${route}`);
+
+    // Try a pooled connection first. If it delivers any of the answer, its outcome is final.
     const kept = server.needsNewConnection ? null : takeKept(route, get16(query, 0));
-    const first = kept && (await talk(kept, request, true));
-    if (first !== null && first.waitedMs !== null) {
-      return first.failure?.kind === "closed" ? CUT_SHORT : first.failure;
+    const pooledOutcome = kept && (await queryOnConnection(kept, request, true));
+    if (pooledOutcome !== null && pooledOutcome.waitedMs !== null) {
+      return pooledOutcome.failure?.kind === "closed" ? CUT_SHORT : pooledOutcome.failure;
     }
+
     if (signal?.aborted) return CANCELLED;
     const opened = await open(route, deadlines.connectMs, signal);
     if (typeof opened === "string") {
       reasons.push(`${address.host}: ${opened}`);
       continue;
     }
-    const { failure, waitedMs } = await talk(opened, request, false);
+
+    const { failure, waitedMs } = await queryOnConnection(opened, request, false);
+    // A server that is silent on a reused connection, but quick on a new one, takes one query per
+    // connection.
     const isPrompt = waitedMs !== null && waitedMs < deadlines.connectMs;
-    if (first?.failure?.kind === "silent" && isPrompt) useOnce(route);
+    if (pooledOutcome?.failure?.kind === "silent" && isPrompt) useOnce(route);
     return failure;
   }
   return failed(reasons.join("; "));
 }
 
-/** Afterwards the connection is kept or reset. */
-function talk(connection: Connection, request: Request, isKept: boolean): Promise<Outcome> {
+/** Runs the query on one connection, and afterwards pools or resets that. */
+function queryOnConnection(
+  connection: Connection,
+  request: Request,
+  isKept: boolean,
+): Promise<Outcome> {
   const { server, query, deadlines, onMessage } = request;
   const { key, signal } = server;
   const { connectMs, idleMs, wholeMs } = deadlines;
@@ -123,19 +138,24 @@ function talk(connection: Connection, request: Request, isKept: boolean): Promis
   const verifier = key === null ? null : createVerifier(key, signed!.mac, tsigCrypto);
   const framer = createFramer();
   const sentAt = performance.now();
+
   return new Promise((resolve, reject) => {
     let waitedMs: number | null = null;
-    const end = (failure: ExchangeFailure | null, isClean = false): void => {
+    const finish = (failure: ExchangeFailure | null, isClean = false): void => {
       clearTimeout(timer);
-      clearTimeout(last);
+      clearTimeout(totalTimer);
       stream.off("data", onData).off("close", onClose);
       signal?.removeEventListener("abort", onAbort);
       if (isClean) keep(connection, id);
       else reset(connection);
       resolve({ failure, waitedMs });
     };
-    /** Null while more messages are to come. */
-    const take = (
+
+    /**
+     * Verifies and delivers one message. Returns null while more are expected. `isClean` means that
+     * the connection can be reused.
+     */
+    const handleMessage = (
       message: Uint8Array,
     ): { failure: ExchangeFailure | null; isClean: boolean } | null => {
       const isOurs = get16(message, 0) === id;
@@ -143,38 +163,48 @@ function talk(connection: Connection, request: Request, isKept: boolean): Promis
         if (isKept && !isOurs) return { failure: STRAY, isClean: false };
         waitedMs = performance.now() - sentAt;
         clearTimeout(timer);
-        timer = setTimeout(end, idleMs, SILENT);
+        timer = setTimeout(finish, idleMs, SILENT);
       } else timer.refresh();
-      // An error code ends every answer (RFC 5936 §2.2), and may well lack a signature.
+
+      // An error code ends every answer (RFC 5936 §2.2), and may lack a signature.
       const isError = isOurs && (message[3]! & 0x0f) !== 0;
       const check = verifier?.check(message, nowSecs());
       if (check?.good === false) return { failure: failed(check.reason), isClean: isError };
+
       const verdict = onMessage(message);
       if (verdict === false) return null;
       const failure =
         verifier?.mayEnd() === false ? failed("the last message is not signed") : null;
       return { failure, isClean: isError || (isOurs && verdict === true) };
     };
+
     const onData = (chunk: Uint8Array): void => {
-      let result = null as ReturnType<typeof take>;
+      let result = null as ReturnType<typeof handleMessage>;
       try {
-        const taken = pushChunk(framer, chunk, (all, at, size) => {
-          // A copy: what is kept of a message must not be overwritten by the next chunk.
-          result = take(all.slice(at, at + size));
+        const consumed = pushChunk(framer, chunk, (buffer, offset, size) => {
+          // Copy it, so that the next chunk cannot overwrite what the caller keeps.
+          result = handleMessage(buffer.slice(offset, offset + size));
           return result === null;
         });
-        if (taken < 0) end(failed("the message is shorter than a header"));
-        else if (result !== null) end(result.failure, result.isClean && taken === chunk.length);
+        if (consumed < 0) finish(failed("the message is shorter than a header"));
+        else if (result !== null)
+          finish(result.failure, result.isClean && consumed === chunk.length);
       } catch (error) {
-        // Thrown in a listener, it would end the thread.
+        // An exception that escaped from this listener would end the thread.
         reject(error);
-        end(null);
+        finish(null);
       }
     };
-    const onClose = (): void => end(CLOSED);
-    const onAbort = (): void => end(CANCELLED);
-    let timer = setTimeout(end, isKept ? Math.min(connectMs, idleMs) : idleMs, SILENT);
-    const last = setTimeout(end, wholeMs, failed(`the transfer did not end within ${wholeMs} ms`));
+
+    const onClose = (): void => finish(CLOSED);
+    const onAbort = (): void => finish(CANCELLED);
+    let timer = setTimeout(finish, isKept ? Math.min(connectMs, idleMs) : idleMs, SILENT);
+    const totalTimer = setTimeout(
+      finish,
+      wholeMs,
+      failed(`the transfer did not end within ${wholeMs} ms`),
+    );
+
     signal?.addEventListener("abort", onAbort);
     stream.on("data", onData).on("close", onClose);
     const octets = signed?.octets ?? query;

@@ -1,33 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Values over a socket: MessagePack with a length prefix. Used between servers of one cluster, and
- * between an operator's command and a server.
+ * Sends and receives values over a socket, as frames of MessagePack with a length prefix. They are
+ * used between the servers of a cluster, and between an operator's command and a server.
  */
 import type { Duplex } from "node:stream";
 import { Decoder, Encoder } from "@msgpack/msgpack";
 
-/** Octets of the length. */
-const HEAD = 4;
+/** Size of the length prefix. */
+const PREFIX_SIZE = 4;
 
-/** Kept: servers send each other some hundred small messages in a second. */
+/** Reused, because servers send each other some hundred small messages per second. */
 let encoder = new Encoder();
 const decoder = new Decoder();
-const KEPT_MAX = 1024 * 1024;
-/** Octets of a message that is remembered, in case it comes again. */
+const ENCODER_BUFFER_MAX = 1024 * 1024;
+/** A message up to this size is remembered, so that a repetition need not be decoded again. */
 const REPEATED_MAX = 1024;
 
-/** A value as it goes through a socket. */
 export function encodeFrame(value: unknown): Buffer {
   const payload = encoder.encodeSharedRef(value);
-  const frame = Buffer.allocUnsafe(HEAD + payload.length);
+  const frame = Buffer.allocUnsafe(PREFIX_SIZE + payload.length);
   frame.writeUInt32BE(payload.length);
-  frame.set(payload, HEAD);
-  // It keeps the memory of the largest value.
-  if (payload.length > KEPT_MAX) encoder = new Encoder();
+  frame.set(payload, PREFIX_SIZE);
+  // An encoder never shrinks its buffer, so replace it after a large value.
+  if (payload.length > ENCODER_BUFFER_MAX) encoder = new Encoder();
   return frame;
 }
 
-/** The frames of one turn leave in one piece: each costs both ends a system call and a TLS record. */
+/**
+ * Sends a value. The frames of one turn of the event loop are written together, because each write
+ * costs both ends a system call and a TLS record.
+ */
 export function sendFrame(socket: Duplex, value: unknown): void {
   if (socket.writableCorked === 0) {
     socket.cork();
@@ -37,9 +39,9 @@ export function sendFrame(socket: Duplex, value: unknown): void {
 }
 
 /**
- * Hands over each value that arrives; `sizeMax` octets at most. A peer that sends anything else is cut off.
- * An error that the receiver throws is its own. A frame that is repeated unchanged is the same value: a
- * cluster at rest repeats itself.
+ * Calls `onValue` for each value that arrives. A frame that exceeds `sizeMax` or cannot be decoded
+ * destroys the socket. Exceptions of `onValue` are not caught. A repeated frame, which is usual in
+ * an idle cluster, yields the same object again.
  */
 export function receiveFrames(
   socket: Duplex,
@@ -47,47 +49,52 @@ export function receiveFrames(
   onValue: (value: unknown) => void,
   isAdmitted: (size: number) => boolean = () => true,
 ): void {
-  let parts: Buffer[] = [];
-  let size = 0;
-  let wanted = HEAD;
-  let isHead = true;
-  let last: { readonly octets: Uint8Array; readonly value: unknown } | null = null;
-  const take = (count: number): Buffer => {
-    const all = parts.length === 1 ? parts[0]! : Buffer.concat(parts, size);
-    parts = size === count ? [] : [all.subarray(count)];
-    size -= count;
-    return all.subarray(0, count);
+  let chunks: Buffer[] = [];
+  let bufferedSize = 0;
+  let neededSize = PREFIX_SIZE;
+  let expectsPrefix = true;
+  let lastFrame: { readonly octets: Uint8Array; readonly value: unknown } | null = null;
+
+  const takeOctets = (count: number): Buffer => {
+    const buffered = chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks, bufferedSize);
+    chunks = bufferedSize === count ? [] : [buffered.subarray(count)];
+    bufferedSize -= count;
+    return buffered.subarray(0, count);
   };
+
   socket.on("data", function onData(chunk: Buffer) {
-    parts.push(chunk);
-    size += chunk.length;
-    while (size >= wanted && !socket.destroyed) {
-      const octets = take(wanted);
-      if (isHead) {
-        wanted = octets.readUInt32BE();
-        if (wanted > sizeMax) {
+    chunks.push(chunk);
+    bufferedSize += chunk.length;
+
+    while (bufferedSize >= neededSize && !socket.destroyed) {
+      const octets = takeOctets(neededSize);
+      if (expectsPrefix) {
+        neededSize = octets.readUInt32BE();
+        if (neededSize > sizeMax) {
           socket.destroy(
-            new Error(`received a message of ${wanted} bytes, but the limit is ${sizeMax}`),
+            new Error(`received a message of ${neededSize} bytes, but the limit is ${sizeMax}`),
           );
           return;
         }
-        // The rest of the connection is read and dropped, so that its sender gets to read the refusal.
-        if (!isAdmitted(wanted)) return void socket.off("data", onData).resume();
-      } else wanted = HEAD;
-      isHead = !isHead;
-      if (!isHead) continue;
-      if (last === null || !octets.equals(last.octets)) {
+        // Read and drop the rest, so that the sender can finish writing and read the refusal.
+        if (!isAdmitted(neededSize)) return void socket.off("data", onData).resume();
+      } else neededSize = PREFIX_SIZE;
+      expectsPrefix = !expectsPrefix;
+      if (!expectsPrefix) continue;
+
+      if (lastFrame === null || !octets.equals(lastFrame.octets)) {
         try {
-          // A copy: what is kept of it would hold on to all that came with it.
+          // Copy it, or the decoded value would keep the whole chunk in memory.
           const copy = Uint8Array.from(octets);
-          last = { octets: copy, value: decoder.decode(copy) };
+          lastFrame = { octets: copy, value: decoder.decode(copy) };
         } catch {
           socket.destroy(new Error("received data that is not a message"));
           return;
         }
       }
-      const { value } = last;
-      if (octets.length > REPEATED_MAX) last = null;
+
+      const { value } = lastFrame;
+      if (octets.length > REPEATED_MAX) lastFrame = null;
       onValue(value);
     }
   });

@@ -39,8 +39,9 @@ export function sendRequest(request: HttpRequest): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const agent = pool?.agent(isSecure) ?? (isSecure && mayUseProxy ? createProxyAgent() : false);
     const options = { ...rest, agent, timeout: idle?.ms };
-    const { request: begin } = libraryFor(isSecure);
-    const outgoing = url === undefined ? begin(options) : begin(url, options);
+    const { request: startRequest } = loadHttpModule(isSecure);
+    const outgoing = url === undefined ? startRequest(options) : startRequest(url, options);
+
     let incoming: IncomingMessage | null = null;
     outgoing.on("response", (response) => {
       incoming = response;
@@ -52,7 +53,7 @@ export function sendRequest(request: HttpRequest): Promise<IncomingMessage> {
   });
 }
 
-/** H4. The switch is Node's own. */
+/** Whether the operator has enabled a proxy (H4). NODE_USE_ENV_PROXY is Node's own switch. */
 export function readProxyState(): "none" | "ignored" | "used" {
   const { env } = process;
   if (!env["https_proxy"] && !env["HTTPS_PROXY"]) return "none";
@@ -64,7 +65,7 @@ function createProxyAgent(): Agent | false {
 
   // Node.js knows this option since 22.21 and 24.5. Earlier versions connect directly.
   const options = { keepAlive: false, proxyEnv: process.env };
-  return new (libraryFor(true).Agent)(options);
+  return new (loadHttpModule(true).Agent)(options);
 }
 
 /** The whole body. Rejects with the message `tooLarge` if it has more than `sizeMax` octets. */
@@ -77,6 +78,7 @@ export async function readBody(
     response.destroy();
     throw new Error(tooLarge);
   }
+
   const pieces: Buffer[] = [];
   let size = 0;
   for await (const piece of response as AsyncIterable<Buffer>) {
@@ -100,7 +102,8 @@ export function createConnectionPool(): ConnectionPool {
   const agents = new Map<boolean, Agent>();
   return {
     agent(isSecure) {
-      const agent = agents.get(isSecure) ?? new (libraryFor(isSecure).Agent)({ keepAlive: true });
+      const agent =
+        agents.get(isSecure) ?? new (loadHttpModule(isSecure).Agent)({ keepAlive: true });
       agents.set(isSecure, agent);
       return agent;
     },
@@ -110,7 +113,7 @@ export function createConnectionPool(): ConnectionPool {
   };
 }
 
-/** H3. */
-function libraryFor(isSecure: boolean): Pick<typeof import("node:http"), "request" | "Agent"> {
+/** Loads the module on first use (H3). */
+function loadHttpModule(isSecure: boolean): Pick<typeof import("node:http"), "request" | "Agent"> {
   return isSecure ? process.getBuiltinModule("node:https") : process.getBuiltinModule("node:http");
 }

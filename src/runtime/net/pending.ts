@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The requests on one connection or channel that have no reply yet, by id. */
+/**
+ * Matches replies to the pending requests of one connection or channel, by id, and gives each
+ * request a promise.
+ */
 
 export interface Reply {
   readonly id: number;
@@ -16,9 +19,9 @@ export interface Pending {
   request<T = unknown>(send: (id: number) => void): Promise<T>;
   /** A reply to an unknown id is ignored: its request may have timed out. */
   settle(reply: Reply): void;
-  /** For when the other end is gone. */
+  /** Settles every request with this reply, when the other end is gone. */
   settleAll(reply: Omit<Reply, "id">): void;
-  /** The same with an error whose class the caller needs. */
+  /** Like `settleAll`, for an error whose class the caller needs. */
   rejectAll(error: Error): void;
 }
 
@@ -37,11 +40,13 @@ export function createPending({ timeout, lastId = 0 }: PendingOptions = {}): Pen
   const settle = ({ id, value, error = "" }: Reply): void => {
     const request = requests.get(id);
     if (request === undefined) return;
+
     requests.delete(id);
     clearTimeout(request.timer);
     if (error === "") request.resolve(value as never);
     else request.reject(new Error(error));
   };
+
   return {
     settle,
     request: (send) =>

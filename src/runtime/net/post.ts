@@ -4,7 +4,8 @@
  *
  * Invariants
  *   P1  Redirects are not followed, because they could send the content to another server.
- *   P2  The whole request may take TIMEOUT_MS. Of the body only as much is read as is asked for.
+ *   P2  The whole request may take TIMEOUT_MS. Only as much of the reply's body is read as the
+ *       caller asks for.
  *   P3  No error message contains a part of the URL or of a secret, because both may be secret.
  */
 import type { IncomingMessage } from "node:http";
@@ -26,11 +27,13 @@ export interface JsonPost {
 export interface PostReply {
   readonly status: number;
   readonly retryAfter: string | undefined;
-  /** Its beginning. */
+  /** The beginning of the body. */
   readonly body: string;
 }
 
-/** Null if the receiver has taken it, else why not. Never rejects. */
+/**
+ * Resolves to null if the receiver accepts the request, or else to an error message. Never rejects.
+ */
 export async function postJson(post: JsonPost): Promise<string | null> {
   const reply = await exchangeJson(post, 0);
   if (typeof reply === "string") return reply;
@@ -38,7 +41,10 @@ export async function postJson(post: JsonPost): Promise<string | null> {
   return status >= 200 && status < 300 ? null : `it answered with status ${status}`;
 }
 
-/** The reply with up to `bodyMax` characters of its body, or why there is none. Never rejects. */
+/**
+ * Resolves to the reply with up to `bodyMax` characters of its body, or to an error message. Never
+ * rejects.
+ */
 export async function exchangeJson(post: JsonPost, bodyMax: number): Promise<PostReply | string> {
   const { url, body, secureContext, timeoutMs = TIMEOUT_MS } = post;
   const headers = {
@@ -48,6 +54,7 @@ export async function exchangeJson(post: JsonPost, bodyMax: number): Promise<Pos
     ...post.headers,
   };
   const signal = AbortSignal.timeout(timeoutMs);
+
   try {
     const response = await sendRequest({
       url: new URL(url),
@@ -57,8 +64,12 @@ export async function exchangeJson(post: JsonPost, bodyMax: number): Promise<Pos
       signal,
       secureContext: secureContext ?? undefined,
     });
-    const { statusCode: status = 0, headers: replied } = response;
-    return { status, retryAfter: replied["retry-after"], body: await readStart(response, bodyMax) };
+    const { statusCode: status = 0, headers: replyHeaders } = response;
+    return {
+      status,
+      retryAfter: replyHeaders["retry-after"],
+      body: await readBodyStart(response, bodyMax),
+    };
   } catch (error) {
     if (signal.aborted) return `no answer within ${timeoutMs / 1000} seconds`;
     return (error as NodeJS.ErrnoException).code ?? reasonOf(error);
@@ -66,7 +77,7 @@ export async function exchangeJson(post: JsonPost, bodyMax: number): Promise<Pos
 }
 
 /** Up to `lengthMax` characters of the body. Ends the response, and never rejects. */
-async function readStart(response: IncomingMessage, lengthMax: number): Promise<string> {
+async function readBodyStart(response: IncomingMessage, lengthMax: number): Promise<string> {
   let text = "";
   try {
     for await (const piece of lengthMax > 0 ? response.setEncoding("utf8") : []) {

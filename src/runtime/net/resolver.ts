@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A stub resolver: the records of a name, from the resolvers of `node.resolvers` or of the system.
+ * A stub resolver: it looks up the records of a name at the resolvers of `node.resolvers`, or at
+ * those of the system.
  *
  * Node's own client cannot send a client subnet, and returns no TTL for SRV. This one does not cache,
  * since each caller watches its name and knows when to ask again.
@@ -19,9 +20,9 @@ import { createUpstream, firstAnswer, subnetIn, type Upstream } from "./upstream
 export const RUNNING_MAX = 64;
 /** How often the system's list is read again. */
 const SYSTEM_MS = 30_000;
-/** Time for the trial of a resolver that had failed. */
+/** How long to wait for the trial query to a resolver that had failed. */
 const TRIAL_MS = 200;
-/** Callers report failures with their names. */
+/** Nothing is logged here, because callers report failures together with the name. */
 const NO_LOG = { info: () => {}, warn: () => {} };
 
 export interface Asked {
@@ -29,97 +30,118 @@ export interface Asked {
   readonly name: string;
   readonly type: number;
   readonly subnet?: ClientSubnet | undefined;
-  /** A question that still waits for its turn is dropped. */
+  /** Cancels a question that is still waiting for its turn. */
   readonly signal?: AbortSignal;
 }
 
 export interface Answered extends Resolved {
-  /** Of the client subnet; 0 if the answer has none. */
+  /** The scope prefix length of the client subnet; 0 if the answer has none. */
   readonly scope: number;
 }
 
-/** The records, or why there is no answer. Never rejects. */
+/** Resolves to the records, or to an error message. Never rejects. */
 export type Resolve = (asked: Asked) => Promise<Answered | string>;
 
 let shared: { readonly key: string; readonly resolve: Resolve } | null = null;
 
-/** One for all callers in a thread, so that they share the limit and the breakers. */
+/**
+ * Returns one resolver for all callers in a thread, so that they share the limit and the circuit
+ * breakers.
+ */
 export function sharedResolver(resolvers: readonly string[]): Resolve {
   const key = resolvers.join();
   if (shared?.key !== key) shared = { key, resolve: createResolver(resolvers) };
   return shared.resolve;
 }
 
-/** Without `resolvers` those of the system are asked. */
+/** With empty `resolvers` it uses those of the system. */
 export function createResolver(
   resolvers: readonly string[],
-  ofSystem = (): readonly string[] => new SystemResolver().getServers(),
+  listSystemResolvers = (): readonly string[] => new SystemResolver().getServers(),
 ): Resolve {
   let upstreams = new Map<string, Upstream>();
   let readAt = Number.NEGATIVE_INFINITY;
-  const current = (): readonly Upstream[] => {
+  const listUpstreams = (): readonly Upstream[] => {
     if (monotonicMs() - readAt >= SYSTEM_MS) {
       readAt = monotonicMs();
-      upstreams = upstreamsOf(resolvers.length > 0 ? resolvers : ofSystem(), upstreams);
+      upstreams = createUpstreams(
+        resolvers.length > 0 ? resolvers : listSystemResolvers(),
+        upstreams,
+      );
     }
     return [...upstreams.values()];
   };
+
   const waiting = new Set<() => void>();
-  let places = RUNNING_MAX;
+  let freeSlots = RUNNING_MAX;
   return async (asked) => {
-    if (places > 0) places -= 1;
+    if (freeSlots > 0) freeSlots -= 1;
     else await new Promise<void>((begin) => waiting.add(begin));
-    const result = asked.signal?.aborted === true ? "cancelled" : await ask(current(), asked);
+    const result =
+      asked.signal?.aborted === true ? "cancelled" : await queryUpstreams(listUpstreams(), asked);
+
+    // Pass the slot on to the first waiting question, or free it.
     const [next] = waiting;
-    if (next === undefined) places += 1;
+    if (next === undefined) freeSlots += 1;
     else if (waiting.delete(next)) next();
     return result;
   };
 }
 
-function upstreamsOf(texts: readonly string[], known: ReadonlyMap<string, Upstream>) {
+function createUpstreams(texts: readonly string[], existing: ReadonlyMap<string, Upstream>) {
   const upstreams = new Map<string, Upstream>();
   for (const text of texts) {
     const server = parseServer(text, 53);
     if (typeof server === "string") continue;
     const key = printServer(server);
-    upstreams.set(key, known.get(key) ?? createUpstream(server, monotonicMs, NO_LOG));
+    upstreams.set(key, existing.get(key) ?? createUpstream(server, monotonicMs, NO_LOG));
   }
   return upstreams;
 }
 
-async function ask(upstreams: readonly Upstream[], asked: Asked): Promise<Answered | string> {
+async function queryUpstreams(
+  upstreams: readonly Upstream[],
+  asked: Asked,
+): Promise<Answered | string> {
   const name = nameFromText(asked.name);
   if (name === null) return "not a domain name";
   if (upstreams.length === 0) return "the system has no resolver: set node.resolvers";
+
   const { type, subnet } = asked;
   const query = { name, type, class: Class.IN, dnssecOk: false, cd: false, subnet };
-  const works = (): boolean => upstreams.some(({ breaker }) => breaker.state === "closed");
-  const hadFailed = !works();
-  const failedBefore = upstreams.map((one) => one.status().failed);
+
+  const isAnyWorking = (): boolean => upstreams.some(({ breaker }) => breaker.state === "closed");
+  const hadFailed = !isAnyWorking();
+  const failedBefore = upstreams.map((upstream) => upstream.status().failed);
   let answer = await firstAnswer(upstreams, query);
   if (answer === null && hadFailed) {
     // Only one question tries a resolver that had failed. The others follow if that succeeds.
     await sleep(TRIAL_MS, undefined, { ref: false });
-    if (works()) answer = await firstAnswer(upstreams, query);
+    if (isAnyWorking()) answer = await firstAnswer(upstreams, query);
   }
+
   if (answer === null || answer.rcode === Rcode.SERVFAIL) {
-    return reasonOf(upstreams, failedBefore, answer !== null);
+    return describeFailures(upstreams, failedBefore, answer !== null);
   }
-  const found = followChain(answer, query);
-  return typeof found === "string" ? found : { ...found, scope: subnetIn(answer)?.scope ?? 0 };
+  const resolved = followChain(answer, query);
+  return typeof resolved === "string"
+    ? resolved
+    : { ...resolved, scope: subnetIn(answer)?.scope ?? 0 };
 }
 
-/** An upstream keeps its last error, which may be old; SERVFAIL is none for it. */
-function reasonOf(
+/**
+ * Describes the failure of each upstream. An upstream keeps its last error, which may be old, and
+ * does not count SERVFAIL as one.
+ */
+function describeFailures(
   upstreams: readonly Upstream[],
   failedBefore: readonly number[],
   isServfail: boolean,
 ): string {
-  const reasons = upstreams.map((one, i) => {
-    const { upstream, error, failed, state } = one.status();
-    const isOld = isServfail && state === "closed" && failed === failedBefore[i];
-    return `resolver ${upstream}: ${isOld ? "it returned SERVFAIL" : error}`;
+  const reasons = upstreams.map((candidate, i) => {
+    const { upstream, error, failed, state } = candidate.status();
+    const isErrorOld = isServfail && state === "closed" && failed === failedBefore[i];
+    return `resolver ${upstream}: ${isErrorOld ? "it returned SERVFAIL" : error}`;
   });
   return reasons.join("; ");
 }

@@ -7,7 +7,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import type { PeerCertificate, SecureContext, SecureContextOptions } from "node:tls";
 import { readRegular } from "../../base/system/file.ts";
 
-/** Node's own TLS. It is loaded on first use, which no start needs. */
+/** Returns node:tls. It is loaded on first use, because a start does not need it. */
 export const tls = () => process.getBuiltinModule("node:tls");
 
 export interface TlsFiles {
@@ -24,14 +24,17 @@ export interface LoadedTls {
   /** The options of `context`, for servers that add to it. */
   readonly options: SecureContextOptions;
   readonly expiresAt: Date;
-  /** Of the certificate, hexadecimal: tells one from another. */
+  /** The certificate's SHA-256 fingerprint, in hexadecimal. */
   readonly fingerprint: string;
 }
 
-/** A chain of certificates is some KiB; more is another file. */
+/** A certificate chain takes a few KiB, so a larger file is the wrong one. */
 export const PEM_SIZE_MAX = 1024 * 1024;
 
-/** TLS 1.2 for those that have nothing newer (RFC 9325 §3.1.1); forward secrecy always. */
+/**
+ * TLS 1.2 is allowed for clients that have nothing newer (RFC 9325 §3.1.1), but only with forward
+ * secrecy.
+ */
 const CIPHERS = [
   "TLS_AES_128_GCM_SHA256",
   "TLS_AES_256_GCM_SHA384",
@@ -54,17 +57,18 @@ export function loadTls({ certificate, key, clientCa }: TlsFiles): LoadedTls | s
   const loaded = loadPem(chain, secret, { certificate, key });
   return typeof loaded === "string" || clientCa === undefined
     ? loaded
-    : trustClients(loaded, clientCa);
+    : addClientAuthorities(loaded, clientCa);
 }
 
-function trustClients(loaded: LoadedTls, clientCa: string): LoadedTls | string {
+function addClientAuthorities(loaded: LoadedTls, clientCa: string): LoadedTls | string {
   const pem = readRegular(clientCa, PEM_SIZE_MAX);
   if (typeof pem === "string") return `${clientCa}: ${pem}`;
 
   try {
-    // A text without certificates would give a context too, which trusts nobody.
+    // Parse it first: a file without certificates would yield a context that trusts nobody.
     new X509Certificate(pem);
-    // Without a scope, OpenSSL fails each resumed handshake of a server that asks for certificates.
+    // Without a session id context, OpenSSL fails every resumed handshake of a server that asks for
+    // certificates.
     const options = { ...loaded.options, ca: Buffer.from(pem), sessionIdContext: "azimuth" };
     return { ...loaded, options, context: tls().createSecureContext(options) };
   } catch {
@@ -72,25 +76,27 @@ function trustClients(loaded: LoadedTls, clientCa: string): LoadedTls | string {
   }
 }
 
-/** The same for octets; the paths are for the reason only. */
+/** Like `loadTls`, from the contents of the files. The paths are used only in error messages. */
 export function loadPem(
   chain: Uint8Array,
   secret: Uint8Array,
   { certificate, key }: TlsFiles = { certificate: "the certificate", key: "the key" },
 ): LoadedTls | string {
-  let first: X509Certificate;
+  let leaf: X509Certificate;
   try {
-    first = new X509Certificate(chain);
+    leaf = new X509Certificate(chain);
   } catch {
     return `${certificate} has no PEM certificate`;
   }
-  let own: KeyObject;
+
+  let privateKey: KeyObject;
   try {
-    own = createPrivateKey(Buffer.from(secret));
+    privateKey = createPrivateKey(Buffer.from(secret));
   } catch {
     return `${key} has no PEM private key, or the key has a passphrase`;
   }
-  if (!first.checkPrivateKey(own)) return `${key} does not belong to ${certificate}`;
+  if (!leaf.checkPrivateKey(privateKey)) return `${key} does not belong to ${certificate}`;
+
   try {
     const options = {
       cert: Buffer.from(chain),
@@ -100,8 +106,8 @@ export function loadPem(
       honorCipherOrder: true,
     } as const;
     const context = tls().createSecureContext(options);
-    const expiresAt = new Date(first.validTo);
-    return { context, options, expiresAt, fingerprint: first.fingerprint256 };
+    const expiresAt = new Date(leaf.validTo);
+    return { context, options, expiresAt, fingerprint: leaf.fingerprint256 };
   } catch (error) {
     return `${certificate} cannot be used: ${(error as NodeJS.ErrnoException).code ?? "unknown"}`;
   }
@@ -127,8 +133,8 @@ export function checkMemberIdentity(name: string, certificate: PeerCertificate):
  * `checkHost` of the certificate differs: it refuses fra_1.example.org for *.example.org, and accepts names with spaces.
  */
 export function isCertificateFor(certificate: X509Certificate, name: string): boolean {
-  const shown = certificate.toLegacyObject() as PeerCertificate;
-  return checkMemberIdentity(name, shown) === undefined;
+  const peerCertificate = certificate.toLegacyObject() as PeerCertificate;
+  return checkMemberIdentity(name, peerCertificate) === undefined;
 }
 
 export function isValidNow({ validFrom, validTo }: X509Certificate): boolean {

@@ -9,45 +9,53 @@ import type { SecretHeader } from "../../base/common/probe.ts";
 import { readRegular } from "../../base/system/file.ts";
 
 const TOKEN = /^[A-Za-z0-9._~+/-]+=*$/;
-/** Octets. */
 const FILE_SIZE_MAX = 4096;
-/** Octets. Common web servers accept no longer header. */
+/** Common web servers accept no header longer than this. */
 const SECRET_SIZE_MAX = 8192;
 
-/** While the new content of a file is not a token, the last good one stays in use. */
+/**
+ * Returns a caching reader of token files. While the new content of a file is not a token, the last
+ * good one stays in use.
+ */
 export function createTokens(readFile = readToken): (file: string) => string | Error {
-  const known = new Map<string, { readonly stamp: string; readonly token: string | Error }>();
+  const cache = new Map<string, { readonly stamp: string; readonly token: string | Error }>();
   return (file) => {
-    const stamp = stampOf(file);
-    const before = known.get(file);
-    if (before?.stamp === stamp) return before.token;
-    const read = readFile(file);
+    const stamp = readFileStamp(file);
+    const cached = cache.get(file);
+    if (cached?.stamp === stamp) return cached.token;
+
+    const fresh = readFile(file);
     const token =
-      typeof before?.token === "string" && typeof read !== "string" ? before.token : read;
-    known.set(file, { stamp, token });
+      typeof cached?.token === "string" && typeof fresh !== "string" ? cached.token : fresh;
+    cache.set(file, { stamp, token });
     return token;
   };
 }
 
-/** For probes. No old value stays in use: endpoints that refuse it would all be taken out of service. */
+/**
+ * Returns a caching reader of the secret headers of probes. It never falls back to an old value,
+ * because endpoints that refuse that would all be taken out of service.
+ */
 export function createSecrets(): (secret: SecretHeader) => string | Error {
-  const known = new Map<string, { readonly stamp: string; readonly value: string }>();
+  const cache = new Map<string, { readonly stamp: string; readonly value: string }>();
   return (secret) => {
     const key = `${secret.isToken} ${secret.file}`;
-    const stamp = stampOf(secret.file);
-    const before = known.get(key);
-    if (before?.stamp === stamp) return before.value;
+    const stamp = readFileStamp(secret.file);
+    const cached = cache.get(key);
+    if (cached?.stamp === stamp) return cached.value;
+
     const value = readSecret(secret);
-    if (typeof value === "string") known.set(key, { stamp, value });
+    if (typeof value === "string") cache.set(key, { stamp, value });
     return value;
   };
 }
 
-/** The value of the header. */
+/** Reads the value of a secret header from its file. */
 export function readSecret({ header, file, isToken }: SecretHeader): string | Error {
   const failure = (why: string) => new Error(`no value for the header ${header}: ${why}`);
   const octets = readRegular(file, SECRET_SIZE_MAX);
   if (typeof octets === "string") return failure(`${file} cannot be read: ${octets}`);
+
   const text = Buffer.from(octets).toString("utf8").trim();
   if (isToken) return TOKEN.test(text) ? `Bearer ${text}` : failure(`${file} has no bearer token`);
   return /^[\t -~]+$/.test(text) ? text : failure(`${file} must have one line of ASCII text`);
@@ -60,7 +68,10 @@ export function readToken(file: string): string | Error {
   return TOKEN.test(token) ? token : new Error("the file does not contain a token");
 }
 
-/** Of a client of OpenID Connect. It may have any printable ASCII character (RFC 6749 §A.2). */
+/**
+ * Reads the secret of an OpenID Connect client, which may have any printable ASCII character (RFC
+ * 6749 §A.2).
+ */
 export function readClientSecret(file: string): string | Error {
   const octets = readRegular(file, FILE_SIZE_MAX);
   if (typeof octets === "string") return new Error(`the secret cannot be read: ${octets}`);
@@ -68,12 +79,12 @@ export function readClientSecret(file: string): string | Error {
   return /^[ -~]+$/.test(secret) ? secret : new Error("the file must have one line of ASCII text");
 }
 
-function stampOf(file: string): string {
+function readFileStamp(file: string): string {
   try {
     const { ino, size, mtimeMs, ctimeMs } = statSync(file);
     return `${ino} ${size} ${mtimeMs} ${ctimeMs}`;
   } catch {
-    // Reading it gives the reason.
+    // The attempt to read the file will report the reason.
     return "none";
   }
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The functions of the runtime's crypto library for TSIG: HMAC, and a comparison in constant time. */
+/**
+ * Supplies the TSIG code with cryptography from node:crypto: HMAC, and a comparison in constant
+ * time.
+ */
 import { createHmac, createSecretKey, timingSafeEqual } from "node:crypto";
 import { remembered } from "../../base/common/remembered.ts";
 import type { TsigAlgorithm, TsigCrypto } from "../../dns/protocol/tsig.ts";
@@ -12,10 +15,13 @@ const HASHES: Readonly<Record<TsigAlgorithm, string>> = {
   "hmac-md5": "md5",
 };
 
-/** With plain octets, Node.js takes five times as long to begin a signature. */
-const keyOf = remembered((secret: Uint8Array) => createSecretKey(secret));
+/**
+ * Key objects are cached, because with plain octets Node.js takes five times as long to begin a
+ * signature.
+ */
+const cachedKeyObject = remembered((secret: Uint8Array) => createSecretKey(secret));
 
 export const tsigCrypto: TsigCrypto = {
-  begin: (algorithm, secret) => createHmac(HASHES[algorithm], keyOf(secret)),
+  begin: (algorithm, secret) => createHmac(HASHES[algorithm], cachedKeyObject(secret)),
   equal: (a, b) => a.length === b.length && timingSafeEqual(a, b),
 };

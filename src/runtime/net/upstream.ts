@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Asks one upstream resolver, and remembers what it can do: EDNS, and its server cookie. `firstAnswer`
- * chooses among several.
+ * Sends queries to an upstream resolver, and remembers whether it supports EDNS, and its server
+ * cookie. A circuit breaker skips it after repeated failures. `firstAnswer` chooses among several
+ * upstreams.
  *
- * Each query has a port and an id of its own, and a client cookie if the upstream knows EDNS. Replies
- * that are for another question are ignored, because they may be forged: the true one may still come.
+ * Each query has its own port and id, and a client cookie if the upstream supports EDNS. Replies
+ * for another question are ignored, because they may be forged and the true one may still arrive.
  *
  * An RCODE is never a failure of the upstream, since clients choose the questions: five odd ones would
  * open the breaker, and the zone would fail for everybody.
@@ -41,11 +42,12 @@ import { askUdp } from "./ask-udp.ts";
 import { exchange } from "./exchange.ts";
 
 const TIMEOUT_MS = 3000;
-const AGAIN_MS = 1000;
-/** So long the first upstream has before the next one is asked as well. */
+/** A UDP query is sent again after this time. */
+const RESEND_MS = 1000;
+/** After this long without an answer, the next upstream is queried as well. */
 const HEDGE_MS = 400;
-/** So long an upstream without EDNS is asked without it. */
-const PLAIN_MS = 3_600_000;
+/** For this long, an upstream that lacks EDNS gets queries without it. */
+const NO_EDNS_MS = 3_600_000;
 const CLIENT_COOKIE_SIZE = 8;
 const RCODE_BADCOOKIE = 23;
 
@@ -59,13 +61,22 @@ export interface UpstreamQuery extends Question {
 export interface Upstream {
   readonly breaker: Breaker;
   readonly status: () => UpstreamStatus;
-  /** Its answer, with SERVFAIL for every other error; null if there is none. Never rejects. */
+  /**
+   * Resolves to the answer, with unexpected RCODEs turned into SERVFAIL, or to null if there is
+   * none. Never rejects.
+   */
   ask(query: UpstreamQuery): Promise<Message | null>;
-  /** Whether a request is a query that `ask` has sent: then the upstream is this server itself. */
+  /**
+   * Whether a received request carries this object's client cookie. If so, the upstream is this
+   * server itself, and `ask` fails.
+   */
   hasSent(request: Message): boolean;
 }
 
-/** `now` is the clock of the breaker. The log gets a line when it opens, and when it closes again. */
+/**
+ * `now` is the clock of the circuit breaker. A line is logged when the breaker opens, and when it
+ * closes again.
+ */
 export function createUpstream(
   server: ServerAddress,
   now: () => number,
@@ -74,27 +85,29 @@ export function createUpstream(
   const breaker = createBreaker();
   const upstream = printServer(server);
   let [answered, failed] = [0, 0];
-  const memory: Memory = {
+  const ednsState: EdnsState = {
     clientCookie: new Uint8Array(randomBytes(CLIENT_COOKIE_SIZE)),
     serverCookie: null,
     plainUntil: Number.NEGATIVE_INFINITY,
   };
   let isLoop = false;
   let error: string | null = null;
+
   return {
     breaker,
     status: () => ({ upstream, state: breaker.state, answered, failed, error }),
     hasSent({ edns }) {
-      const data = edns === null ? undefined : cookieIn(edns);
-      if (data === undefined || !startsWith(data, memory.clientCookie)) return false;
+      const data = edns === null ? undefined : findCookie(edns);
+      if (data === undefined || !startsWith(data, ednsState.clientCookie)) return false;
       isLoop = true;
       return true;
     },
     async ask(query) {
-      const received = await askAny(server, query, memory, now);
-      // Another server may have the address later.
+      const received = await askWithFallback(server, query, ednsState, now);
+      // A real answer ends the loop: another server may have taken over the address.
       isLoop &&= typeof received === "string" || received.rcode === Rcode.SERVFAIL;
       const answer = isLoop ? "it is this server itself, so queries would loop" : received;
+
       const wasClosed = breaker.state === "closed";
       if (typeof answer !== "string") {
         noteAnswer(breaker);
@@ -107,44 +120,50 @@ export function createUpstream(
         error = `it returned ${rcodeText(answer.rcode)}`;
         return { ...answer, rcode: Rcode.SERVFAIL, answers: [], authorities: [], additionals: [] };
       }
+
       noteFailure(breaker, now());
       if (wasClosed && breaker.state === "open") {
         log.warn({ upstream, reason: answer }, "a resolver is skipped after several failures");
       }
       failed += 1;
       error = answer;
-      // It may be another program by the time when it answers again.
-      memory.serverCookie = null;
+      // A different program may be running there when it answers again.
+      ednsState.serverCookie = null;
       return null;
     },
   };
 }
 
-interface Memory {
+interface EdnsState {
   readonly clientCookie: Uint8Array;
   /** Null if it has sent none. */
   serverCookie: Uint8Array | null;
+  /** Queries have no EDNS until this time. */
   plainUntil: number;
 }
 
-/** Its answer in the form that it knows, or why there is none. */
-async function askAny(
+/**
+ * Queries the server, and retries once with a new cookie, without EDNS or without the client subnet
+ * if its RCODE calls for that. Returns the answer, or an error message.
+ */
+async function askWithFallback(
   server: ServerAddress,
   query: UpstreamQuery,
-  memory: Memory,
+  ednsState: EdnsState,
   now: () => number,
 ): Promise<Message | string> {
-  const isPlain = now() < memory.plainUntil;
-  let answer = await askOnce(server, query, isPlain ? null : memory);
+  const isPlain = now() < ednsState.plainUntil;
+  let answer = await askOnce(server, query, isPlain ? null : ednsState);
   if (typeof answer === "string") return answer;
-  // The answer had the new cookie.
-  if (answer.rcode === RCODE_BADCOOKIE) answer = await askOnce(server, query, memory);
+
+  // BADCOOKIE came with the new server cookie, which is stored by now.
+  if (answer.rcode === RCODE_BADCOOKIE) answer = await askOnce(server, query, ednsState);
   else if (!isPlain && (answer.rcode === Rcode.FORMERR || answer.rcode === Rcode.NOTIMP)) {
     answer = await askOnce(server, query, null);
-    // With the same error again, it was about the question.
-    if (typeof answer !== "string" && isUseful(answer)) memory.plainUntil = now() + PLAIN_MS;
+    // If the error repeats, the question caused it, not EDNS.
+    if (typeof answer !== "string" && isUseful(answer)) ednsState.plainUntil = now() + NO_EDNS_MS;
   } else if (answer.rcode === Rcode.REFUSED && query.subnet !== undefined && !isPlain) {
-    answer = await askOnce(server, { ...query, subnet: undefined }, memory);
+    answer = await askOnce(server, { ...query, subnet: undefined }, ednsState);
   }
   return answer;
 }
@@ -153,42 +172,52 @@ function isUseful({ rcode }: Message): boolean {
   return rcode === Rcode.NOERROR || rcode === Rcode.NXDOMAIN || rcode === Rcode.SERVFAIL;
 }
 
-/** Without `memory` the query has no EDNS. */
+/**
+ * Sends one query over UDP, and over TCP if the reply is truncated. Without `ednsState` the query
+ * has no EDNS.
+ */
 async function askOnce(
   server: ServerAddress,
   query: UpstreamQuery,
-  memory: Memory | null,
+  ednsState: EdnsState | null,
 ): Promise<Message | string> {
   const id = randomInt(0x1_0000);
   const { name, type, class: cls, dnssecOk, cd, subnet } = query;
   const edns =
-    memory === null
+    ednsState === null
       ? {}
-      : { edns: { dnssecOk, options: [cookieOf(memory)] }, ...(subnet && { ecs: subnet }) };
+      : {
+          edns: { dnssecOk, options: [buildCookieOption(ednsState)] },
+          ...(subnet && { ecs: subnet }),
+        };
   const octets = composeQuery({ name, type, class: cls, id, cd, rd: true, ...edns });
+
   let reason = "it did not answer";
   let answer: Message | null = null;
   const accepts = (reply: Uint8Array): boolean => {
     const message = readMessage(reply);
-    const wrong = isMessage(message)
+    const rejection = isMessage(message)
       ? (mismatch(message, id, query) ??
-        otherSubnet(message, subnet) ??
-        takeCookie(message, memory))
+        findSubnetMismatch(message, subnet) ??
+        acceptCookie(message, ednsState))
       : `malformed: ${message.error}`;
-    if (wrong !== null) reason = wrong;
+    if (rejection !== null) reason = rejection;
     else answer = message as Message;
-    return wrong === null;
+    return rejection === null;
   };
+
   let isTruncated = false;
   const acceptsDatagram = (reply: Uint8Array): boolean => {
     const head = truncatedHead(reply);
-    // Nothing of it is used, so it needs neither a cookie nor a question.
+    // A truncated reply only triggers TCP, so it needs neither a cookie nor a question.
     const isBare = head?.qr === true && head.id === id && head.questions.length === 0;
     isTruncated = isBare || (head !== null && mismatch(head, id, query) === null);
     return isTruncated || accepts(reply);
   };
-  await askUdp(server, octets, TIMEOUT_MS, { accepts: acceptsDatagram, againMs: AGAIN_MS });
+
+  await askUdp(server, octets, TIMEOUT_MS, { accepts: acceptsDatagram, againMs: RESEND_MS });
   if (!isTruncated) return answer ?? reason;
+
   const remote = { id: "", addresses: [server], key: null, source: null, tls: null };
   const limits = { connectMs: TIMEOUT_MS, idleMs: TIMEOUT_MS, wholeMs: TIMEOUT_MS };
   const failure = await exchange({ remote, key: null }, octets, limits, accepts);
@@ -201,32 +230,37 @@ export function subnetIn({ edns }: Message): ClientSubnet | null {
   return option === undefined ? null : readClientSubnet(option.data);
 }
 
-function otherSubnet(answer: Message, asked: ClientSubnet | undefined): string | null {
-  const got = asked === undefined ? null : subnetIn(answer);
-  if (asked === undefined || got === null) return null;
+function findSubnetMismatch(answer: Message, asked: ClientSubnet | undefined): string | null {
+  const received = asked === undefined ? null : subnetIn(answer);
+  if (asked === undefined || received === null) return null;
   const isSame =
-    got.family === asked.family &&
-    got.source === asked.source &&
-    startsWith(got.address, asked.address);
+    received.family === asked.family &&
+    received.source === asked.source &&
+    startsWith(received.address, asked.address);
   return isSame ? null : "the answer is for another client subnet";
 }
 
-function cookieOf({ clientCookie, serverCookie }: Memory): EdnsOptionValue {
+function buildCookieOption({ clientCookie, serverCookie }: EdnsState): EdnsOptionValue {
   const data = serverCookie === null ? clientCookie : concat([clientCookie, serverCookie]);
   return { code: EdnsOption.COOKIE, data };
 }
 
-/** RFC 7873 §5.3: an answer without our cookie is forged if the upstream knows cookies. */
-function takeCookie({ edns }: Message, memory: Memory | null): string | null {
-  if (memory === null) return null;
-  const data = edns === null ? undefined : cookieIn(edns);
-  if (data === undefined) return memory.serverCookie === null ? null : "the answer has no cookie";
-  if (!startsWith(data, memory.clientCookie)) return "the answer has a wrong client cookie";
-  if (data.length > CLIENT_COOKIE_SIZE) memory.serverCookie = data.slice(CLIENT_COOKIE_SIZE);
+/**
+ * Checks the cookie of an answer and stores the server cookie; returns the reason to reject it, or
+ * null. An answer without the client cookie is forged if the upstream supports cookies (RFC 7873
+ * §5.3).
+ */
+function acceptCookie({ edns }: Message, ednsState: EdnsState | null): string | null {
+  if (ednsState === null) return null;
+  const data = edns === null ? undefined : findCookie(edns);
+  if (data === undefined)
+    return ednsState.serverCookie === null ? null : "the answer has no cookie";
+  if (!startsWith(data, ednsState.clientCookie)) return "the answer has a wrong client cookie";
+  if (data.length > CLIENT_COOKIE_SIZE) ednsState.serverCookie = data.slice(CLIENT_COOKIE_SIZE);
   return null;
 }
 
-function cookieIn({ options }: Edns): Uint8Array | undefined {
+function findCookie({ options }: Edns): Uint8Array | undefined {
   return options.find(({ code }) => code === EdnsOption.COOKIE)?.data;
 }
 
@@ -235,40 +269,42 @@ function startsWith(data: Uint8Array, start: Uint8Array): boolean {
 }
 
 /**
- * Asks the upstreams one after the other until one has an answer. A slow one is not waited for before
- * the next is asked. SERVFAIL counts if no other says more; null if none answers.
+ * Queries the upstreams in turn until one answers, and moves on to the next after HEDGE_MS without
+ * giving up on the slow one. SERVFAIL is returned only if no upstream has a better answer, and null
+ * if none answers.
  */
 export function firstAnswer(
   upstreams: readonly Upstream[],
   query: UpstreamQuery,
 ): Promise<Message | null> {
   const { order, trial } = choose(upstreams, monotonicMs());
-  const left = [...order];
+  const untried = [...order];
   let running = 0;
   let isDone = false;
-  let failure: Message | null = null;
+  let servfail: Message | null = null;
   return new Promise((resolve) => {
     const end = (answer: Message | null): void => {
       isDone = true;
       resolve(answer);
     };
-    const next = (): void => {
-      const upstream = left.shift();
+    const askNext = (): void => {
+      const upstream = untried.shift();
       if (isDone) return;
       if (upstream !== undefined) void start(upstream);
-      else if (running === 0) end(failure);
+      else if (running === 0) end(servfail);
     };
     const start = async (upstream: Upstream): Promise<void> => {
       running += 1;
-      const timer = setTimeout(next, HEDGE_MS);
+      const timer = setTimeout(askNext, HEDGE_MS);
       const answer = await upstream.ask(query);
       clearTimeout(timer);
       running -= 1;
-      if (answer?.rcode === Rcode.SERVFAIL) failure = answer;
+      if (answer?.rcode === Rcode.SERVFAIL) servfail = answer;
       else if (answer !== null) return end(answer);
-      next();
+      askNext();
     };
+
     if (trial !== null) void start(trial);
-    next();
+    askNext();
   });
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Asks other name servers for the SOA of a zone, and for the whole zone.
+ * The client side of a secondary zone: queries a primary for the SOA, and fetches the zone by AXFR
+ * or IXFR.
  *
  * It always uses TCP, or TLS if configured (RFC 9103): a secondary asks rarely, a transfer needs
  * TCP anyway, and over UDP an attacker could guess the id.
@@ -30,18 +31,19 @@ import { type Deadlines, exchange, type ZoneServer } from "./exchange.ts";
 export interface ClientLimits extends Deadlines {
   readonly recordsMax: number;
   readonly octetsMax: number;
-  /** Called after each message of a transfer that goes on. It may throw to end the transfer. */
+  /** Called after each message of a transfer except the last. It may throw to end the transfer. */
   readonly onProgress?: (receiver: Readonly<Receiver>) => void;
   /** As in the options of a receiver. */
   readonly readRun?: ReadRun | undefined;
 }
 
 export const CLIENT_LIMITS: ClientLimits = {
-  // An hour is enough for 500 MB at 1 Mbit/s; what takes longer keeps one of few places from others.
+  // An hour is enough for 500 MB at 1 Mbit/s. A longer transfer would block one of the few slots
+  // for transfers.
   connectMs: 5000,
   idleMs: 30_000,
   wholeMs: 3_600_000,
-  // As many as a zone value can hold, and the table.
+  // The most that a zone in memory, and the table, can hold.
   recordsMax: 100_000_000,
   octetsMax: 4 * 1024 ** 3,
 };
@@ -51,7 +53,10 @@ export type SoaAnswer =
       readonly kind: "soa";
       readonly serial: number;
       readonly record: TransferRecord;
-      /** Seconds, of EXPIRE (RFC 7314); null if the server sends none. */
+      /**
+       * Seconds until the server's copy expires, from the EXPIRE option (RFC 7314); null if it
+       * sends none.
+       */
       readonly left: number | null;
     }
   | { readonly kind: "failed"; readonly reason: string; readonly rcode?: number };
@@ -65,24 +70,24 @@ const ASKS_EXPIRE: Edns = {
 };
 
 /** A server without EDNS refuses it, and is asked again without (RFC 6891 §7). */
-function knowsNoEdns(rcode: number | undefined): boolean {
+function indicatesNoEdns(rcode: number | undefined): boolean {
   return rcode === Rcode.FORMERR || rcode === Rcode.NOTIMP;
 }
 
-function leftOf({ edns }: Message): number | null {
+function readExpireOption({ edns }: Message): number | null {
   const option = edns?.options.find(({ code }) => code === EdnsOption.EXPIRE);
   return option?.data.length === 4 ? get32(option.data, 0) : null;
 }
 
-/** The serial that the server has. */
+/** Queries the server for the SOA record of the zone. */
 export async function askSoa(
   server: ZoneServer,
   apex: Uint8Array,
   limits: ClientLimits = CLIENT_LIMITS,
 ): Promise<SoaAnswer> {
   const answer = await askSoaOnce(server, apex, ASKS_EXPIRE, limits);
-  const again = answer.kind === "failed" && knowsNoEdns(answer.rcode);
-  return again ? askSoaOnce(server, apex, null, limits) : answer;
+  const shouldRetry = answer.kind === "failed" && indicatesNoEdns(answer.rcode);
+  return shouldRetry ? askSoaOnce(server, apex, null, limits) : answer;
 }
 
 async function askSoaOnce(
@@ -98,77 +103,84 @@ async function askSoaOnce(
     id,
     ...(edns === null ? {} : { edns }),
   });
+
   let answer: SoaAnswer = { kind: "failed", reason: "no answer" };
   const failure = await exchange(server, query, limits, (octets) => {
-    answer = soaOf(octets, id, apex);
+    answer = readSoaAnswer(octets, id, apex);
     return true;
   });
   return failure === null ? answer : { kind: "failed", reason: failure.reason };
 }
 
-function soaOf(octets: Uint8Array, id: number, apex: Uint8Array): SoaAnswer {
+function readSoaAnswer(octets: Uint8Array, id: number, apex: Uint8Array): SoaAnswer {
   const failed = (reason: string, rcode: number = Rcode.NOERROR): SoaAnswer => {
     return { kind: "failed", reason, rcode };
   };
+
   const message = readMessage(octets);
   if (!isMessage(message)) return failed(`malformed: ${message.error}`);
   if (message.id !== id || !message.qr) return failed("the answer is for another query");
   const { rcode } = message;
   if (rcode !== Rcode.NOERROR) return failed(`the server returned ${rcodeText(rcode)}`, rcode);
   if (!message.aa) return failed("the server is not authoritative for the zone");
+
   const soa = message.answers.find(
     ({ owner, type }) => type === Type.SOA && equalName(lowerName(owner), apex),
   );
   if (soa === undefined || soa.rdata.length < 22) return failed("the answer has no SOA");
+
   const { ttl, rdata } = soa;
   return {
     kind: "soa",
     serial: soaSerial(rdata),
     record: { owner: apex, type: Type.SOA, ttl, rdata },
-    left: leftOf(message),
+    left: readExpireOption(message),
   };
 }
 
 /**
- * Fetches a zone: as steps from the version whose SOA is `have`, or, without, as a whole. Records of
- * a whole zone are handed to `onRecord` as they come; it must copy what it keeps, except for the SOA.
+ * Fetches a zone: by IXFR from the version with the SOA `currentSoa`, or by AXFR if that is null.
+ * The records of a whole zone are passed to `onRecord` as they arrive. It must copy any that it
+ * keeps, except the SOA.
  */
 export async function fetchZone(
   server: ZoneServer,
   apex: Uint8Array,
-  have: TransferRecord | null,
+  currentSoa: TransferRecord | null,
   onRecord: (record: TransferRecord) => void,
   limits: ClientLimits = CLIENT_LIMITS,
 ): Promise<Receipt> {
   let hasBegun = false;
-  const take = (record: TransferRecord): void => {
+  const passRecord = (record: TransferRecord): void => {
     hasBegun = true;
     onRecord(record);
   };
-  const receipt = await fetchOnce(server, apex, have, ASKS_EXPIRE, take, limits);
+
+  const receipt = await fetchOnce(server, apex, currentSoa, ASKS_EXPIRE, passRecord, limits);
   // The records of a second attempt would be added to those of the first.
-  const again = !hasBegun && receipt.kind === "failed" && knowsNoEdns(receipt.rcode);
-  return again ? fetchOnce(server, apex, have, null, onRecord, limits) : receipt;
+  const shouldRetry = !hasBegun && receipt.kind === "failed" && indicatesNoEdns(receipt.rcode);
+  return shouldRetry ? fetchOnce(server, apex, currentSoa, null, onRecord, limits) : receipt;
 }
 
 async function fetchOnce(
   server: ZoneServer,
   apex: Uint8Array,
-  have: TransferRecord | null,
+  currentSoa: TransferRecord | null,
   edns: Edns | null,
   onRecord: (record: TransferRecord) => void,
   limits: ClientLimits,
 ): Promise<Receipt> {
   const id = randomInt(0x1_0000);
-  const type = have === null ? Type.AXFR : Type.IXFR;
-  const serial = have === null ? 0 : soaSerial(have.rdata);
+  const type = currentSoa === null ? Type.AXFR : Type.IXFR;
+  const serial = currentSoa === null ? 0 : soaSerial(currentSoa.rdata);
   const { recordsMax, octetsMax, readRun } = limits;
   const options = { apex, type, id, serial, recordsMax, octetsMax, onRecord, readRun };
   const receiver = createReceiver(options);
+
   let receipt: Receipt = { kind: "more" };
   const failure = await exchange(
     server,
-    transferQuery(apex, type, id, have, edns),
+    composeTransferQuery(apex, type, id, currentSoa, edns),
     limits,
     (octets) => {
       receipt = takeMessage(receiver, octets);
@@ -176,8 +188,9 @@ async function fetchOnce(
       return receipt.kind === "failed" ? "unwanted" : receipt.kind !== "more";
     },
   );
+
   // The assignment in the callback is not seen by the compiler's flow analysis.
-  const last = receipt as Receipt;
+  const lastReceipt = receipt as Receipt;
   if (failure !== null) {
     const { kind, reason } = failure;
     return {
@@ -187,17 +200,17 @@ async function fetchOnce(
       ...(kind === "cut-short" && { isCutShort: true }),
     };
   }
-  if (last.kind === "more")
+  if (lastReceipt.kind === "more")
     return { kind: "failed", reason: "the transfer ended early", rcode: Rcode.NOERROR };
-  return last.kind === "failed" ? last : { ...last, left: receiver.left };
+  return lastReceipt.kind === "failed" ? lastReceipt : { ...lastReceipt, left: receiver.left };
 }
 
-/** RFC 1995 §3: the SOA that we have stands in the authority section. */
-function transferQuery(
+/** For IXFR, the current SOA goes into the authority section (RFC 1995 §3). */
+function composeTransferQuery(
   apex: Uint8Array,
   type: number,
   id: number,
-  have: TransferRecord | null,
+  currentSoa: TransferRecord | null,
   edns: Edns | null,
 ): Uint8Array {
   return composeMessage({
@@ -215,6 +228,6 @@ function transferQuery(
     answers: [],
     additionals: [],
     questions: [{ name: apex, type, class: Class.IN }],
-    authorities: have === null ? [] : [{ ...have, class: Class.IN }],
+    authorities: currentSoa === null ? [] : [{ ...currentSoa, class: Class.IN }],
   });
 }
