@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the `content` of a record. It is stricter than our own API where PowerDNS is: texts are in
- * quotes, and names have their final dot.
+ * Parses the `content` of a record in a request to the PowerDNS API. Like PowerDNS, it is stricter
+ * than Azimuth's own API: texts must be in quotes, and names must have their final dot.
  */
 
 import { readRecordData } from "../../dns/formats/record-data.ts";
@@ -10,29 +10,32 @@ import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { rdataNames } from "../../dns/protocol/rdata.ts";
 import { rdataFromText } from "../../dns/protocol/rdata-text.ts";
 
-/** With any other origin than the root, a relative name is longer. */
+/** Parsing again with this origin reveals relative names, because it makes them longer. */
 const OTHER_ORIGIN = nameFromText("x.")!;
 const HOST_TARGETS: ReadonlySet<number> = new Set([Type.NS, Type.MX, Type.SRV]);
 const HOST_NAME = /^(?:\.|(?:[a-z0-9](?:[a-z0-9-]*[a-z0-9])?\.)+)$/i;
-/** Characters of the longest RDATA, with each octet as an escape. */
+/** The length of the largest RDATA as text, with every octet escaped. */
 const CONTENT_MAX = 4 * 65_535;
 
-/** The RDATA, or why there is none. */
+/** Returns the RDATA, or an error message. */
 export function readContent(type: number, content: string): Uint8Array | string {
   if (content.length > CONTENT_MAX) return "is too long for a record";
   if ((type === Type.TXT || type === Type.SPF) && !/^".*"$/s.test(content)) {
     return "must be in double quotes";
   }
-  const read = readRecordData(type, content);
-  if ("error" in read) return read.error;
-  const { rdata, doubt } = read;
+
+  const parsed = readRecordData(type, content);
+  if ("error" in parsed) return parsed.error;
+  const { rdata, doubt } = parsed;
   if (doubt !== undefined) return doubt;
-  const [first] = rdataNames(type, rdata);
-  if (first === undefined) return rdata;
-  const other = rdataFromText(type, content, OTHER_ORIGIN);
-  if (!("rdata" in other) || other.rdata.length !== rdata.length) {
+
+  const [firstName] = rdataNames(type, rdata);
+  if (firstName === undefined) return rdata;
+  const withOtherOrigin = rdataFromText(type, content, OTHER_ORIGIN);
+  if (!("rdata" in withOtherOrigin) || withOtherOrigin.rdata.length !== rdata.length) {
     return "has a name without its final dot";
   }
-  const isHost = !HOST_TARGETS.has(type) || HOST_NAME.test(nameToText(rdata, first.at));
+
+  const isHost = !HOST_TARGETS.has(type) || HOST_NAME.test(nameToText(rdata, firstName.at));
   return isHost ? rdata : "does not name a host";
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the fields of a request as PowerDNS does: unknown ones are ignored, and null is the same as
- * a missing one, since clients in Go send whole structures. An invalid field throws a Refusal.
+ * Reads the JSON fields of a request to the PowerDNS API as PowerDNS does: unknown fields are
+ * ignored, and null counts as missing, because clients in Go send whole structures. Each `...At`
+ * function returns a value of its type, or throws a Refusal.
  */
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 
@@ -33,11 +34,11 @@ export function countAt(value: unknown, path: string, max: number): number {
   if (typeof count === "number" && Number.isInteger(count) && count >= 0 && count <= max) {
     return count;
   }
-  const wanted = isMissing(value) ? "is missing" : `must be a whole number from 0 to ${max}`;
-  throw new Refusal(`${path}: ${wanted}`);
+  const complaint = isMissing(value) ? "is missing" : `must be a whole number from 0 to ${max}`;
+  throw new Refusal(`${path}: ${complaint}`);
 }
 
-/** Null if it is missing. Like numbers, it may be in a string. */
+/** Returns null if it is missing. Like a number, it may be given as a string. */
 export function flagAt(value: unknown, path: string): boolean | null {
   if (isMissing(value)) return null;
   if (value === true || value === "true") return true;
@@ -60,7 +61,7 @@ export function textsAt(value: unknown, path: string): readonly string[] | null 
   if (list !== null && list.length > TEXTS_MAX) {
     throw new Refusal(`${path}: has more than ${TEXTS_MAX} entries`);
   }
-  return list?.map((one, i) => textAt(one, `${path}.${i}`)) ?? null;
+  return list?.map((entry, i) => textAt(entry, `${path}.${i}`)) ?? null;
 }
 
 export const isMissing = (value: unknown): value is null | undefined =>
@@ -75,25 +76,29 @@ export function nameAt(value: unknown, path: string): Uint8Array {
   if (!PLAIN_NAME.test(text)) {
     throw new Refusal(`${path}: ${quoted(text)} may have only letters, digits and _ / . -`);
   }
+
   const name = nameFromText(text);
   if (name === null) throw new Refusal(`${path}: ${quoted(text)} is not a domain name`);
   return lowerName(name);
 }
 
-/** Characters of a value that a refusal repeats. */
+/** The most characters of a value that an error message quotes. */
 const QUOTED_MAX = 100;
 
 export const quoted = (text: string): string =>
   `'${text.length > QUOTED_MAX ? `${text.slice(0, QUOTED_MAX)}…` : text}'`;
 
-/** The id of a zone or key in paths: its name, with `=2F` for a slash and the like. */
+/**
+ * Converts the name of a zone or key to its id in paths, which escapes special characters: `=2F`
+ * for a slash.
+ */
 export function idOf(name: string): string {
   if (name === ".") return "=2E";
-  const hex = (one: string): string => one.charCodeAt(0).toString(16).toUpperCase();
-  return name.replaceAll(/[^A-Za-z0-9.-]/g, (one) => `=${hex(one)}`);
+  const hex = (character: string): string => character.charCodeAt(0).toString(16).toUpperCase();
+  return name.replaceAll(/[^A-Za-z0-9.-]/g, (character) => `=${hex(character)}`);
 }
 
-/** The name that an id stands for, in lower case. The final dot of the id may be left out. */
+/** Converts an id back to a name in lower case. The id may lack the final dot. */
 export function nameOfId(id: string): string {
   if (/=(?![0-9A-F]{2})/.test(id)) throw new Refusal(`${quoted(id)} is not an id`, 400);
   const text = id.replaceAll(/=(..)/g, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));

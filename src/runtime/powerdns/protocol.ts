@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The paths of PowerDNS, and the form of its replies. */
+/**
+ * Lists the routes of the PowerDNS HTTP API that Azimuth emulates, and builds replies in its
+ * format.
+ */
 import type { Reply } from "../http/problem.ts";
 
 export const SERVERS = "/api/v1/servers";
@@ -41,7 +44,7 @@ export const ROUTES = [
   ["DELETE", `${SERVER}/tsigkeys/:key`, "deleteTsigKey", "tsigkey.deleteTSIGKey"],
 ] as const;
 
-/** Some clients look for an error only under exactly this type, without a charset. */
+/** Some clients recognize an error only with exactly this media type, without a charset. */
 export const DIALECT_MEDIA = "application/json";
 
 export const NO_CONTENT: Reply = { status: 204, media: DIALECT_MEDIA, body: "" };
@@ -54,7 +57,10 @@ export function piecesReply(pieces: Iterable<string>, status = 200, media = DIAL
   return { status, media, body: "", pieces };
 }
 
-/** A JSON list, in pieces. Null stands for work without a result, after which others may have a turn. */
+/**
+ * Generates a JSON list in pieces. A null document yields an empty piece, which lets other work
+ * run.
+ */
 export function* listPieces(documents: Iterable<object | null>): Generator<string> {
   let separator = "";
   yield "[";

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the `rrsets` of a request, and refuses what PowerDNS refuses or Azimuth cannot serve. */
+/**
+ * Converts the `rrsets` of a request to the PowerDNS API into edits. It refuses what PowerDNS
+ * refuses, and what Azimuth cannot serve.
+ */
 import { isMetaType, Type, typeNumber } from "../../dns/protocol/iana.ts";
 import { isSubdomain, nameToText } from "../../dns/protocol/names.ts";
 import { canonicalRdata } from "../../dns/protocol/rdata.ts";
@@ -26,8 +29,12 @@ const RECORD_HEAD_SIZE = 12;
 const MESSAGE_SIZE_MAX = 65_535;
 /** Characters of the comments of one RRset, as JSON. */
 const COMMENTS_SIZE_MAX = 65_535;
-/** Of one request: their policies are checked in one step, during which the API waits. */
+/**
+ * The most dynamic (LUA) records in one request. Their policies are checked in one step, which
+ * blocks the API.
+ */
 const DYNAMICS_MAX = 2000;
+/** Types of which a name may have only one record. */
 const SINGLE_TYPES: ReadonlySet<number> = new Set([
   Type.CNAME,
   Type.DNAME,
@@ -44,16 +51,16 @@ export interface Comment {
 
 export interface Records {
   readonly ttl: number;
-  /** As they were sent. Empty if none is to be served. */
+  /** The contents to serve, as they were sent. */
   readonly contents: readonly string[];
-  /** The contents that are only kept. */
+  /** The contents that are stored but not served. */
   readonly disabled: readonly string[];
-  /** Of each content; empty for LUA. */
+  /** The RDATA of each of `contents`; empty for LUA. */
   readonly rdatas: readonly Uint8Array[];
   readonly dynamic?: DynamicRecord;
 }
 
-/** What a request makes of one RRset. Null: it stays as it is. */
+/** The change that a request makes to one RRset. A field that is null stays as it is. */
 export interface Edit {
   readonly owner: Uint8Array;
   readonly type: number;
@@ -70,8 +77,8 @@ export const DELETION: Omit<Edit, "owner" | "type"> = {
 };
 
 /**
- * One edit for each RRset. `isNew`: they are the whole zone, and need no `changetype`. It yields
- * after each record, so that other work goes on.
+ * Returns one edit for each RRset. With `isNew` they form a whole new zone, and need no
+ * `changetype`. The generator yields after each record, so that other work can run.
  */
 export function* readEdits(
   rrsets: readonly unknown[],
@@ -80,7 +87,8 @@ export function* readEdits(
 ): Generator<void, readonly Edit[]> {
   const edits = new Map<string, Edit>();
   const seen = new Set<string>();
-  let dynamics = 0;
+  let dynamicCount = 0;
+
   for (const [index, value] of rrsets.entries()) {
     yield;
     const path = `rrsets.${index}`;
@@ -88,12 +96,14 @@ export function* readEdits(
     const isDeletion = !isNew && isDelete(rrset["changetype"], `${path}.changetype`);
     const owner = nameAt(rrset["name"], `${path}.name`);
     const type = typeAt(rrset["type"], `${path}.type`);
+
     const key = `${nameToText(owner)} ${type}`;
     if (seen.has(`${key} ${isDeletion}`)) {
       const advice = type === LUA ? "; a name can have only one dynamic record" : "";
       throw new Refusal(`${path}: ${nameToText(owner)} ${rrset["type"]} is given twice${advice}`);
     }
     seen.add(`${key} ${isDeletion}`);
+
     if (!isSubdomain(owner, apex)) {
       if (isDeletion) continue;
       throw new Refusal(`${path}.name: ${nameToText(owner)} is not in ${nameToText(apex)}`);
@@ -102,24 +112,27 @@ export function* readEdits(
       edits.set(key, { ...DELETION, owner, type });
       continue;
     }
+
     const records = yield* readRecords(rrset, type, path);
-    if (records?.dynamic !== undefined && ++dynamics > DYNAMICS_MAX) {
+    if (records?.dynamic !== undefined && ++dynamicCount > DYNAMICS_MAX) {
       throw new Refusal(
         `rrsets: have more than ${DYNAMICS_MAX} dynamic records: send them in parts`,
       );
     }
+
     const comments = readComments(rrset["comments"], `${path}.comments`);
     if (records === null && comments === null && !isNew) {
       throw new Refusal(`${path}: has neither records nor comments`);
     }
-    const before = edits.get(key);
+
+    const earlierEdit = edits.get(key);
     edits.set(key, {
       owner,
       type,
-      records: records ?? before?.records ?? null,
-      // Comments go with the last record.
-      comments: comments ?? (isEmpty(records) ? [] : (before?.comments ?? null)),
-      isDeleted: before !== undefined,
+      records: records ?? earlierEdit?.records ?? null,
+      // Deleting the last record also deletes the comments.
+      comments: comments ?? (isEmpty(records) ? [] : (earlierEdit?.comments ?? null)),
+      isDeleted: earlierEdit !== undefined,
     });
   }
   return [...edits.values()];
@@ -134,7 +147,7 @@ function isDelete(value: unknown, path: string): boolean {
   throw new Refusal(`${path}: must be REPLACE or DELETE`);
 }
 
-/** −1 for what is no type. */
+/** Returns the number of a type, including LUA, or -1 if the text is not a type. */
 export function typeOf(text: string): number {
   return text.toUpperCase() === "LUA" ? LUA : typeNumber(text);
 }
@@ -150,30 +163,36 @@ function typeAt(value: unknown, path: string): number {
 function* readRecords(rrset: Fields, type: number, path: string): Generator<void, Records | null> {
   const list = listAt(rrset["records"], `${path}.records`);
   if (list === null) return null;
+
   const ttl = countAt(rrset["ttl"], `${path}.ttl`, TTL_MAX);
   if (list.length > 1 && SINGLE_TYPES.has(type)) {
     throw new Refusal(`${path}.records: a name can have only one ${rrset["type"]} record`);
   }
+
   const contents: string[] = [];
   const disabled: string[] = [];
   const rdatas: Uint8Array[] = [];
   const seen = new Set<string>();
   let size = 0;
   for (const [index, value] of list.entries()) {
-    const at = `${path}.records.${index}`;
-    const { content, isDisabled } = recordOf(objectAt(value, at), at);
+    const recordPath = `${path}.records.${index}`;
+    const { content, isDisabled } = readRecordFields(objectAt(value, recordPath), recordPath);
     if (type === LUA) {
       const dynamic = readDynamic(content);
-      if (typeof dynamic === "string") throw new Refusal(`${at}.content: ${dynamic}`);
+      if (typeof dynamic === "string") throw new Refusal(`${recordPath}.content: ${dynamic}`);
       if (isDisabled) return { ttl, contents, disabled: [content], rdatas };
       return { ttl, contents: [content], disabled, rdatas, dynamic };
     }
+
     const rdata = readContent(type, content);
-    if (typeof rdata === "string") throw new Refusal(`${at}.content: ${quoted(content)}: ${rdata}`);
+    if (typeof rdata === "string")
+      throw new Refusal(`${recordPath}.content: ${quoted(content)}: ${rdata}`);
     const key = rdataKey(type, rdata);
-    if (seen.has(key)) throw new Refusal(`${at}.content: ${quoted(content)} is given twice`);
+    if (seen.has(key))
+      throw new Refusal(`${recordPath}.content: ${quoted(content)} is given twice`);
     size += RECORD_HEAD_SIZE + rdata.length;
     if (size > MESSAGE_SIZE_MAX) throw new Refusal(`${path}.records: do not fit into a message`);
+
     seen.add(key);
     (isDisabled ? disabled : contents).push(content);
     if (!isDisabled) rdatas.push(rdata);
@@ -182,24 +201,28 @@ function* readRecords(rrset: Fields, type: number, path: string): Generator<void
   return { ttl, contents, disabled, rdatas };
 }
 
-/** Equal for equal records. */
+/** Returns a key that is equal for equal records. */
 export const rdataKey = (type: number, rdata: Uint8Array): string =>
   Buffer.from(canonicalRdata(type, rdata)).toString("latin1");
 
-function recordOf(record: Fields, path: string) {
+function readRecordFields(record: Fields, path: string) {
   if ("priority" in record) throw new Refusal(`${path}.priority: belongs into the content`);
   const isDisabled = flagAt(record["disabled"], `${path}.disabled`) ?? false;
   return { content: textAt(record["content"], `${path}.content`), isDisabled };
 }
 
 function readComments(value: unknown, path: string): readonly Comment[] | null {
-  const comments = listAt(value, path)?.map((one, index): Comment => {
-    const at = `${path}.${index}`;
-    const { account, content, modified_at: time } = objectAt(one, at);
+  const comments = listAt(value, path)?.map((entry, index): Comment => {
+    const commentPath = `${path}.${index}`;
+    const { account, content, modified_at: time } = objectAt(entry, commentPath);
     return {
-      account: textAt(account, `${at}.account`),
-      content: textAt(content, `${at}.content`),
-      modified_at: countAt(time ?? Math.floor(Date.now() / 1000), `${at}.modified_at`, 2 ** 32 - 1),
+      account: textAt(account, `${commentPath}.account`),
+      content: textAt(content, `${commentPath}.content`),
+      modified_at: countAt(
+        time ?? Math.floor(Date.now() / 1000),
+        `${commentPath}.modified_at`,
+        2 ** 32 - 1,
+      ),
     };
   });
   if (comments !== undefined && JSON.stringify(comments).length > COMMENTS_SIZE_MAX) {
