@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Converts the reply of Consul's `/v1/health/service/:name` to targets. */
+/**
+ * Converts the reply of Consul's `/v1/health/service/:name` to targets: the addresses, weights and
+ * labels from which a pool's endpoints are made.
+ */
 import * as z from "zod";
 import type { Target } from "../../steering/discovery/types.ts";
 import type { ConsulLookup } from "../../steering/resource/listings.ts";
@@ -32,72 +35,95 @@ const instances = listOf(instance);
 const taggedAddress = z.object({ Address: z.string(), Port: z.int().optional() });
 
 export interface Instances {
-  /** Also those that were left out. */
+  /** The number of instances, including those left out. */
   readonly count: number;
   readonly targets: readonly Target[];
   readonly warning?: string;
 }
 
-/** Anybody may register an instance, so one without an address is left out and stops nothing. */
+/** Anybody may register an instance, so one without an address is only left out with a warning. */
 export function readInstances(value: unknown, lookup: ConsulLookup): Instances {
   if (!Array.isArray(value)) throw new Error("the reply is not a list of instances");
   checkCount(value.length);
-  const all = shaped(instances, value);
-  const scale = scaleOf(all);
+
+  const allInstances = shaped(instances, value);
+  const scale = chooseWeightScale(allInstances);
   const targets: Target[] = [];
-  const left: string[] = [];
-  for (const one of all) {
-    const id = `${one.Service.ID}.${one.Node.Node}`;
-    const place = placeOf(one, lookup.taggedAddress);
-    if (place === null) left.push(id);
-    else targets.push({ id, ...place, ...stateOf(one, lookup, scale) });
+  const skippedIds: string[] = [];
+  for (const entry of allInstances) {
+    const id = `${entry.Service.ID}.${entry.Node.Node}`;
+    const location = locateInstance(entry, lookup.taggedAddress);
+    if (location === null) skippedIds.push(id);
+    else targets.push({ id, ...location, ...describeInstance(entry, lookup, scale) });
   }
-  if (left.length === 0) return { count: all.length, targets };
-  const wanted = lookup.taggedAddress === "" ? "valid" : lookup.taggedAddress;
-  const warning = `instances without a ${wanted} address are left out: ${left.length}, such as ${quoted(left[0]!)}`;
-  return { count: all.length, targets, warning };
+  if (skippedIds.length === 0) return { count: allInstances.length, targets };
+
+  const addressKind = lookup.taggedAddress === "" ? "valid" : lookup.taggedAddress;
+  const warning = `instances without a ${addressKind} address are left out: ${skippedIds.length}, such as ${quoted(skippedIds[0]!)}`;
+  return { count: allInstances.length, targets, warning };
 }
 
-type Scale = "none" | "relative" | "absolute";
+/**
+ * How Consul's weights are used: ignored, as factors of Azimuth's weight, or as Azimuth's weights.
+ */
+type WeightScale = "none" | "relative" | "absolute";
 
-/** Weights from this one on are meant on our scale, whatever other instances have. */
+/** If any instance has at least this weight, all weights are taken as absolute. */
 const ABSOLUTE_FROM = 100;
 
-/** Consul's default of 1 would be next to nothing beside endpoints with ours, so it stands for ours. */
-function scaleOf(all: readonly Instance[]): Scale {
-  const weights = all.map(({ Service }) => Service.Weights ?? { Passing: 1, Warning: 1 });
+/**
+ * Consul's default weight of 1 would be negligible next to Azimuth's default. So where it occurs
+ * among small weights, it stands for Azimuth's default.
+ */
+function chooseWeightScale(allInstances: readonly Instance[]): WeightScale {
+  const weights = allInstances.map(({ Service }) => Service.Weights ?? { Passing: 1, Warning: 1 });
   if (weights.every(({ Passing, Warning }) => Passing === 1 && Warning === 1)) return "none";
   const passing = weights.map(({ Passing }) => Passing);
-  const isRelative = passing.includes(1) && passing.every((one) => one < ABSOLUTE_FROM);
+  const isRelative = passing.includes(1) && passing.every((weight) => weight < ABSOLUTE_FROM);
   return isRelative ? "relative" : "absolute";
 }
 
-function placeOf({ Node, Service }: Instance, tag: string) {
+/**
+ * Returns the address and port of an instance, from the tagged addresses if `tag` is set; null
+ * without a valid one.
+ */
+function locateInstance({ Node, Service }: Instance, tag: string) {
   let addresses: readonly z.infer<typeof taggedAddress>[] = [
     { Address: Service.Address || Node.Address },
   ];
   if (tag !== "") {
     const keys = [tag, `${tag}_ipv4`, `${tag}_ipv6`];
     addresses = keys.flatMap(
-      (k) => taggedAddress.safeParse(Service.TaggedAddresses?.[k]).data ?? [],
+      (key) => taggedAddress.safeParse(Service.TaggedAddresses?.[key]).data ?? [],
     );
-    // The addresses of a node do not lead to a service that has another one, as a container does.
+    // Fall back to the node's addresses, unless the service has its own address, as a container
+    // does.
     if (addresses.length === 0 && (Service.Address || Node.Address) === Node.Address) {
-      const ofNode = keys.map((key) => Node.TaggedAddresses?.[key]);
-      addresses = ofNode.flatMap((one) => (typeof one === "string" ? { Address: one } : []));
+      const nodeAddresses = keys.map((key) => Node.TaggedAddresses?.[key]);
+      addresses = nodeAddresses.flatMap((address) =>
+        typeof address === "string" ? { Address: address } : [],
+      );
     }
   }
-  const location = joinLocations(addresses.flatMap((one) => locationOf(one.Address) ?? []));
+
+  const location = joinLocations(addresses.flatMap((address) => locationOf(address.Address) ?? []));
   const port = addresses[0]?.Port || Service.Port || 0;
   return location && { ...location, ...(port > 0 && port <= 65_535 && { port }) };
 }
 
-function stateOf({ Node, Service, Checks }: Instance, lookup: ConsulLookup, scale: Scale) {
-  const troubles = Checks.map((check) => check.Status).filter((status) => status !== "passing");
-  // Maintenance is a critical check. An instance that has been ready becomes `failing` by its history.
-  const isOut = troubles.some((status) => lookup.onlyPassing || status !== "warning");
+/** Returns the weight, phase and labels of an instance. */
+function describeInstance(
+  { Node, Service, Checks }: Instance,
+  lookup: ConsulLookup,
+  scale: WeightScale,
+) {
+  const badStatuses = Checks.map((check) => check.Status).filter((status) => status !== "passing");
+  // Maintenance shows as a critical check. `starting` later counts as `failing` if the instance has
+  // been ready before.
+  const isOutOfService = badStatuses.some((status) => lookup.onlyPassing || status !== "warning");
   const { Passing = 1, Warning = 1 } = Service.Weights ?? {};
-  const weight = troubles.length > 0 && !isOut ? Warning : Passing;
+  const weight = badStatuses.length > 0 && !isOutOfService ? Warning : Passing;
+
   const builtIn = {
     node: Node.Node,
     datacenter: Node.Datacenter,
@@ -110,15 +136,16 @@ function stateOf({ Node, Service, Checks }: Instance, lookup: ConsulLookup, scal
     labelsOfTags(Service.Tags),
     builtIn,
   );
+
   const isRelative = scale === "relative" && lookup.labels.includes("weight");
   return {
     ...(isRelative && { weightFactor: weight }),
-    ...(isOut && { phase: "starting" as const }),
+    ...(isOutOfService && { phase: "starting" as const }),
     ...labels,
   };
 }
 
-/** Tags such as `pop=fra`. */
+/** Reads tags such as `pop=fra` as labels. */
 function labelsOfTags(tags: readonly string[]): Mapping {
   const pairs = tags.filter((tag) => tag.includes("=")).map((tag) => tag.split(/=(.*)/s, 2));
   return Object.fromEntries(pairs);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Targets from the health of a service in Consul, by blocking queries.
+ * Discovers the endpoints (targets) of a service from Consul's health API, and follows changes with
+ * blocking queries.
  *
  * Invariants
  *   C1  Any server may answer, but the leader is asked instead if that reply is too old, empty, or
@@ -17,7 +18,10 @@ import { credentialsOf, exchange, quoted, readJson, readRefusal } from "./http.t
 import { RefusalError, repeat } from "./repeat.ts";
 import { listOf, shaped } from "./shapes.ts";
 
-/** Between two requests. Each change sends the whole list, so a long one gets a longer pause. */
+/**
+ * The pause between two requests. Every change sends the whole list, so a longer list gets a longer
+ * pause.
+ */
 const GAP_MS = { min: 250, perInstance: 0.2 };
 
 interface Reply extends Instances {
@@ -36,21 +40,25 @@ export const watchConsul: Source<ConsulLookup> = (lookup, sink, signal) => {
       reply = await askHealth(lookup, 0n, false, signal);
     }
     if (reply.count === 0) await checkRights(lookup, reply.isFiltered, signal);
-    const warning = reply.isFiltered ? `ACLs hide instances: ${rightsText(lookup)}` : reply.warning;
-    // Also with an equal index: rights may have changed.
+
+    const warning = reply.isFiltered
+      ? `ACLs hide instances: ${describeNeededRights(lookup)}`
+      : reply.warning;
+    // Report even if the index is unchanged, because the token's rights may have changed.
     sink.replace(reply.targets, warning === undefined ? {} : { warning });
     index = reply.index;
     return Math.max(GAP_MS.min, reply.count * GAP_MS.perInstance);
   };
+
   const fail = (reason: string): void => {
-    // After a restart Consul may count anew, and would block until it reaches the old index.
+    // After a restart Consul may count from zero, and a query with the old index would block.
     index = 0n;
     sink.fail(reason);
   };
   void repeat(step, fail, signal);
 };
 
-function requestOf(
+function buildRequest(
   lookup: ConsulLookup,
   path: string,
   query: readonly (readonly [string, string])[],
@@ -62,6 +70,7 @@ function requestOf(
   for (const [name, value] of [...Object.entries(scope), ...query]) {
     if (value !== "") url.searchParams.append(name, value);
   }
+
   const { secureContext, token } = credentialsOf(lookup);
   const headers = { ...(token !== "" && { "x-consul-token": token }) };
   return { url, headers, secureContext, signal, timeoutMs: lookup.timeoutMs };
@@ -71,23 +80,24 @@ function askHealth(lookup: ConsulLookup, index: bigint, mayBeStale: boolean, sig
   const waitMs = index === 0n ? 0 : lookup.intervalMs;
   const query = Object.entries({
     filter: lookup.filter,
-    // An agent may be set to read stale data unless it is told otherwise.
+    // Be explicit, because an agent may be configured to read stale data by default.
     [mayBeStale ? "stale" : "leader"]: "true",
     ...(waitMs > 0 && { index: String(index), wait: `${waitMs}ms` }),
   });
   const tags = lookup.tags.map((tag) => ["tag", tag] as const);
   const path = `health/service/${encodeURIComponent(lookup.service)}`;
-  const request = requestOf(lookup, path, [...query, ...tags], signal);
+  const request = buildRequest(lookup, path, [...query, ...tags], signal);
+
   // Consul adds up to a sixteenth to the wait.
   const timeoutMs = lookup.timeoutMs + Math.ceil((waitMs * 17) / 16);
   return exchange({ ...request, timeoutMs }, async (response): Promise<Reply> => {
-    if (response.statusCode !== 200) throw await refusalOf(lookup, response);
-    const facts = factsOf(response.headers, lookup.staleMaxMs);
+    if (response.statusCode !== 200) throw await createRefusalError(lookup, response);
+    const facts = readConsulHeaders(response.headers, lookup.staleMaxMs);
     return { ...facts, ...readInstances(await readJson(response), lookup) };
   });
 }
 
-function factsOf(headers: IncomingHttpHeaders, staleMaxMs: number) {
+function readConsulHeaders(headers: IncomingHttpHeaders, staleMaxMs: number) {
   const index = String(headers["x-consul-index"]);
   if (!/^\d{1,20}$/.test(index))
     throw new Error("the reply has no X-Consul-Index: is this Consul?");
@@ -99,17 +109,17 @@ function factsOf(headers: IncomingHttpHeaders, staleMaxMs: number) {
   };
 }
 
-async function refusalOf(lookup: ConsulLookup, response: IncomingMessage): Promise<Error> {
+async function createRefusalError(lookup: ConsulLookup, response: IncomingMessage): Promise<Error> {
   const { statusCode, headers } = response;
   // The errors of Consul are plain text. Other bodies are from something else, and are not shown.
   const isPlain = headers["content-type"]?.startsWith("text/plain") === true;
-  const words = isPlain ? quoted(await readRefusal(response)) : "";
-  const hint = statusCode === 401 || statusCode === 403 ? `: ${rightsText(lookup)}` : "";
-  const text = `Consul answered with status ${statusCode}${words === "" ? "" : ` (${words})`}${hint}`;
+  const serverMessage = isPlain ? quoted(await readRefusal(response)) : "";
+  const hint = statusCode === 401 || statusCode === 403 ? `: ${describeNeededRights(lookup)}` : "";
+  const text = `Consul answered with status ${statusCode}${serverMessage === "" ? "" : ` (${serverMessage})`}${hint}`;
   return new RefusalError(text, headers["retry-after"]);
 }
 
-function rightsText({ service, tokenFile }: ConsulLookup): string {
+function describeNeededRights({ service, tokenFile }: ConsulLookup): string {
   const token = tokenFile === "" ? "tokenFile is needed, with a token" : "the token must be one";
   return `${token} that may read service "${service}" and node_prefix ""`;
 }
@@ -117,21 +127,25 @@ function rightsText({ service, tokenFile }: ConsulLookup): string {
 const decisions = listOf(z.object({ Allow: z.boolean() }));
 
 /**
- * C2. The header of a filtered reply is missing before Consul 1.11, and for requests without a token.
- * The route that Consul's own web page uses tells the rights; where it is not offered, the list counts.
+ * Throws if ACLs may be the cause of an empty list (C2). The header that marks a filtered reply is
+ * missing before Consul 1.11, and for requests without a token. So this asks the route that
+ * Consul's own web UI uses; where that is not offered, the list is accepted.
  */
 async function checkRights(lookup: ConsulLookup, isFiltered: boolean, signal: AbortSignal) {
-  const denied = new Error(`ACLs may hide all instances: ${rightsText(lookup)}`);
+  const denied = new Error(`ACLs may hide all instances: ${describeNeededRights(lookup)}`);
   if (isFiltered) throw denied;
+
   const { service, namespace, partition } = lookup;
   const scope = { ...(partition && { Partition: partition }), Access: "read" };
   const body = JSON.stringify([
     { Resource: "service", Segment: service, ...scope, ...(namespace && { Namespace: namespace }) },
     { Resource: "node", ...scope },
   ]);
-  const request = requestOf(lookup, "internal/acl/authorize", [], signal);
+
+  const request = buildRequest(lookup, "internal/acl/authorize", [], signal);
   await exchange({ ...request, method: "POST", body }, async (response) => {
     if (response.statusCode !== 200) return;
-    if (shaped(decisions, await readJson(response)).some((one) => !one.Allow)) throw denied;
+    if (shaped(decisions, await readJson(response)).some((decision) => !decision.Allow))
+      throw denied;
   });
 }

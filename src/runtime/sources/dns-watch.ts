@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What all sources that ask a resolver share: when to ask again, the full TTL, how long NXDOMAIN is
- * doubted, and how often a change is reported.
+ * The polling loop of the sources that discover endpoints through DNS (host.ts, srv.ts). It decides
+ * when to query again, estimates the full TTL from a resolver's counted-down ones, delays belief in
+ * NXDOMAIN, and limits how often changes are reported.
  */
 
 import { monotonicMs } from "../../base/system/clock.ts";
@@ -12,19 +13,25 @@ const ASK_MIN_MS = 10_000;
 const ASK_MAX_MS = 3_600_000;
 /** After failures the wait doubles up to this. */
 const RETRY_MAX_MS = 60_000;
-/** A name is often missing for a moment while its owner replaces it. */
+/**
+ * NXDOMAIN is accepted only after this time, because a name is often missing briefly while its
+ * owner replaces it.
+ */
 const MISSING_MS = 300_000;
-/** Each change rebuilds the steering, and signs new variants. */
+/**
+ * The least time between two reported changes. Each one rebuilds the steering and signs new
+ * variants.
+ */
 const CHANGE_MS = 30_000;
-/** Names that were asked together drift apart by up to this part of each wait. */
+/** Each wait is randomly shortened by up to this fraction, so that names drift apart. */
 const SPREAD_RATIO = 0.1;
-/** Answers from which the full TTL is estimated. */
+/** The number of recent answers from which the full TTL is estimated. */
 const TTLS_KEPT = 8;
 
-/** Time and resolver of a source; tests bring their own. */
+/** The clock and resolver of a source, which tests replace. */
 export interface DnsWorld {
   now(): number;
-  /** Calls `run` after `ms`; the result cancels that. */
+  /** Calls `run` after `ms`. Returns a function that cancels the call. */
   after(ms: number, run: () => void): () => void;
   resolver(resolvers: readonly string[]): Promise<Resolve>;
 }
@@ -40,11 +47,11 @@ export const realWorld: DnsWorld = {
 
 /** What is known of the records of one type. */
 export interface Records {
-  /** 0: not known. */
+  /** The estimated TTL at the authoritative server; 0 if unknown. */
   fullTtlSecs: number;
-  /** Of the last answers, the newest last. */
+  /** The TTLs of the latest answers, newest last. */
   readonly ttls: number[];
-  /** Since when the answers are NXDOMAIN; null: they are not. */
+  /** Since when the answers have been NXDOMAIN; null if they are not. */
   missingSince: number | null;
 }
 
@@ -53,9 +60,13 @@ export function recordsFrom(last: LookupFacts | null | undefined): Records {
   return { fullTtlSecs: last?.ttlSecs ?? 0, ttls: [], missingSince };
 }
 
-const DOUBTED = "the name does not exist; if that lasts five minutes, it counts as an empty answer";
+const RECENT_NXDOMAIN =
+  "the name does not exist; if that lasts five minutes, it counts as an empty answer";
 
-/** The answer if it is to be believed, else why not. */
+/**
+ * Updates `records` with an answer. Returns the answer, or an error message if the query failed or
+ * NXDOMAIN is too recent.
+ */
 export function believe(
   records: Records,
   answer: Answered | string,
@@ -63,29 +74,37 @@ export function believe(
 ): Answered | string {
   if (typeof answer === "string") return answer;
   records.missingSince = answer.isMissing ? (records.missingSince ?? now) : null;
-  if (records.missingSince !== null && now - records.missingSince < MISSING_MS) return DOUBTED;
+  if (records.missingSince !== null && now - records.missingSince < MISSING_MS)
+    return RECENT_NXDOMAIN;
+
   const { ttls } = records;
   if (ttls.push(answer.ttlSecs) > TTLS_KEPT) ttls.shift();
-  // A resolver counts down, so the highest TTL is the full one. A lower one takes more proof.
-  const most = Math.max(...ttls);
-  const isRepeated = ttls.filter((ttl) => ttl === most).length >= 3;
-  const isLower = ttls.length === TTLS_KEPT && (isRepeated || most <= records.fullTtlSecs / 2);
-  if (most > records.fullTtlSecs || isLower) records.fullTtlSecs = most;
+
+  // A resolver counts TTLs down, so the highest one seen is the full TTL. Lowering the estimate
+  // needs more evidence.
+  const highestTtl = Math.max(...ttls);
+  const isRepeated = ttls.filter((ttl) => ttl === highestTtl).length >= 3;
+  const isLower =
+    ttls.length === TTLS_KEPT && (isRepeated || highestTtl <= records.fullTtlSecs / 2);
+  if (highestTtl > records.fullTtlSecs || isLower) records.fullTtlSecs = highestTtl;
   return answer;
 }
 
-/** The result of asking once. */
+/** The result of one round of queries. */
 export interface Round {
   /** Sorted by id; null: nothing new is known. */
   readonly targets: readonly Target[] | null;
   readonly facts: LookupFacts;
   /** Null: all questions were answered. */
   readonly failure: string | null;
-  /** Those whose TTL says when to ask again. */
+  /** The records whose TTLs determine when to query again. */
   readonly timing: readonly Records[];
 }
 
-/** Asks by `round` until `signal` ends it, and reports what differs. Changes are `changeMs` apart. */
+/**
+ * Calls `round` repeatedly until `signal` aborts, and reports differences to `sink`. Changes are at
+ * least `changeMs` apart.
+ */
 export function watchDns(
   world: DnsWorld,
   { resolvers, last }: SourceContext,
@@ -94,37 +113,41 @@ export function watchDns(
   round: (resolve: Resolve) => Promise<Round>,
   changeMs = CHANGE_MS,
 ): void {
-  let reported = last ? textOf([...last.targets.values()]) : null;
-  /** Null: the sink has to be told, also of equal targets. */
+  let reported = last ? serializeTargets([...last.targets.values()]) : null;
+  /** Null until the first report, which is made even if the targets are unchanged. */
   let reportedFacts: string | null = null;
   let changedAt = Number.NEGATIVE_INFINITY;
   let failures = 0;
   let cancel = (): void => {};
   signal.addEventListener("abort", () => cancel(), { once: true });
 
-  /** Gives how long a change has to wait; 0 if none does. */
+  /** Reports a round. Returns how long a change must be held back, or 0. */
   const report = ({ targets, facts, failure }: Round): number => {
     if (targets === null) return 0;
-    const [text, factsText] = [textOf(targets), JSON.stringify(facts)];
+    const [text, factsText] = [serializeTargets(targets), JSON.stringify(facts)];
     if (reported !== null && text !== reported) {
       const leftMs = changedAt + changeMs - world.now();
-      // Clients that get nothing do not wait.
-      if (leftMs > 0 && reported !== textOf([])) return leftMs;
+      // A change from an empty list is not delayed, because clients get no address meanwhile.
+      if (leftMs > 0 && reported !== serializeTargets([])) return leftMs;
       changedAt = world.now();
     }
+
     const hasRecovered = failure === null && failures > 0;
     if (text !== reported || factsText !== reportedFacts || hasRecovered)
       sink.replace(targets, facts);
     [reported, reportedFacts] = [text, factsText];
     return 0;
   };
+
   const run = async (): Promise<void> => {
     const result = await round(await world.resolver(resolvers));
     if (signal.aborted) return;
+
     const heldMs = report(result);
     if (result.failure !== null) sink.fail(result.failure);
     failures = result.failure === null ? 0 : failures + 1;
-    const waitMs = waitOf(result.timing, failures) * (1 - SPREAD_RATIO * Math.random());
+
+    const waitMs = computeWaitMs(result.timing, failures) * (1 - SPREAD_RATIO * Math.random());
     const dueMs = heldMs > 0 ? Math.min(waitMs, heldMs) : waitMs;
     cancel = world.after(Math.max(ASK_MIN_MS, dueMs), () => void run());
   };
@@ -132,10 +155,10 @@ export function watchDns(
 }
 
 /**
- * Three quarters of the full TTL. An answer from the resolver's cache shows no change, so the next
- * question comes earlier if that copy expires before.
+ * Returns the wait until the next query: three quarters of the full TTL. A cached answer cannot
+ * show a change, so the query comes earlier if the resolver's copy expires sooner.
  */
-function waitOf(timing: readonly Records[], failures: number): number {
+function computeWaitMs(timing: readonly Records[], failures: number): number {
   const waits = timing.map(({ fullTtlSecs, ttls }) =>
     Math.min(fullTtlSecs * 750, ((ttls.at(-1)! + 1) * 1000) / (1 - SPREAD_RATIO)),
   );
@@ -143,6 +166,6 @@ function waitOf(timing: readonly Records[], failures: number): number {
   return Math.min(ASK_MAX_MS, ...waits);
 }
 
-function textOf(targets: readonly Target[]): string {
+function serializeTargets(targets: readonly Target[]): string {
   return JSON.stringify(targets.map(({ id, port, labels }) => [id, port, labels]).sort());
 }

@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Targets from files in the format of Prometheus's `file_sd_configs`.
+ * Discovers endpoints (targets) from files in the format of Prometheus's `file_sd_configs`, and
+ * follows their changes.
  *
  * Folders are watched, not files: tools replace a file by a rename, and Kubernetes swaps a link beside
  * it. Some file systems report nothing, so the files are also examined at an interval.
  *
  * Invariants
  *   F1  A file that is unreadable or wrong keeps its last targets. Changes of other files still count.
- *   F2  Valid JSON is complete, and counts at once. All else may be a step of a writer: YAML, an
- *       error, a missing file. It counts when it has not changed for SETTLE_MS.
+ *   F2  Valid JSON is known to be complete, and applies at once. Anything else (YAML, an error, a
+ *       missing file) may be an intermediate state of a writer, and applies once it has not changed
+ *       for SETTLE_MS.
  */
 
 import { type FSWatcher, readdirSync, realpathSync, statSync, watch } from "node:fs";
@@ -24,7 +26,7 @@ import type { FileLookup } from "../../steering/resource/listings.ts";
 import { DOCUMENT_SIZE_MAX, parseJson, ShapeError } from "./shapes.ts";
 import { targetsOfGroups } from "./target-groups.ts";
 
-/** Events of this time lead to one look. */
+/** Events within this time cause a single scan. */
 const GATHER_MS = 50;
 const SETTLE_MS = 300;
 /** A file that has not settled for so long is reported. */
@@ -32,61 +34,70 @@ const RESTLESS_MS = 10_000;
 const FILES_MAX = 2000;
 const GLOB = /[*?[{]/;
 
-/** What one version of a file says. With an error, `targets` is not given. */
+/** The result of reading one version of a file: either `targets` or an `error`. */
 interface Reading {
   readonly stamp: string;
   readonly targets?: readonly Target[];
   readonly error?: string;
-  /** The error may pass while the file stays as it is. */
+  /** The error may go away without a change of the file. */
   readonly isTransient?: boolean;
-  /** F2. */
+  /** Valid JSON, which need not settle (F2). */
   readonly isComplete?: boolean;
 }
 
 interface FileState {
   accepted: Reading;
-  /** The last good ones. */
+  /** The targets of the last valid version. */
   targets: readonly Target[];
+  /**
+   * A version that has not settled yet: when it was read, and since when the file has been
+   * changing.
+   */
   waiting: { readonly reading: Reading; readonly atMs: number; readonly firstMs: number } | null;
 }
 
-/** Of a file that a glob does not find any more. */
+/** The reading of a file that no glob matches any more. */
 const GONE: Reading = { stamp: "gone", targets: [] };
 
 export const watchFiles: Source<FileLookup> = (lookup, sink, signal) => {
   if (signal.aborted) return;
   const files = new Map<string, FileState>();
-  const report = createReport(sink);
+  const report = createReporter(sink);
   let timer: NodeJS.Timeout | null = null;
-  const lookSoon = (): void => {
-    timer ??= setTimeout(look, GATHER_MS);
+  const scanSoon = (): void => {
+    timer ??= setTimeout(scan, GATHER_MS);
   };
-  const folders = createFolderWatch(lookSoon);
+  const folders = createFolderWatch(scanSoon);
   let hasChanged = true;
   let hasReplaced = false;
   let lastProblem: string | undefined;
 
-  function look(): void {
+  function scan(): void {
     timer = null;
     const nowMs = performance.now();
     folders.set(
       lookup.paths.map((path) => dirname(path)),
       [...files.keys()],
     );
+
     const { names, error } = listFiles(lookup.paths);
     for (const name of names) {
       if (!files.has(name)) files.set(name, { accepted: GONE, targets: [], waiting: null });
     }
+
     for (const [name, file] of files) {
       // A folder that cannot be listed does not prove that its files are gone.
       if (error !== undefined && !names.has(name)) file.waiting = null;
-      else if (update(file, names.has(name) ? name : null, lookup.labels, nowMs)) hasChanged = true;
+      else if (updateFileState(file, names.has(name) ? name : null, lookup.labels, nowMs))
+        hasChanged = true;
       if (file.accepted === GONE && file.waiting === null) files.delete(name);
     }
+
     const isWaiting = files.values().some((file) => file.waiting !== null);
-    if (isWaiting) lookSoon();
-    const problem = error ?? firstProblem(files);
-    // The first whole list must not lack a file that is still waited for.
+    if (isWaiting) scanSoon();
+
+    const problem = error ?? findFirstProblem(files);
+    // Delay the first complete list until every file has settled.
     if (isWaiting && !hasReplaced && problem === undefined) return;
     if (hasChanged || problem !== lastProblem) report(files, problem);
     hasChanged = false;
@@ -94,13 +105,13 @@ export const watchFiles: Source<FileLookup> = (lookup, sink, signal) => {
     lastProblem = problem;
   }
 
-  const poll = setInterval(lookSoon, lookup.intervalMs);
+  const poll = setInterval(scanSoon, lookup.intervalMs);
   signal.addEventListener("abort", () => {
     clearInterval(poll);
     if (timer !== null) clearTimeout(timer);
     folders.set([], []);
   });
-  look();
+  scan();
 };
 
 export function listFiles(paths: readonly string[]): {
@@ -114,7 +125,7 @@ export function listFiles(paths: readonly string[]): {
     try {
       if (!GLOB.test(pattern)) names.add(path);
       // Not `globSync`, for which an unreadable folder is an empty one.
-      else for (const name of matchesIn(folder, pattern)) names.add(join(folder, name));
+      else for (const name of listMatches(folder, pattern)) names.add(join(folder, name));
     } catch (thrown) {
       error ??= `${folder}: ${reasonOf(thrown)}`;
     }
@@ -122,7 +133,7 @@ export function listFiles(paths: readonly string[]): {
   return { names, ...(error && { error }) };
 }
 
-function matchesIn(folder: string, pattern: string): readonly string[] {
+function listMatches(folder: string, pattern: string): readonly string[] {
   const names = readdirSync(folder, { withFileTypes: true })
     .filter((entry) => !entry.isDirectory() && matchesGlob(entry.name, pattern))
     .map((entry) => entry.name);
@@ -130,32 +141,38 @@ function matchesIn(folder: string, pattern: string): readonly string[] {
   return names;
 }
 
-/** True if another version is accepted. `name` is null if the file is gone. */
-function update(
+/**
+ * Reads a changed file, and returns true when a new version is accepted. `name` is null if the file
+ * is gone.
+ */
+function updateFileState(
   file: FileState,
   name: string | null,
   labels: readonly string[],
   nowMs: number,
 ): boolean {
-  const stamp = name === null ? GONE.stamp : stampOf(name);
+  const stamp = name === null ? GONE.stamp : readFileStamp(name);
   if (stamp === file.accepted.stamp) {
     file.waiting = null;
     return false;
   }
+
   if (stamp !== file.waiting?.reading.stamp) {
     const reading = name === null ? GONE : { stamp, ...readTargets(name, labels) };
     file.waiting = { reading, atMs: nowMs, firstMs: file.waiting?.firstMs ?? nowMs };
   }
+
   const { reading, atMs } = file.waiting;
   if (!reading.isComplete && nowMs - atMs < SETTLE_MS) return false;
-  // Without a stamp it is read again at the next look: the cause may pass while the file stays as it is.
+
+  // Clearing the stamp makes the next scan read the file again after a transient error.
   file.accepted = reading.isTransient ? { ...reading, stamp: "" } : reading;
   file.targets = reading.targets ?? file.targets;
   file.waiting = null;
   return true;
 }
 
-function stampOf(name: string): string {
+function readFileStamp(name: string): string {
   try {
     const { ino, size, mtimeMs, ctimeMs } = statSync(name);
     return `${ino} ${size} ${mtimeMs} ${ctimeMs}`;
@@ -168,8 +185,10 @@ function readTargets(name: string, labels: readonly string[]): Omit<Reading, "st
   const octets = tryReadRegular(name, DOCUMENT_SIZE_MAX);
   if ("reason" in octets)
     return { error: `${name}: ${octets.reason}`, isTransient: isTransientCode(octets.code) };
+
   const text = textOf(octets);
   if (text.trim() === "") return { error: `${name}: the file is empty; write [] for no targets` };
+
   let value: unknown;
   try {
     value = parseJson(text);
@@ -182,15 +201,17 @@ function readTargets(name: string, labels: readonly string[]): Omit<Reading, "st
 
 function readYaml(name: string, octets: Uint8Array, labels: readonly string[]) {
   const { value, faults, placeOf } = parseYaml(name, octets);
-  const wrong = faults.find((fault) => severityOf(fault) === "error");
-  if (wrong !== undefined) {
-    // Not the text of the fault, which may quote the file.
-    const words = wrong.key === "CONFIG_TOO_LARGE" ? "too large or too deep for" : "not valid";
-    const { line } = wrong.place;
+  const firstError = faults.find((fault) => severityOf(fault) === "error");
+  if (firstError !== undefined) {
+    // The fault's own text is not used, because it may quote the file.
+    const complaint =
+      firstError.key === "CONFIG_TOO_LARGE" ? "too large or too deep for" : "not valid";
+    const { line } = firstError.place;
     const hasOddSpace = /[\t\u00a0]/.test(textOf(octets).split("\n", line)[line - 1] ?? "");
     const hint = hasOddSpace ? "; the line has a tab or a no-break space" : "";
-    return { error: `${name}${line > 0 ? `:${line}` : ""}: ${words} YAML${hint}` };
+    return { error: `${name}${line > 0 ? `:${line}` : ""}: ${complaint} YAML${hint}` };
   }
+
   try {
     return { targets: targetsOfGroups(value, labels) };
   } catch (error) {
@@ -199,7 +220,7 @@ function readYaml(name: string, octets: Uint8Array, labels: readonly string[]) {
   }
 }
 
-function firstProblem(files: ReadonlyMap<string, FileState>): string | undefined {
+function findFirstProblem(files: ReadonlyMap<string, FileState>): string | undefined {
   for (const [name, { accepted, waiting }] of files) {
     if (accepted.error !== undefined) return accepted.error;
     if (waiting !== null && performance.now() - waiting.firstMs > RESTLESS_MS) {
@@ -209,34 +230,39 @@ function firstProblem(files: ReadonlyMap<string, FileState>): string | undefined
   return undefined;
 }
 
-/** F1. While something is wrong only differences are reported, which leave unknown targets alone. */
-function createReport(sink: Sink) {
+/**
+ * Returns the function that reports to the sink. While any file has a problem it reports only
+ * differences, so that targets it cannot see are kept (F1).
+ */
+function createReporter(sink: Sink) {
   let reported: ReadonlyMap<string, Target> = new Map();
   return (files: ReadonlyMap<string, FileState>, problem: string | undefined): void => {
-    const all = new Map<string, Target>();
+    const targetsById = new Map<string, Target>();
     for (const name of [...files.keys()].sort()) {
       for (const target of files.get(name)!.targets) {
-        if (!all.has(target.id)) all.set(target.id, target);
+        if (!targetsById.has(target.id)) targetsById.set(target.id, target);
       }
     }
-    if (all.size > ENDPOINTS_MAX) {
+
+    if (targetsById.size > ENDPOINTS_MAX) {
       sink.fail(`the files have more than ${ENDPOINTS_MAX} targets`);
       return;
     }
-    if (problem === undefined) sink.replace([...all.values()]);
+
+    if (problem === undefined) sink.replace([...targetsById.values()]);
     else {
-      const put = [...all.values()].filter((target) => reported.get(target.id) !== target);
-      const removed = [...reported.keys()].filter((id) => !all.has(id));
+      const put = [...targetsById.values()].filter((target) => reported.get(target.id) !== target);
+      const removed = [...reported.keys()].filter((id) => !targetsById.has(id));
       if (put.length + removed.length > 0) sink.change(put, removed);
       sink.fail(problem);
     }
-    reported = all;
+    reported = targetsById;
   };
 }
 
 /** Watches folders, and those that the links among `files` lead to. */
 function createFolderWatch(onEvent: () => void) {
-  /** By inode and path, so that a folder that was made anew is watched anew. */
+  /** Keyed by inode and path, so that a recreated folder gets a new watcher. */
   const watchers = new Map<string, FSWatcher>();
   return {
     set(folders: readonly string[], files: readonly string[]): void {
@@ -252,6 +278,7 @@ function createFolderWatch(onEvent: () => void) {
           if (!watchers.has(key)) watchers.set(key, watch(folder, onEvent).on("error", onEvent));
         });
       }
+
       for (const [key, watcher] of watchers) {
         if (wanted.has(key)) continue;
         watcher.close();
@@ -261,7 +288,7 @@ function createFolderWatch(onEvent: () => void) {
   };
 }
 
-/** What cannot be watched is still examined at the interval. */
+/** Ignores errors, because a path that cannot be watched is still polled. */
 function attempt<T>(work: () => T): T | undefined {
   try {
     return work();

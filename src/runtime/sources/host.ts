@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Watches the addresses of a name. Each family is judged by itself:
+ * Discovers endpoints from the A and AAAA records of a host name, and follows their changes. The
+ * answer for each address family is handled separately:
  *
  *   addresses                    they replace the last ones
  *   no data                      the family has none
@@ -22,7 +23,7 @@ import {
   watchDns,
 } from "./dns-watch.ts";
 
-/** Of one family; an answer over TCP can have thousands. */
+/** The most addresses used of one family. An answer over TCP can have thousands. */
 export const ADDRESSES_MAX = 64;
 
 interface Family {
@@ -31,8 +32,9 @@ interface Family {
   addresses: readonly string[];
   /** Null: the last question was answered. */
   failure: string | null;
-  /** The failure is an NXDOMAIN that is not believed yet. */
+  /** The failure is an NXDOMAIN that is too recent to be accepted. */
   isDoubted: boolean;
+  /** The scope prefix length of the client subnet in the last answer. */
   scope: number;
 }
 
@@ -40,7 +42,9 @@ export function createHostSource(world: DnsWorld): Source<HostLookup> {
   return (lookup, sink, signal, context) => {
     const { last } = context;
     const families = (["v4", "v6"] as const).map((key): Family => {
-      const addresses = [...(last?.targets.values() ?? [])].flatMap((one) => one[key] ?? []).sort();
+      const addresses = [...(last?.targets.values() ?? [])]
+        .flatMap((target) => target[key] ?? [])
+        .sort();
       return {
         key,
         records: recordsFrom(last),
@@ -50,14 +54,16 @@ export function createHostSource(world: DnsWorld): Source<HostLookup> {
         scope: 0,
       };
     });
-    const subnet = subnetOf(lookup.subnet);
+
+    const subnet = parseClientSubnet(lookup.subnet);
     let facts: LookupFacts = last ?? {};
+
     const ask = async (resolve: Resolve): Promise<Round> => {
       const answers = await Promise.all(
         [Type.A, Type.AAAA].map((type) => resolve({ name: lookup.name, type, subnet, signal })),
       );
-      for (const [i, family] of families.entries()) take(family, answers[i]!, world.now());
-      const round = roundOf(families, subnet !== undefined, facts);
+      for (const [i, family] of families.entries()) applyAnswer(family, answers[i]!, world.now());
+      const round = summarizeRound(families, subnet !== undefined, facts);
       facts = round.facts;
       return round;
     };
@@ -67,58 +73,76 @@ export function createHostSource(world: DnsWorld): Source<HostLookup> {
 
 export const watchHost = createHostSource(realWorld);
 
-function take(family: Family, received: Answered | string, now: number): void {
+function applyAnswer(family: Family, received: Answered | string, now: number): void {
   const answer = believe(family.records, received, now);
   family.failure = typeof answer === "string" ? answer : null;
   family.isDoubted = family.failure !== null && typeof received !== "string";
   if (typeof answer === "string") return;
+
   family.addresses = [...new Set(answer.rdatas.map(addressText))].sort().slice(0, ADDRESSES_MAX);
   family.scope = answer.scope;
 }
 
-function roundOf(families: readonly Family[], hasSubnet: boolean, before: LookupFacts): Round {
+/** Combines the state of both families into the result of a round. */
+function summarizeRound(
+  families: readonly Family[],
+  hasSubnet: boolean,
+  before: LookupFacts,
+): Round {
   const answered = families.filter(({ failure }) => failure === null);
-  const useful = answered.filter(({ addresses }) => addresses.length > 0);
+  const withAddresses = answered.filter(({ addresses }) => addresses.length > 0);
+  const hasFreshAddresses = withAddresses.length > 0;
+
   // Some servers return NXDOMAIN for the family that a name lacks (RFC 4074 §4.2).
-  const failed = families.filter(
+  const [firstFailed] = families.filter(
     ({ failure, isDoubted, addresses }) =>
-      failure !== null && !(isDoubted && useful.length > 0 && addresses.length === 0),
+      failure !== null && !(isDoubted && hasFreshAddresses && addresses.length === 0),
   );
   const targets = families.flatMap(({ key, addresses }) =>
     addresses.map((address): Target => ({ id: address, [key]: address })),
   );
-  const [first] = failed;
-  if (answered.length === 0) {
-    const { failingFamily, ttlSecs, ignoresSubnet } = before;
-    const facts = {
-      ...(ttlSecs !== undefined && { ttlSecs }),
-      ...(ignoresSubnet && { ignoresSubnet }),
-    };
-    // The failure is no longer that of one family.
-    return {
-      targets: failingFamily === undefined ? null : targets,
-      facts,
-      failure: first!.failure,
-      timing: [],
-    };
-  }
-  const timing = (useful.length > 0 ? useful : answered).map(({ records }) => records);
-  const isKept = useful.length === 0 && targets.length > 0;
+  if (answered.length === 0) return summarizeFailedRound(targets, firstFailed!, before);
+
+  const timing = (hasFreshAddresses ? withAddresses : answered).map(({ records }) => records);
+  const hasOnlyOldAddresses = !hasFreshAddresses && targets.length > 0;
   const isMissing = families.every(({ records }) => records.missingSince !== null);
-  const ignores = hasSubnet && useful.length > 0 && useful.every(({ scope }) => scope === 0);
+  const ignoresSubnet =
+    hasSubnet && hasFreshAddresses && withAddresses.every(({ scope }) => scope === 0);
   const ttlSecs = Math.min(...timing.map(({ fullTtlSecs }) => fullTtlSecs));
   const facts: LookupFacts = {
-    ttlSecs: isKept ? (before.ttlSecs ?? ttlSecs) : ttlSecs,
-    ...((isKept ? before.ignoresSubnet : ignores) && { ignoresSubnet: true }),
+    ttlSecs: hasOnlyOldAddresses ? (before.ttlSecs ?? ttlSecs) : ttlSecs,
+    ...((hasOnlyOldAddresses ? before.ignoresSubnet : ignoresSubnet) && { ignoresSubnet: true }),
     ...(isMissing && targets.length === 0 && { missing: true }),
-    ...(first && { failingFamily: first.key === "v4" ? 4 : 6 }),
+    ...(firstFailed && { failingFamily: firstFailed.key === "v4" ? 4 : 6 }),
   };
-  const failure = first ? `${first.key === "v4" ? "A" : "AAAA"}: ${first.failure}` : null;
+
+  const failure = firstFailed
+    ? `${firstFailed.key === "v4" ? "A" : "AAAA"}: ${firstFailed.failure}`
+    : null;
   return { targets, facts, failure, timing };
 }
 
-/** The bits behind the prefix are zero, as in an answer. */
-function subnetOf(text: string | undefined): ClientSubnet | undefined {
+/** The result of a round in which neither family was answered. */
+function summarizeFailedRound(
+  targets: readonly Target[],
+  { failure }: Family,
+  before: LookupFacts,
+): Round {
+  const { failingFamily, ttlSecs, ignoresSubnet } = before;
+  const facts = {
+    ...(ttlSecs !== undefined && { ttlSecs }),
+    ...(ignoresSubnet && { ignoresSubnet }),
+  };
+
+  // The targets are reported again only to clear `failingFamily`, since both families fail.
+  return { targets: failingFamily === undefined ? null : targets, facts, failure, timing: [] };
+}
+
+/**
+ * Parses a client subnet such as `192.0.2.0/24`. The bits after the prefix are cleared, as in an
+ * answer.
+ */
+function parseClientSubnet(text: string | undefined): ClientSubnet | undefined {
   const [host = "", bits = ""] = text?.split("/") ?? [];
   const octets = addressFromText(host);
   if (octets === null) return undefined;

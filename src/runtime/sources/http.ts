@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Requests of sources: bounded in time and size, with errors in words for an operator. */
+/**
+ * Sends the HTTP requests of the discovery sources (URL, Consul, Kubernetes). They are limited in
+ * time and size, and their errors are worded for an operator.
+ */
 import type { IncomingMessage } from "node:http";
 import { textOf } from "../../base/common/text.ts";
 import type { HttpSettings } from "../../steering/resource/listings.ts";
@@ -9,54 +12,58 @@ import { createTokens } from "../net/token-file.ts";
 import { DOCUMENT_SIZE_MAX, parseJson } from "./shapes.ts";
 
 const ERROR_SIZE_MAX = 16_384;
-/** Characters of a server's own words in a message. */
+/** The most characters of a server's own message that are quoted. */
 const QUOTE_SIZE_MAX = 200;
 
 export interface SourceRequest extends Omit<HttpRequest, "signal" | "headers"> {
   readonly url: URL;
   readonly headers: Readonly<Record<string, string>>;
-  /** For all of it: the connection, the headers and `read`. */
+  /** Covers connecting, the headers and `read`. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
 
-/** Sends a request, and gives what `read` makes of the response. The connection ends with it. */
+/**
+ * Sends a request, and returns the result of `read` on the response. The connection is closed
+ * afterwards.
+ */
 export async function exchange<T>(
   { timeoutMs, signal, headers, ...request }: SourceRequest,
   read: (response: IncomingMessage) => Promise<T>,
 ): Promise<T> {
   signal.throwIfAborted();
-  const ending = new AbortController();
-  const end = (): void => ending.abort();
-  const timer = setTimeout(end, timeoutMs);
-  signal.addEventListener("abort", end);
+  const controller = new AbortController();
+  const abort = (): void => controller.abort();
+  const timer = setTimeout(abort, timeoutMs);
+  signal.addEventListener("abort", abort);
+
   let response: IncomingMessage | undefined;
   try {
     response = await sendRequest({
       ...request,
       headers: { "user-agent": "azimuth", accept: "application/json", ...headers },
-      signal: ending.signal,
+      signal: controller.signal,
     });
     const result = await read(response);
-    // A body without a length just ends when its connection is closed.
-    ending.signal.throwIfAborted();
+    // An abort looks like the normal end of a body without a length, so check for it.
+    controller.signal.throwIfAborted();
     return result;
   } catch (error) {
     const { host } = request.url;
-    if (ending.signal.aborted) {
+    if (controller.signal.aborted) {
       throw new Error(`${host}: no complete reply within ${timeoutMs / 1000} seconds`);
     }
-    const words = connectionText((error as NodeJS.ErrnoException).code);
-    throw words === null ? error : new Error(`${host}: ${words}`, { cause: error });
+    const description = describeConnectionError((error as NodeJS.ErrnoException).code);
+    throw description === null ? error : new Error(`${host}: ${description}`, { cause: error });
   } finally {
     clearTimeout(timer);
-    signal.removeEventListener("abort", end);
+    signal.removeEventListener("abort", abort);
     response?.destroy();
   }
 }
 
-/** Null for an error that is not one of the connection. */
-function connectionText(code: unknown): string | null {
+/** Describes a connection error for the operator; null for an error without a code. */
+function describeConnectionError(code: unknown): string | null {
   if (typeof code !== "string") return null;
   if (code === "ECONNREFUSED") return "connection refused";
   if (code === "ECONNRESET" || code === "EPIPE") return "the connection was cut";
@@ -76,12 +83,12 @@ export async function readJson(response: IncomingMessage): Promise<unknown> {
   return parseJson(textOf(await readBody(response, DOCUMENT_SIZE_MAX, tooLarge)));
 }
 
-/** The body of a refusal; "" if it cannot be had. */
+/** Reads the body of an error response; "" if that fails. */
 export function readRefusal(response: IncomingMessage): Promise<string> {
   return readBody(response, ERROR_SIZE_MAX).then(String, () => "");
 }
 
-/** A server's words, made fit for one line of a log. */
+/** Shortens a server's message and makes it safe for one line of a log. */
 export function quoted(text: string): string {
   return text
     .slice(0, QUOTE_SIZE_MAX)
@@ -89,20 +96,22 @@ export function quoted(text: string): string {
     .trim();
 }
 
-const authorities = createAuthorities();
-const tokens = createTokens();
+const loadTlsContext = createAuthorities();
+const loadToken = createTokens();
 
-/** The present content of the files that the settings name. Throws if one is unusable. */
+/**
+ * Loads the TLS context and token from the files that the settings name. Throws if one is unusable.
+ */
 export function credentialsOf({ url, ca, certificate, keyFile, tokenFile }: HttpSettings) {
   const secureContext = url.startsWith("https:")
-    ? authorities(ca, certificate, keyFile)
+    ? loadTlsContext(ca, certificate, keyFile)
     : undefined;
   if (typeof secureContext === "string") throw new Error(secureContext);
   return { secureContext, token: tokenFile === "" ? "" : tokenOf(tokenFile) };
 }
 
 export function tokenOf(file: string): string {
-  const token = tokens(file);
+  const token = loadToken(file);
   if (typeof token !== "string") throw new Error(`${file}: ${token.message}`);
   return token;
 }

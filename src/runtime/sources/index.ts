@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The source of each kind of lookup. Its module is imported with the first lookup of that kind. */
+/**
+ * Maps each kind of lookup to its source, the function that discovers endpoints and follows their
+ * changes. A source's module is imported with the first lookup of its kind.
+ */
 import type { Lookup, Source } from "../../steering/discovery/types.ts";
 
 export type Sources = {

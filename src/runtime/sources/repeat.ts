@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The loop of a source that asks a server: its pauses, and longer ones after failures. */
+/**
+ * The polling loop of the discovery sources that query a server, with exponential backoff after
+ * failures.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../../base/common/reason.ts";
 
 const BACKOFF_MS = { first: 500, max: 15_000 };
-/** A server cannot keep a source from asking for longer. */
+/** The longest Retry-After that is honoured. */
 const RETRY_AFTER_MS_MAX = 300_000;
 
-/** A failure after which the server has asked for a pause (RFC 9110 §10.2.3). */
+/**
+ * An error response of the server, which may ask for a pause with Retry-After (RFC 9110 §10.2.3).
+ */
 export class RefusalError extends Error {
   readonly retryAfterMs: number;
   constructor(message: string, retryAfter: string | undefined) {
@@ -16,14 +21,17 @@ export class RefusalError extends Error {
   }
 }
 
-/** Doubles with each failure. Half of it is random, so that servers which failed together part. */
+/**
+ * The wait doubles with each failure. Half of it is random, so that servers that failed together do
+ * not retry together.
+ */
 export function backoffMs(failures: number, random: number = Math.random()): number {
   return (Math.min(BACKOFF_MS.first * 2 ** (failures - 1), BACKOFF_MS.max) * (1 + random)) / 2;
 }
 
 /**
- * Runs `step` again and again until `signal` ends it. A step gives the least time from its own start
- * to that of the next, in milliseconds, or throws. Never rejects.
+ * Runs `step` repeatedly until `signal` aborts. A step returns the least time in milliseconds from
+ * its own start to the next one, or throws. Never rejects.
  */
 export async function repeat(
   step: () => Promise<number>,

@@ -7,12 +7,15 @@
  */
 import * as z from "zod";
 
-/** Of one file, reply or event. Consul sends about 2 KiB for an instance. Octets. */
+/** The most octets of one file, reply or event. Consul sends about 2 KiB per instance. */
 export const DOCUMENT_SIZE_MAX = 64 * 1024 * 1024;
-/** A value of two characters takes thirty times as much memory, so the size alone is no bound. */
+/**
+ * A value of two characters takes thirty times as much memory when parsed, so a limit on size is
+ * not enough.
+ */
 const VALUES_MAX = 3_000_000;
 const DEPTH_MAX = 100;
-/** People write no longer files. Characters. */
+/** Characters searched for a typing error. Hand-written files are not longer. */
 const SEARCHED_SIZE_MAX = 1024 * 1024;
 
 export function parseJson(text: string): unknown {
@@ -20,18 +23,22 @@ export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw new Error(`not valid JSON${causeOf(text, (error as Error).message)}`);
+    throw new Error(`not valid JSON${locateSyntaxError(text, (error as Error).message)}`);
   }
 }
 
-/** For some errors the engine gives no place, but quotes the text. The usual ones are looked for. */
-function causeOf(text: string, message: string): string {
+/**
+ * Describes where a syntax error is. For some errors V8 gives no position but quotes the text, so
+ * the usual mistakes are searched for.
+ */
+function locateSyntaxError(text: string, message: string): string {
   const place = /\((line \d+) (column \d+)\)$/.exec(message);
   if (place !== null) return ` in ${place[1]}, ${place[2]}`;
-  const slip = /,\s*[\]}]|^[ \t]*(?:\/[/*]|#)/m.exec(text.slice(0, SEARCHED_SIZE_MAX));
-  if (slip === null) return "";
-  const line = text.slice(0, slip.index).split("\n").length;
-  return ` in line ${line}: ${slip[0][0] === "," ? "a comma after the last item" : "a comment"}`;
+
+  const mistake = /,\s*[\]}]|^[ \t]*(?:\/[/*]|#)/m.exec(text.slice(0, SEARCHED_SIZE_MAX));
+  if (mistake === null) return "";
+  const line = text.slice(0, mistake.index).split("\n").length;
+  return ` in line ${line}: ${mistake[0][0] === "," ? "a comma after the last item" : "a comment"}`;
 }
 
 function checkBounds(text: string): void {
@@ -39,12 +46,12 @@ function checkBounds(text: string): void {
   let values = 0;
   let isQuoted = false;
   for (let i = 0; i < text.length; i += 1) {
-    const sign = text[i];
-    if (sign === '"') isQuoted = !isQuoted;
-    else if (isQuoted) i += sign === "\\" ? 1 : 0;
-    else if (sign === "]" || sign === "}") depth -= 1;
-    else if (sign === "[" || sign === "{" || sign === ",") {
-      if (sign !== ",") depth += 1;
+    const character = text[i];
+    if (character === '"') isQuoted = !isQuoted;
+    else if (isQuoted) i += character === "\\" ? 1 : 0;
+    else if (character === "]" || character === "}") depth -= 1;
+    else if (character === "[" || character === "{" || character === ",") {
+      if (character !== ",") depth += 1;
       values += 1;
       if (depth > DEPTH_MAX) throw new Error(`nested more than ${DEPTH_MAX} levels deep`);
       if (values > VALUES_MAX) throw new Error(`more than ${VALUES_MAX} values`);
@@ -52,7 +59,7 @@ function checkBounds(text: string): void {
   }
 }
 
-/** A value that has not the shape that was expected. */
+/** A value does not have the expected shape. */
 export class ShapeError extends Error {
   readonly path: readonly (string | number)[];
   constructor(path: readonly (string | number)[], problem: string) {
@@ -62,19 +69,21 @@ export class ShapeError extends Error {
   }
 }
 
+/** Returns the value as parsed by `schema`, or throws a ShapeError for the first issue. */
 export function shaped<T>(schema: z.ZodType<T>, value: unknown): T {
   const { data, error } = schema.safeParse(value);
   if (error === undefined) return data;
   const issue = error.issues[0]!;
-  throw new ShapeError(issue.path as (string | number)[], problemOf(issue));
+  throw new ShapeError(issue.path as (string | number)[], describeIssue(issue));
 }
 
-function problemOf(issue: z.core.$ZodIssue): string {
-  if (issue.code === "invalid_type") return `expected ${WANTED[issue.expected] ?? issue.expected}`;
+function describeIssue(issue: z.core.$ZodIssue): string {
+  if (issue.code === "invalid_type")
+    return `expected ${TYPE_NAMES[issue.expected] ?? issue.expected}`;
   return issue.code === "custom" ? issue.message : "not a valid value";
 }
 
-const WANTED: Readonly<Record<string, string>> = {
+const TYPE_NAMES: Readonly<Record<string, string>> = {
   object: "a mapping",
   string: "a text",
   number: "a number",
@@ -82,8 +91,9 @@ const WANTED: Readonly<Record<string, string>> = {
 };
 
 /**
- * A list, which is empty if it is null or missing, as programs in Go write it. Unlike `z.array`, it
- * stops at the first wrong item instead of collecting an issue for each of millions.
+ * The schema of a list that counts as empty if it is null or missing, as programs in Go write it.
+ * Unlike `z.array`, it stops at the first wrong item instead of collecting an issue for each of
+ * millions.
  */
 export function listOf<T>(item: z.ZodType<T>) {
   return z
@@ -99,7 +109,7 @@ export function listOf<T>(item: z.ZodType<T>) {
         }
         const issue = error.issues[0]!;
         const path = [items.length, ...issue.path];
-        context.issues.push({ code: "custom", input: value, path, message: problemOf(issue) });
+        context.issues.push({ code: "custom", input: value, path, message: describeIssue(issue) });
         break;
       }
       return items;
@@ -108,7 +118,10 @@ export function listOf<T>(item: z.ZodType<T>) {
 
 export type Mapping = Readonly<Record<string, unknown>>;
 
-/** Labels and the like. The few values that are wanted are checked when they are read. */
+/**
+ * The schema of labels and similar objects. Only the few values that are used are checked, when
+ * they are read.
+ */
 export const mapping = z
   .custom<Mapping>(
     (value) => typeof value === "object" && !Array.isArray(value),

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads Prometheus's format for service discovery: a list of groups, each with `targets` and `labels`.
- * One wrong target makes the whole list wrong, since leaving it out would remove an endpoint for a
- * typing error.
+ * Parses Prometheus's format for service discovery: a list of groups, each with `targets` and
+ * `labels`. One invalid target invalidates the whole list, because skipping it would remove an
+ * endpoint for a typing error.
  */
 import * as z from "zod";
 import type { Target } from "../../steering/discovery/types.ts";
@@ -14,32 +14,34 @@ const KEYS = ["targets", "labels"];
 const groups = listOf(
   z
     .looseObject({ targets: listOf(z.string()), labels: mapping })
-    // Otherwise `target:` would be an empty group, and `label:` one without its POP.
+    // Otherwise a mistyped `target:` would yield an empty group, and `label:` a group without its
+    // POP.
     .refine(
       (group) => Object.keys(group).every((key) => KEYS.includes(key)),
       "a group may have only the keys targets and labels",
     ),
 );
 
-/** A target that is listed twice has the labels of its first group. Throws. */
+/** Throws for an invalid list. A target that is listed twice gets the labels of its first group. */
 export function targetsOfGroups(value: unknown, labelNames: readonly string[]): readonly Target[] {
   if (!Array.isArray(value)) throw new Error("expected a list of groups with targets and labels");
-  const found = new Map<string, Target>();
+
+  const targetsById = new Map<string, Target>();
   for (const [i, group] of shaped(groups, value).entries()) {
     const labels = pickLabels(labelNames, group.labels);
-    for (const [k, text] of group.targets.entries()) {
+    for (const [targetIndex, text] of group.targets.entries()) {
       const target = parseTarget(text.trim());
       if (target === null) {
         throw new ShapeError(
-          [i, "targets", k],
+          [i, "targets", targetIndex],
           "expected an address or name, with or without :port",
         );
       }
-      if (!found.has(target.id)) found.set(target.id, { ...target, ...labels });
-      checkCount(found.size);
+      if (!targetsById.has(target.id)) targetsById.set(target.id, { ...target, ...labels });
+      checkCount(targetsById.size);
     }
   }
-  return [...found.values()];
+  return [...targetsById.values()];
 }
 
 function parseTarget(text: string): Target | null {
@@ -48,6 +50,7 @@ function parseTarget(text: string): Target | null {
     /^(?:\[([\da-f.]*:[\da-f.:]+)\]|([^:]+))(?::(\d+))?$/i.exec(text) ?? [];
   const location = locationOf(inBrackets ?? plain ?? text);
   if (location === null) return null;
+
   const name = locationText(location);
   if (digits === undefined) return { id: name, ...location };
   const port = Number(digits);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Makes the parts of a `Target` from what a list says. */
+/**
+ * Helpers with which all discovery sources build a `Target`, a discovered endpoint: its location
+ * (addresses or a host name) and its labels.
+ */
 
 import { addressFromText, addressText } from "../../base/common/address.ts";
 import { ENDPOINTS_MAX } from "../../base/layout/limits.ts";
@@ -7,12 +10,12 @@ import type { Target } from "../../steering/discovery/types.ts";
 import { asciiHost } from "../../steering/resource/host.ts";
 import type { Mapping } from "./shapes.ts";
 
-/** An annotation may have 256 KiB. Characters. */
+/** Longer values are cut, since an annotation may have 256 KiB. */
 const LABEL_SIZE_MAX = 255;
 
 export type Location = Pick<Target, "v4" | "v6" | "host">;
 
-/** An address or a host name in its canonical form; null if the text is neither. */
+/** Parses an address or a host name into its canonical form; null if the text is neither. */
 export function locationOf(text: string): Location | null {
   const octets = addressFromText(text);
   if (octets !== null) return { [octets.length === 4 ? "v4" : "v6"]: addressText(octets) };
@@ -27,10 +30,12 @@ export function locationText({ v4, v6, host }: Location): string {
   return v4 ?? v6 ?? host!.slice(0, -1);
 }
 
-/** The first address of each family; the first name if there is no address. */
-export function joinLocations(all: readonly Location[]): Location | null {
+/**
+ * Merges locations into the first address of each family, or the first name if there is no address.
+ */
+export function joinLocations(locations: readonly Location[]): Location | null {
   const [v4, v6, host] = (["v4", "v6", "host"] as const).map(
-    (key) => all.find((one) => one[key] !== undefined)?.[key],
+    (key) => locations.find((location) => location[key] !== undefined)?.[key],
   );
   if (v4 === undefined && v6 === undefined) return host === undefined ? null : { host };
   return { ...(v4 && { v4 }), ...(v6 && { v6 }) };
@@ -41,25 +46,30 @@ export function pickLabels(
   names: readonly string[],
   ...mappings: readonly (Mapping | null | undefined)[]
 ): Pick<Target, "labels"> {
-  const found = names.flatMap((name) => {
-    const value = mappings.map((one) => one?.[name]).find(isLabelValue);
+  const pairs = names.flatMap((name) => {
+    const value = mappings.map((source) => source?.[name]).find(isLabelValue);
     return value === undefined ? [] : [[name, String(value).slice(0, LABEL_SIZE_MAX)] as const];
   });
-  return found.length === 0 ? {} : { labels: Object.fromEntries(found) };
+  return pairs.length === 0 ? {} : { labels: Object.fromEntries(pairs) };
 }
 
 function isLabelValue(value: unknown): boolean {
   return value !== "" && ["string", "number", "boolean"].includes(typeof value);
 }
 
-/** Of the wanted labels that begin with `prefix`, those that the mappings have without it. */
+/**
+ * Picks the wanted labels that begin with `prefix`. For `pod:weight`, it looks up `weight` in the
+ * mappings.
+ */
 export function prefixedLabels(
   names: readonly string[],
   prefix: string,
   ...mappings: readonly (Mapping | null | undefined)[]
 ): Mapping {
-  const own = names.filter((name) => name.startsWith(prefix)).map((n) => n.slice(prefix.length));
-  const { labels = {} } = pickLabels(own, ...mappings);
+  const bareNames = names
+    .filter((name) => name.startsWith(prefix))
+    .map((name) => name.slice(prefix.length));
+  const { labels = {} } = pickLabels(bareNames, ...mappings);
   return Object.fromEntries(Object.entries(labels).map(([name, value]) => [prefix + name, value]));
 }
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Targets from a URL in the format of Prometheus's `http_sd_configs`. */
+/**
+ * Discovers endpoints (targets) by polling a URL that serves the format of Prometheus's
+ * `http_sd_configs`.
+ */
 import type { IncomingMessage } from "node:http";
 import type { Source, Target } from "../../steering/discovery/types.ts";
 import type { UrlLookup } from "../../steering/resource/listings.ts";
@@ -12,19 +15,21 @@ const REDIRECTS: ReadonlySet<number | undefined> = new Set([301, 302, 303, 307, 
 
 interface List {
   readonly targets: readonly Target[];
-  /** Not `Last-Modified`, which misses a second change within a second. */
+  /** `Last-Modified` is not used, because it misses a second change within the same second. */
   readonly etag: string | undefined;
 }
 
 export const watchUrl: Source<UrlLookup> = (lookup, sink, signal) => {
-  let known: List | null = null;
+  let lastList: List | null = null;
   let isFailing = false;
+
   const step = async (): Promise<number> => {
-    const list = await fetchList(lookup, known, signal);
-    if (list !== known || isFailing) sink.replace(list.targets);
-    [known, isFailing] = [list, false];
+    const list = await fetchList(lookup, lastList, signal);
+    if (list !== lastList || isFailing) sink.replace(list.targets);
+    [lastList, isFailing] = [list, false];
     return lookup.intervalMs;
   };
+
   const fail = (reason: string): void => {
     isFailing = true;
     sink.fail(reason);
@@ -32,22 +37,23 @@ export const watchUrl: Source<UrlLookup> = (lookup, sink, signal) => {
   void repeat(step, fail, signal);
 };
 
-/** Gives `known` if the server says that it is unchanged. */
-async function fetchList(lookup: UrlLookup, known: List | null, signal: AbortSignal) {
+/** Returns `lastList` itself if the server reports it as unchanged. */
+async function fetchList(lookup: UrlLookup, lastList: List | null, signal: AbortSignal) {
   const { secureContext, token } = credentialsOf(lookup);
   const headers = {
     "x-prometheus-refresh-interval-seconds": String(lookup.intervalMs / 1000),
     ...(token !== "" && { authorization: `${lookup.tokenScheme} ${token}` }),
-    ...(known?.etag !== undefined && { "if-none-match": known.etag }),
+    ...(lastList?.etag !== undefined && { "if-none-match": lastList.etag }),
   };
+
   let url = new URL(lookup.url);
   const read = async (response: IncomingMessage): Promise<List | URL> => {
     const { statusCode, headers } = response;
-    if (statusCode === 304 && known?.etag !== undefined) return known;
-    if (REDIRECTS.has(statusCode)) return redirectOf(url, headers.location);
+    if (statusCode === 304 && lastList?.etag !== undefined) return lastList;
+    if (REDIRECTS.has(statusCode)) return resolveRedirect(url, headers.location);
     if (statusCode !== 200) {
       throw new RefusalError(
-        `${url.host} ${statusText(statusCode, token)}`,
+        `${url.host} ${describeStatus(statusCode, token)}`,
         headers["retry-after"],
       );
     }
@@ -56,6 +62,7 @@ async function fetchList(lookup: UrlLookup, known: List | null, signal: AbortSig
       etag: headers.etag,
     };
   };
+
   for (let i = 0; i <= REDIRECTS_MAX; i += 1) {
     const request = { url, headers, secureContext, signal, timeoutMs: lookup.timeoutMs };
     const result = await exchange(request, read);
@@ -65,14 +72,17 @@ async function fetchList(lookup: UrlLookup, known: List | null, signal: AbortSig
   throw new Error(`${url.host} redirects more than ${REDIRECTS_MAX} times`);
 }
 
-/** Another server would get the token, and could be one that only this machine reaches. */
-function redirectOf(url: URL, location = ""): URL {
+/**
+ * Allows only redirects to the same origin. Another server would get the token, and could be one
+ * that only this machine can reach.
+ */
+function resolveRedirect(url: URL, location = ""): URL {
   const next = URL.parse(location, url.href);
   if (next?.origin === url.origin) return next;
   throw new Error(`${url.host} redirects to another host, port or scheme, which is not followed`);
 }
 
-function statusText(status: number | undefined, token: string): string {
+function describeStatus(status: number | undefined, token: string): string {
   const text = `answered with status ${status}`;
   if (status !== 401 && status !== 403) return text;
   return `${text}: ${token === "" ? "it needs credentials, such as tokenFile" : "it does not accept the token"}`;

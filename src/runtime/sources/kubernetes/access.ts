@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the API server of a cluster and the credentials for it: in a kubeconfig, or those of the Pod.
- * The files are read for each request, because tokens and certificates are replaced while they are in
- * use. No message quotes them.
+ * Finds the API server of a Kubernetes cluster and the credentials for it, from a kubeconfig or
+ * from the service account of this Pod. The files are read for each request, because tokens and
+ * certificates are replaced while in use. No error message quotes their content.
  */
 
 import { existsSync, realpathSync } from "node:fs";
@@ -25,7 +25,7 @@ import { createPlugin, execFields } from "./exec.ts";
 
 export interface Access {
   readonly server: string;
-  /** Of the context or the service account. */
+  /** The default namespace, from the context or the service account. */
   readonly namespace: string;
   /** "" for none. */
   readonly token: string;
@@ -37,9 +37,9 @@ export interface Access {
 }
 
 export interface AccessKeeper {
-  /** Rejects with the reason why there is none. */
+  /** Rejects if the configuration or the credentials are unusable. */
   get(): Promise<Access>;
-  /** The server has refused the credentials. */
+  /** Drops cached credentials, after the server has refused them. */
   forget(): void;
 }
 
@@ -78,10 +78,13 @@ const kubeconfigFields = z.object({
   users: entries,
 });
 
-/** To ignore these would connect in another way, or as somebody else, than the file says. */
+/**
+ * These keys are refused: ignoring them would connect in another way, or as another user, than the
+ * file specifies.
+ */
 const UNSUPPORTED = ["proxy-url", "auth-provider", "username", "as"];
 
-interface Chosen {
+interface ChosenContext {
   readonly cluster: z.infer<typeof clusterFields>;
   readonly user: z.infer<typeof userFields>;
   readonly namespace: string;
@@ -98,30 +101,34 @@ export function createAccess(
 ): AccessKeeper {
   const folder = dirname(kubeconfig);
   const plugin = createPlugin(folder, signal);
-  const contextOf = createContexts();
+  const provideSecureContext = createSecureContextCache();
   const locate = (file: string): string => locateNamedFile(kubeconfig, file, stateFolder);
-  const pem = (data?: string | null, file?: string | null): string => {
+  const loadPem = (data?: string | null, file?: string | null): string => {
     if (data) return Buffer.from(data, "base64").toString();
-    return file ? textOf(read(locate(file))) : "";
+    return file ? textOf(readOrThrow(locate(file))) : "";
   };
+
   return {
     forget: plugin.forget,
     async get() {
       const { cluster, user, namespace } =
         kubeconfig === "" ? chooseInPod(pod) : chooseInFile(kubeconfig, context);
-      const ca = pem(cluster["certificate-authority-data"], cluster["certificate-authority"]);
-      if (user.exec) checkOwnFile(kubeconfig, stateFolder);
-      const ofPlugin = user.exec ? await plugin.get(user.exec, cluster.server, ca) : {};
-      const ownToken = user.tokenFile ? tokenOf(locate(user.tokenFile)) : user.token;
-      const token = (ownToken || ofPlugin.token || "").trim();
+      const ca = loadPem(cluster["certificate-authority-data"], cluster["certificate-authority"]);
+
+      if (user.exec) requireOutsideStateFolder(kubeconfig, stateFolder);
+      const pluginCredential = user.exec ? await plugin.get(user.exec, cluster.server, ca) : {};
+      const configuredToken = user.tokenFile ? tokenOf(locate(user.tokenFile)) : user.token;
+      const token = (configuredToken || pluginCredential.token || "").trim();
       if (!/^[!-~]*$/.test(token)) throw new Error("the token has characters that are not allowed");
+
       const access = { server: cluster.server, namespace, token, tls: {} };
       if (new URL(cluster.server).protocol === "http:") return access;
-      const secureContext = contextOf(
+
+      const secureContext = provideSecureContext(
         ca,
-        ofPlugin.clientCertificateData ||
-          pem(user["client-certificate-data"], user["client-certificate"]),
-        ofPlugin.clientKeyData || pem(user["client-key-data"], user["client-key"]),
+        pluginCredential.clientCertificateData ||
+          loadPem(user["client-certificate-data"], user["client-certificate"]),
+        pluginCredential.clientKeyData || loadPem(user["client-key-data"], user["client-key"]),
       );
       const servername = cluster["tls-server-name"];
       const unverified = cluster["insecure-skip-tls-verify"] && {
@@ -135,7 +142,7 @@ export function createAccess(
   };
 }
 
-/** The kubeconfig, and the files that its context names. */
+/** Lists the kubeconfig and the files that its context names. */
 export function listAccessFiles({ kubeconfig, context }: KubernetesLookup): readonly string[] {
   if (kubeconfig === "") return [];
 
@@ -157,20 +164,26 @@ export function listAccessFiles({ kubeconfig, context }: KubernetesLookup): read
   }
 }
 
-function read(file: string): Uint8Array {
+function readOrThrow(file: string): Uint8Array {
   const octets = readRegular(file, PEM_SIZE_MAX);
   if (typeof octets === "string") throw new Error(`${file}: ${octets}`);
   return octets;
 }
 
-/** A revision can bring any file into the state folder, and its author is not to run programs. */
-function checkOwnFile(kubeconfig: string, stateFolder: string): void {
+/**
+ * Refuses `exec` in a kubeconfig inside the state folder. A configuration revision can put any file
+ * there, and its author must not be able to run programs.
+ */
+function requireOutsideStateFolder(kubeconfig: string, stateFolder: string): void {
   const state = existsSync(stateFolder) ? realpathSync.native(stateFolder) : stateFolder;
   if (!realpathSync.native(kubeconfig).startsWith(join(state, sep))) return;
   throw new Error(`${kubeconfig}: exec is not allowed in a file of the state folder`);
 }
 
-/** The author of a revision must not have a secret of this server sent as a token either. */
+/**
+ * Resolves a path in the kubeconfig. A kubeconfig from a revision may name only files of that
+ * revision, or its author could have this server's secrets sent as a token.
+ */
 function locateNamedFile(kubeconfig: string, named: string, stateFolder: string): string {
   const file = resolve(dirname(kubeconfig), named);
   const revision = [SHARED_FOLDER, STAGED_FOLDER]
@@ -183,14 +196,16 @@ function locateNamedFile(kubeconfig: string, named: string, stateFolder: string)
   );
 }
 
-function chooseInPod({ env, folder }: PodEnvironment): Chosen {
+function chooseInPod({ env, folder }: PodEnvironment): ChosenContext {
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = "443" } = env;
   if (!host)
     throw new Error("the server does not run in a Pod of Kubernetes: set kubeconfig in the source");
+
   const namespace = readRegular(join(folder, "namespace"), PEM_SIZE_MAX);
   if (typeof namespace === "string") {
     throw new Error("the Pod has no service account token: set automountServiceAccountToken");
   }
+
   return {
     cluster: {
       server: `https://${host.includes(":") ? `[${host}]` : host}:${port}`,
@@ -201,30 +216,39 @@ function chooseInPod({ env, folder }: PodEnvironment): Chosen {
   };
 }
 
-function chooseInFile(file: string, context: string): Chosen {
-  const { value, faults } = parseYaml(file, read(file));
-  const wrong = faults.find((fault) => severityOf(fault) === "error");
-  if (wrong !== undefined) throw new Error(`${file}:${wrong.place.line}: not valid YAML`);
+function chooseInFile(file: string, context: string): ChosenContext {
+  const { value, faults } = parseYaml(file, readOrThrow(file));
+  const firstError = faults.find((fault) => severityOf(fault) === "error");
+  if (firstError !== undefined) throw new Error(`${file}:${firstError.place.line}: not valid YAML`);
   try {
-    return choose(shaped(kubeconfigFields, value), context);
+    return chooseContext(shaped(kubeconfigFields, value), context);
   } catch (error) {
     throw new Error(`${file}: ${reasonOf(error)}`);
   }
 }
 
-function choose(config: z.infer<typeof kubeconfigFields>, wanted: string): Chosen {
-  const entry = <T>(kind: "context" | "cluster" | "user", name: string, fields: z.ZodType<T>) => {
-    const found = config[`${kind}s`].find((one) => one.name === name);
+function chooseContext(
+  config: z.infer<typeof kubeconfigFields>,
+  contextName: string,
+): ChosenContext {
+  const readEntry = <T>(
+    kind: "context" | "cluster" | "user",
+    name: string,
+    fields: z.ZodType<T>,
+  ) => {
+    const found = config[`${kind}s`].find((candidate) => candidate.name === name);
     if (found === undefined) throw new Error(`there is no ${kind} ${JSON.stringify(name)}`);
     return shaped(z.object({ [kind]: fields }), { [kind]: found[kind] ?? {} })[kind] as T;
   };
-  const name = wanted || config["current-context"];
+
+  const name = contextName || config["current-context"];
   if (!name) throw new Error("there is no current-context: set context in the source");
-  const context = entry("context", name, contextFields);
-  const cluster = entry("cluster", context.cluster, clusterFields);
-  const user = context.user ? entry("user", context.user, userFields) : {};
-  const both: Readonly<Record<string, unknown>> = { ...cluster, ...user };
-  const unsupported = UNSUPPORTED.find((key) => both[key]);
+  const context = readEntry("context", name, contextFields);
+  const cluster = readEntry("cluster", context.cluster, clusterFields);
+  const user = context.user ? readEntry("user", context.user, userFields) : {};
+
+  const clusterAndUser: Readonly<Record<string, unknown>> = { ...cluster, ...user };
+  const unsupported = UNSUPPORTED.find((key) => clusterAndUser[key]);
   if (unsupported !== undefined) {
     const instead = "connect directly, with a token, a client certificate or exec";
     throw new Error(`${unsupported} is not supported: ${instead}`);
@@ -235,16 +259,16 @@ function choose(config: z.infer<typeof kubeconfigFields>, wanted: string): Chose
   return { cluster, user, namespace: context.namespace || "default" };
 }
 
-/** Keeps the last context, because making one costs more than a handshake. */
-function createContexts() {
+/** Caches the last TLS context, because creating one costs more than a handshake. */
+function createSecureContextCache() {
   let last: { readonly texts: string; readonly context: SecureContext } | null = null;
   return (ca: string, cert: string, key: string): SecureContext => {
     const texts = [ca, cert, key].join();
     if (last?.texts === texts) return last.context;
     try {
       const trusted = ca === "" ? systemAuthorities() : { ca };
-      const own = cert + key === "" ? {} : { cert, key };
-      last = { texts, context: tls().createSecureContext({ ...trusted, ...own }) };
+      const clientIdentity = cert + key === "" ? {} : { cert, key };
+      last = { texts, context: tls().createSecureContext({ ...trusted, ...clientIdentity }) };
       return last.context;
     } catch {
       throw new Error("the client certificate and its key are not PEM, or do not belong together");

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs the credential plugin of a kubeconfig (`exec`), as EKS, GKE and AKS need it. Its result is kept
- * until it expires or is refused. What the plugin prints is never shown, because it may be a secret.
+ * Runs the credential plugin of a kubeconfig (`exec`), which EKS, GKE and AKS require. Its result
+ * is cached until it expires or is refused. The plugin's output is never shown, because it may be
+ * secret.
  */
 import { execFile } from "node:child_process";
 import { resolve } from "node:path";
@@ -12,7 +13,7 @@ import { listOf, parseJson, shaped } from "../shapes.ts";
 
 const RUN_MS_MAX = 30_000;
 const OUTPUT_SIZE_MAX = 1024 * 1024;
-/** A credential is not used for a request so shortly before it expires. */
+/** A credential is renewed this long before it expires. */
 const MARGIN_MS = 10_000;
 
 export const execFields = z.object({
@@ -38,17 +39,18 @@ type Credential = z.infer<typeof output>["status"];
 
 /** `folder` is that of the kubeconfig. The watches of one source share a run. */
 export function createPlugin(folder: string, signal: AbortSignal) {
-  let kept: { key: string; untilMs: number; credential: Promise<Credential> } | null = null;
+  let cached: { key: string; untilMs: number; credential: Promise<Credential> } | null = null;
   return {
     forget(): void {
-      kept = null;
+      cached = null;
     },
     async get(exec: Exec, server: string, ca: string): Promise<Credential> {
       const key = JSON.stringify([exec, server, ca]);
-      if (kept?.key === key && Date.now() < kept.untilMs) return kept.credential;
-      const credential = run(exec, folder, infoOf(exec, server, ca), signal);
+      if (cached?.key === key && Date.now() < cached.untilMs) return cached.credential;
+
+      const credential = runPlugin(exec, folder, buildExecInfo(exec, server, ca), signal);
       const entry = { key, untilMs: Number.POSITIVE_INFINITY, credential };
-      kept = entry;
+      cached = entry;
       try {
         const { expirationTimestamp } = await credential;
         if (expirationTimestamp) entry.untilMs = Date.parse(expirationTimestamp) - MARGIN_MS;
@@ -60,32 +62,39 @@ export function createPlugin(folder: string, signal: AbortSignal) {
   };
 }
 
-function infoOf({ apiVersion, provideClusterInfo }: Exec, server: string, ca: string): string {
+function buildExecInfo(
+  { apiVersion, provideClusterInfo }: Exec,
+  server: string,
+  ca: string,
+): string {
   const cluster = { server, "certificate-authority-data": Buffer.from(ca).toString("base64") };
   const spec = { interactive: false, ...(provideClusterInfo && { cluster }) };
   return JSON.stringify({ apiVersion, kind: "ExecCredential", spec });
 }
 
-async function run(exec: Exec, folder: string, info: string, signal: AbortSignal) {
+async function runPlugin(exec: Exec, folder: string, info: string, signal: AbortSignal) {
   const { command, args, interactiveMode } = exec;
   const name = `the credential plugin ${command}`;
   if (interactiveMode === "Always") throw new Error(`${name} needs a terminal`);
-  const own = Object.fromEntries(exec.env.map(({ name, value }) => [name, value]));
+
+  const pluginEnv = Object.fromEntries(exec.env.map(({ name, value }) => [name, value]));
   const options = {
-    env: { ...process.env, ...own, KUBERNETES_EXEC_INFO: info },
+    env: { ...process.env, ...pluginEnv, KUBERNETES_EXEC_INFO: info },
     timeout: RUN_MS_MAX,
     maxBuffer: OUTPUT_SIZE_MAX,
     killSignal: "SIGKILL",
     signal,
   } as const;
   const program = command.includes("/") ? resolve(folder, command) : command;
+
   const printed = await new Promise<string>((done, fail) => {
     const child = execFile(...dropCapabilities(program, args), options, (error, stdout) => {
       if (error === null) done(stdout);
-      else fail(new Error(`${name} ${endText(error)}`));
+      else fail(new Error(`${name} ${describeExit(error)}`));
     });
     child.stdin?.end();
   });
+
   try {
     const { status } = shaped(output, parseJson(printed));
     if (status.token || status.clientCertificateData) return status;
@@ -95,7 +104,7 @@ async function run(exec: Exec, folder: string, info: string, signal: AbortSignal
   }
 }
 
-function endText(error: { code?: unknown; killed?: boolean; signal?: unknown }): string {
+function describeExit(error: { code?: unknown; killed?: boolean; signal?: unknown }): string {
   if (error.code === "ERR_CHILD_PROCESS_STDIO_MAXBUFFER") return "prints too much";
   if (error.killed) return `took longer than ${RUN_MS_MAX / 1000} seconds`;
   if (typeof error.code === "string") return `cannot be started: ${reasonOf(error)}`;

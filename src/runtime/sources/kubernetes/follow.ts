@@ -6,9 +6,10 @@
  *   K1  A list is reported only when all its pages have arrived.
  *   K2  A watch that ends or is cut goes on from the last version, which bookmarks keep recent. An
  *       expired version (410) is no failure, and leads to a new list.
- *   K3  Each failure leads to a new list too. The server may have been restored from a backup, and
- *       would wait without a word for a version that it has not reached.
- *   K4  The server is told to end each watch after `intervalMs`. One that lasts longer is dead.
+ *   K3  Every failure also leads to a new list. The server may have been restored from a backup,
+ *       and would wait silently for a version that it has not reached.
+ *   K4  Each watch asks the server to end it after `intervalMs`. One that lasts longer is treated
+ *       as dead.
  */
 import type { IncomingMessage } from "node:http";
 import * as z from "zod";
@@ -19,15 +20,15 @@ import { listOf, mapping, parseJson, shaped } from "../shapes.ts";
 import type { AccessKeeper } from "./access.ts";
 
 const PAGE_SIZE = 250;
-/** Of one list. Kubernetes supports 150,000 Pods. */
+/** The most objects of one list. Kubernetes supports 150,000 Pods. */
 const OBJECTS_MAX = 200_000;
 const PAGES_MAX = 2000;
-/** An object has at most 1.5 MiB in etcd, and more as JSON. Characters. */
+/** In characters. An object has at most 1.5 MiB in etcd, and more as JSON. */
 const EVENT_SIZE_MAX = 8 * 1024 * 1024;
-/** From the start of one watch to the next. */
+/** The least time from the start of one watch to the next. */
 const GAP_MS = 250;
-/** So many watches in a row that end early and bring nothing are a failure. */
-const FRUITLESS_MAX = 3;
+/** This many watches in a row that end early without an event count as a failure. */
+const EMPTY_WATCHES_MAX = 3;
 
 export const metadataFields = z.object({
   name: z.string(),
@@ -47,20 +48,23 @@ export interface Collection<T extends ApiObject, Kept> {
   readonly resource: string;
   readonly group: string;
   readonly hasNamespace: boolean;
-  /** Not given: that of the lookup. */
+  /** Defaults to the namespace of the lookup. */
   readonly namespace?: string;
   readonly selectors: { readonly labelSelector?: string; readonly fieldSelector?: string };
   readonly onlyMetadata?: true;
   readonly fields: z.ZodType<T>;
-  /** Null: nothing. */
+  /** Extracts what is needed of an object; null ignores it. */
   keep(object: T): Kept | null;
 }
 
-/** Keys are `namespace/name`. */
+/** Receives the objects, by `namespace/name`. */
 export interface Follower<Kept> {
   onList(objects: ReadonlyMap<string, Kept>): void;
   onChange(key: string, object: Kept | null): void;
-  /** Null when a watch has begun. `isForbidden`: a right is missing. */
+  /**
+   * Reports a failure, or null when a watch has begun. `isForbidden` means that a permission is
+   * missing.
+   */
   onProblem(reason: string | null, isForbidden?: boolean): void;
 }
 
@@ -84,7 +88,7 @@ const eventFields = z.object({
 const versionFields = z.object({ metadata: z.object({ resourceVersion: z.string().min(1) }) });
 const statusFields = z.object({ code: z.number().optional(), message: z.string().default("") });
 
-const keyOf = ({ metadata }: ApiObject): string => `${metadata.namespace}/${metadata.name}`;
+const objectKey = ({ metadata }: ApiObject): string => `${metadata.namespace}/${metadata.name}`;
 
 export function follow<T extends ApiObject, Kept>(
   cluster: Cluster,
@@ -92,7 +96,8 @@ export function follow<T extends ApiObject, Kept>(
   follower: Follower<Kept>,
 ): void {
   let version = "";
-  let fruitless = 0;
+  let emptyWatches = 0;
+
   const onEvent = (line: string): void => {
     const { type, object } = shaped(eventFields, parseJson(line));
     if (type === "ERROR") {
@@ -100,20 +105,24 @@ export function follow<T extends ApiObject, Kept>(
       if (code === 410) throw new ExpiredError();
       throw new Error(`Kubernetes has ended the watch: ${quoted(message)}`);
     }
+
     if (type !== "BOOKMARK") {
       const changed = shaped(collection.fields, object);
-      follower.onChange(keyOf(changed), type === "DELETED" ? null : collection.keep(changed));
+      follower.onChange(objectKey(changed), type === "DELETED" ? null : collection.keep(changed));
     }
+
     version = shaped(versionFields, object).metadata.resourceVersion;
-    if (fruitless >= FRUITLESS_MAX) follower.onProblem(null);
-    fruitless = 0;
+    if (emptyWatches >= EMPTY_WATCHES_MAX) follower.onProblem(null);
+    emptyWatches = 0;
   };
+
   const onBegin = (): void => {
-    if (fruitless < FRUITLESS_MAX) follower.onProblem(null);
+    if (emptyWatches < EMPTY_WATCHES_MAX) follower.onProblem(null);
   };
+
   const step = async (): Promise<number> => {
     const startMs = performance.now();
-    fruitless += 1;
+    emptyWatches += 1;
     try {
       if (version === "") {
         const list = await listAll(cluster, collection);
@@ -121,20 +130,22 @@ export function follow<T extends ApiObject, Kept>(
         version = list.version;
       }
       await watch(cluster, collection, version, onBegin, onEvent);
-      if (performance.now() - startMs > cluster.lookup.intervalMs / 2) fruitless = 0;
+      if (performance.now() - startMs > cluster.lookup.intervalMs / 2) emptyWatches = 0;
     } catch (error) {
       if (!(error instanceof ExpiredError)) {
-        // Only watches that seemed to begin well are counted.
-        fruitless = Math.max(0, fruitless - 1);
+        // A failed attempt does not count as an empty watch.
+        emptyWatches = Math.max(0, emptyWatches - 1);
         throw error;
       }
       version = "";
     }
-    if (fruitless < FRUITLESS_MAX) return GAP_MS;
+
+    if (emptyWatches < EMPTY_WATCHES_MAX) return GAP_MS;
     throw new Error(
       `each watch of ${collection.resource} ends at once: check for a proxy that closes long requests to the Kubernetes API`,
     );
   };
+
   const fail = (reason: string, error: unknown): void => {
     version = "";
     follower.onProblem(reason, error instanceof ForbiddenError);
@@ -148,19 +159,20 @@ async function listAll<T extends ApiObject, Kept>(
 ) {
   const fields = pageFields.extend({ items: listOf(collection.fields) });
   const objects = new Map<string, Kept>();
-  let next = "";
+  let continueToken = "";
+
   for (let pages = 0; pages < PAGES_MAX && objects.size <= OBJECTS_MAX; pages += 1) {
-    const query = { limit: String(PAGE_SIZE), continue: next };
-    const page = await ask(cluster, collection, "list", query, readJson);
+    const query = { limit: String(PAGE_SIZE), continue: continueToken };
+    const page = await requestCollection(cluster, collection, "list", query, readJson);
     const { metadata, items } = shaped(fields, page);
-    // Any object of Kubernetes has the other fields, and is not an empty list.
+    // Any Kubernetes object has `metadata`, and must not be mistaken for an empty list.
     if (!Object.hasOwn(page as object, "items")) throw new Error("the reply is not a list");
     for (const item of items) {
       const kept = collection.keep(item);
-      if (kept !== null) objects.set(keyOf(item), kept);
+      if (kept !== null) objects.set(objectKey(item), kept);
     }
-    next = metadata.continue ?? "";
-    if (next === "") return { objects, version: metadata.resourceVersion };
+    continueToken = metadata.continue ?? "";
+    if (continueToken === "") return { objects, version: metadata.resourceVersion };
   }
   throw new Error(`the list of ${collection.resource} is too long`);
 }
@@ -174,43 +186,41 @@ function watch(
 ): Promise<void> {
   const timeoutSeconds = String(Math.ceil(cluster.lookup.intervalMs / 1000));
   const query = { watch: "true", allowWatchBookmarks: "true", resourceVersion, timeoutSeconds };
-  return ask(cluster, collection, "watch", query, async (response) => {
+  return requestCollection(cluster, collection, "watch", query, async (response) => {
     onBegin();
-    let rest = "";
+    let partialLine = "";
     try {
       for await (const piece of response.setEncoding("utf8") as AsyncIterable<string>) {
         const lines = piece.split("\n");
-        lines[0] = rest + lines[0];
-        rest = lines.pop()!;
-        if (rest.length > EVENT_SIZE_MAX) {
+        lines[0] = partialLine + lines[0];
+        partialLine = lines.pop()!;
+        if (partialLine.length > EVENT_SIZE_MAX) {
           throw new Error(`an event has more than ${EVENT_SIZE_MAX} bytes`);
         }
         for (const line of lines) if (line.trim() !== "") onEvent(line);
       }
     } catch (error) {
-      // K2: balancers cut connections as a matter of course.
+      // Load balancers routinely cut connections, so the watch simply continues (K2).
       if ((error as NodeJS.ErrnoException).code !== "ECONNRESET") throw error;
     }
   });
 }
 
-async function ask<R>(
+/** Sends a list or watch request, and passes a successful response to `read`. */
+async function requestCollection<R>(
   { lookup, access, signal }: Cluster,
   collection: Collection<ApiObject, unknown>,
   verb: "list" | "watch",
   query: Readonly<Record<string, string>>,
   read: (response: IncomingMessage) => Promise<R>,
 ): Promise<R> {
-  const { resource, group, hasNamespace, selectors, onlyMetadata } = collection;
-  const { server, token, tls, namespace: usual } = await access.get();
-  const namespace = hasNamespace ? collection.namespace || lookup.namespace || usual : "*";
-  const url = new URL(server);
-  const api = group === "" ? "api/v1" : `apis/${group}/v1`;
-  const scope = namespace === "*" ? "" : `namespaces/${encodeURIComponent(namespace)}/`;
-  url.pathname = `${url.pathname.replace(/\/$/, "")}/${api}/${scope}${resource}`;
-  for (const [name, value] of Object.entries({ ...selectors, ...query })) {
-    if (value !== "") url.searchParams.set(name, value);
-  }
+  const { resource, group, hasNamespace, onlyMetadata } = collection;
+  const { server, token, tls, namespace: defaultNamespace } = await access.get();
+  const namespace = hasNamespace
+    ? collection.namespace || lookup.namespace || defaultNamespace
+    : "*";
+  const url = buildCollectionUrl(server, collection, namespace, query);
+
   const kind = `PartialObjectMetadata${verb === "list" ? "List" : ""}`;
   const headers = {
     ...(token !== "" && { authorization: `Bearer ${token}` }),
@@ -219,30 +229,54 @@ async function ask<R>(
     }),
   };
   const timeoutMs = lookup.timeoutMs + (verb === "watch" ? lookup.intervalMs : 0);
+
   return exchange({ url, headers, ...tls, timeoutMs, signal }, async (response) => {
     const { statusCode, headers } = response;
     if (statusCode === 200) return read(response);
     if (statusCode === 410) throw new ExpiredError();
+
     const where = namespace === "*" ? "in the whole cluster" : `in the namespace ${namespace}`;
-    const right = `${verb} ${resource}${group === "" ? "" : `.${group}`} ${where}`;
+    const permission = `${verb} ${resource}${group === "" ? "" : `.${group}`} ${where}`;
     if (statusCode === 401) {
       access.forget();
       throw new Error(
-        `Kubernetes does not accept the credentials (401), which need permission to ${right}`,
+        `Kubernetes does not accept the credentials (401), which need permission to ${permission}`,
       );
     }
-    const message = messageOf(await readRefusal(response));
+
+    const message = readStatusMessage(await readRefusal(response));
     if (statusCode === 403) {
       const user = quoted(/User "([^"]+)"/.exec(message)?.[1] ?? "the user");
-      throw new ForbiddenError(`Kubernetes refuses (403): ${user} needs permission to ${right}`);
+      throw new ForbiddenError(
+        `Kubernetes refuses (403): ${user} needs permission to ${permission}`,
+      );
     }
-    const words = message === "" ? "" : `: ${quoted(message)}`;
-    const text = `Kubernetes answered with status ${statusCode} when asked to ${right}${words}`;
+
+    const detail = message === "" ? "" : `: ${quoted(message)}`;
+    const text = `Kubernetes answered with status ${statusCode} when asked to ${permission}${detail}`;
     throw new RefusalError(text, headers["retry-after"]);
   });
 }
 
-function messageOf(body: string): string {
+/** A `namespace` of "*" addresses the whole cluster. */
+function buildCollectionUrl(
+  server: string,
+  { resource, group, selectors }: Collection<ApiObject, unknown>,
+  namespace: string,
+  query: Readonly<Record<string, string>>,
+): URL {
+  const url = new URL(server);
+  const api = group === "" ? "api/v1" : `apis/${group}/v1`;
+  const scope = namespace === "*" ? "" : `namespaces/${encodeURIComponent(namespace)}/`;
+  url.pathname = `${url.pathname.replace(/\/$/, "")}/${api}/${scope}${resource}`;
+
+  for (const [name, value] of Object.entries({ ...selectors, ...query })) {
+    if (value !== "") url.searchParams.set(name, value);
+  }
+  return url;
+}
+
+function readStatusMessage(body: string): string {
   try {
     return shaped(statusFields, parseJson(body)).message;
   } catch {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Joins what slices, Services, Pods and Nodes say into targets. The work for a change depends on the
- * changed object, not on the number of targets.
+ * Merges Kubernetes objects into targets, the discovered endpoints. EndpointSlices and balancers
+ * supply mentions (objects.ts), and several may mention the same target. Its owners (Pod, Node and
+ * Service) add labels. The work for a change depends on the changed object, not on the number of
+ * targets.
  */
 import { sameValue } from "../../../base/common/same-value.ts";
 import { phases, type Target } from "../../../steering/discovery/types.ts";
@@ -10,8 +12,9 @@ import { joinLocations, pickLabels } from "../targets.ts";
 import { type Mention, type Mentions, OWNERS, type Owner } from "./objects.ts";
 
 export interface Merger {
-  /** Of a slice or a Service. */
+  /** Receives the mentions of each slice or balancer. */
   mentions: Table<Mentions>;
+  /** Starts to track a kind of owner, and returns the table that receives its labels. */
   owner(kind: Owner): Table<Mapping>;
   /** The targets that may have changed since the last call; null for one that is gone. */
   takeTouched(): ReadonlyMap<string, Target | null>;
@@ -19,6 +22,7 @@ export interface Merger {
   warning(): string | undefined;
 }
 
+/** A receiver of objects by key. Setting null deletes one. */
 export interface Table<T> {
   keys(): Iterable<string>;
   set(key: string, value: T | null): void;
@@ -27,14 +31,15 @@ export interface Table<T> {
 export function createMerger(labelNames: readonly string[]): Merger {
   /** The ids that each object mentions. */
   const byObject = new Map<string, readonly string[]>();
-  /** By id, then by object. */
+  /** The mentions by target id, then by object. */
   const byId = new Map<string, Map<string, readonly Mention[]>>();
   const warnings = new Map<string, string>();
   /** Only the kinds that are followed: the labels of each object, and the ids that refer to it. */
   const owners = new Map<Owner, { labels: Map<string, Mapping>; ids: Map<string, Set<string>> }>();
   let touched = new Set<string>();
 
-  const link = (id: string, isLinked: boolean): void => {
+  // Adds a target to the index of each of its owners, or removes it.
+  const linkToOwners = (id: string, isLinked: boolean): void => {
     for (const mention of [...(byId.get(id)?.values() ?? [])].flat()) {
       for (const [kind, { ids }] of owners) {
         const key = mention.owners[kind];
@@ -44,25 +49,32 @@ export function createMerger(labelNames: readonly string[]): Merger {
       }
     }
   };
-  const setMentions = (key: string, said: Mentions | null): void => {
-    const now = Map.groupBy(said?.mentions ?? [], (mention) => mention.id);
-    for (const id of new Set([...(byObject.get(key) ?? []), ...now.keys()])) {
-      // An event has a whole slice, of which mostly one endpoint has changed.
-      if (sameValue(byId.get(id)?.get(key), now.get(id))) continue;
-      link(id, false);
+
+  const setMentions = (key: string, objectMentions: Mentions | null): void => {
+    const newMentions = Map.groupBy(objectMentions?.mentions ?? [], (mention) => mention.id);
+    for (const id of new Set([...(byObject.get(key) ?? []), ...newMentions.keys()])) {
+      // An event carries a whole slice, in which usually only one endpoint has changed.
+      if (sameValue(byId.get(id)?.get(key), newMentions.get(id))) continue;
+
+      linkToOwners(id, false);
       const objects = byId.get(id) ?? new Map();
-      setOrDelete(objects, key, now.get(id));
+      setOrDelete(objects, key, newMentions.get(id));
       setOrDelete(byId, id, objects.size === 0 ? undefined : objects);
-      link(id, true);
+      linkToOwners(id, true);
       touched.add(id);
     }
-    setOrDelete(byObject, key, said === null ? undefined : [...now.keys()]);
-    setOrDelete(warnings, key, said?.warning);
+
+    setOrDelete(byObject, key, objectMentions === null ? undefined : [...newMentions.keys()]);
+    setOrDelete(warnings, key, objectMentions?.warning);
   };
-  const labelsOf = (mention: Mention) => {
-    const ofOwners = OWNERS.map((kind) => owners.get(kind)?.labels.get(mention.owners[kind] ?? ""));
-    return pickLabels(labelNames, ...ofOwners, mention.labels);
+
+  const collectLabels = (mention: Mention) => {
+    const ownerLabels = OWNERS.map((kind) =>
+      owners.get(kind)?.labels.get(mention.owners[kind] ?? ""),
+    );
+    return pickLabels(labelNames, ...ownerLabels, mention.labels);
   };
+
   return {
     mentions: { keys: () => byObject.keys(), set: setMentions },
     owner(kind) {
@@ -76,7 +88,7 @@ export function createMerger(labelNames: readonly string[]): Merger {
     takeTouched() {
       const ids = touched;
       touched = new Set();
-      return new Map(ids.values().map((id) => [id, targetOf(id, byId.get(id), labelsOf)]));
+      return new Map(ids.values().map((id) => [id, buildTarget(id, byId.get(id), collectLabels)]));
     },
     size: () => byId.size,
     warning() {
@@ -87,25 +99,29 @@ export function createMerger(labelNames: readonly string[]): Merger {
 }
 
 /**
- * Mentions disagree while slices are updated one by one, or when a Pod has taken the name of one that
- * ends. Those in the most useful phase count, in an order that does not depend on that of the events.
+ * Builds a target from its mentions. They disagree while slices are updated one by one, or when a
+ * new Pod has the name of a terminating one. Only those in the best phase count, sorted so that the
+ * order of events does not matter.
  */
-function targetOf(
+function buildTarget(
   id: string,
   objects: ReadonlyMap<string, readonly Mention[]> | undefined,
-  labelsOf: (mention: Mention) => Pick<Target, "labels">,
+  collectLabels: (mention: Mention) => Pick<Target, "labels">,
 ): Target | null {
   if (objects === undefined) return null;
-  const all = [...objects.keys()].sort().flatMap((key) => objects.get(key)!);
-  const phase = phases.find((one) => all.some((mention) => mention.phase === one))!;
-  const counted = all.filter((mention) => mention.phase === phase);
+  const mentions = [...objects.keys()].sort().flatMap((key) => objects.get(key)!);
+  const phase = phases.find((candidate) =>
+    mentions.some((mention) => mention.phase === candidate),
+  )!;
+  const counted = mentions.filter((mention) => mention.phase === phase);
   const first = counted[0]!;
+
   return {
     id,
     ...joinLocations(counted.map((mention) => mention.location)),
     ...(first.port !== undefined && { port: first.port }),
     ...(phase !== "ready" && { phase }),
-    ...labelsOf(first),
+    ...collectLabels(first),
   };
 }
 

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The kinds of objects that are followed in Kubernetes, and what is kept of each. */
+/**
+ * Describes which EndpointSlices, Pods, Nodes and Services are watched in Kubernetes, and extracts
+ * what discovery needs from them: addresses, readiness and labels. An entry of an object for one
+ * target (a discovered endpoint) is called a mention; merge.ts combines them.
+ */
 import * as z from "zod";
 import type { Phase } from "../../../steering/discovery/types.ts";
 import type { KubernetesLookup } from "../../../steering/resource/listings.ts";
@@ -13,7 +17,10 @@ export const SERVICE_NAME = "kubernetes.io/service-name";
 export const OWNERS = ["pod", "node", "service"] as const;
 export type Owner = (typeof OWNERS)[number];
 
-/** One mention of a target. A Pod has one for each address family, and more while it changes slices. */
+/**
+ * One object's entry for a target. A Pod has one for each address family, and more while it moves
+ * between slices.
+ */
 export interface Mention {
   readonly id: string;
   readonly location: Location;
@@ -24,7 +31,7 @@ export interface Mention {
   readonly owners: Readonly<Partial<Record<Owner, string>>>;
 }
 
-/** What one slice or Service says. */
+/** All mentions of one slice or balancer. */
 export interface Mentions {
   readonly mentions: readonly Mention[];
   readonly warning?: string;
@@ -60,31 +67,34 @@ export function slicesOf(lookup: KubernetesLookup): Collection<Slice, Mentions> 
     hasNamespace: true,
     selectors: { labelSelector: terms.filter((term) => term !== "").join() },
     fields: sliceFields,
-    keep: (slice) => mentionsOfSlice(slice, lookup),
+    keep: (slice) => listSliceMentions(slice, lookup),
   };
 }
 
-function mentionsOfSlice(slice: Slice, lookup: KubernetesLookup): Mentions | null {
+function listSliceMentions(slice: Slice, lookup: KubernetesLookup): Mentions | null {
   const { name, namespace, labels, annotations } = slice.metadata;
   if (slice.endpoints.length === 0) return null;
+
   const port = portOf(slice.ports, lookup.port);
   const subject = `EndpointSlice ${namespace}/${name}`;
   if (port === null) return { mentions: [], warning: `${subject} has no port ${lookup.port}` };
+
   const service = labels?.[SERVICE_NAME];
   const mentions = slice.endpoints.flatMap((endpoint): Mention | readonly [] => {
     const { addresses, conditions, targetRef, nodeName: node, zone } = endpoint;
     // Kubernetes gives no meaning to further addresses.
     const location = locationOf(addresses[0] ?? "");
     if (location === null) return [];
+
     const pod = targetRef?.kind === "Pod" ? targetRef.name : null;
     const podNamespace = targetRef?.namespace || namespace;
-    const known = { "topology.kubernetes.io/zone": zone, zone, node, namespace, service };
+    const builtInLabels = { "topology.kubernetes.io/zone": zone, zone, node, namespace, service };
     return {
       id: pod ? idOf(pod, podNamespace, lookup) : locationText(location),
       location,
       port,
       phase: phaseOfPod(conditions),
-      labels: pickLabels(lookup.labels, known, labels, annotations).labels,
+      labels: pickLabels(lookup.labels, builtInLabels, labels, annotations).labels,
       owners: {
         ...(pod && { pod: `${podNamespace}/${pod}` }),
         ...(node && { node: `/${node}` }),
@@ -92,11 +102,15 @@ function mentionsOfSlice(slice: Slice, lookup: KubernetesLookup): Mentions | nul
       },
     };
   });
+
   if (mentions.length === slice.endpoints.length) return { mentions };
   return { mentions, warning: `${subject} has endpoints without a valid address` };
 }
 
-/** `serving` stays true while a Pod ends, and `ready` does with publishNotReadyAddresses. */
+/**
+ * Derives the phase from a Pod's conditions. `terminating` is checked first, because `serving`
+ * stays true while a Pod terminates, and so does `ready` with publishNotReadyAddresses.
+ */
 export function phaseOfPod(conditions: Slice["endpoints"][number]["conditions"]): Phase {
   const { ready, serving, terminating } = conditions ?? {};
   if (terminating) return (serving ?? true) ? "leaving" : "gone";
@@ -107,14 +121,18 @@ export function serviceSelectors({ service, selector }: KubernetesLookup) {
   return { labelSelector: selector, fieldSelector: service && `metadata.name=${service}` };
 }
 
-/** Null if no wanted label is one of this kind: then the kind is not followed, and needs no rights. */
+/**
+ * Describes the watch for one kind of owner. Returns null if no wanted label comes from that kind,
+ * which then needs no permission.
+ */
 export function ownersOf(
   owner: Owner,
   lookup: KubernetesLookup,
 ): Collection<ApiObject, Mapping> | null {
   const prefix = `${owner}:`;
   const hasPods = lookup.role === "endpoints" || lookup.role === "nodes";
-  if (!hasPods || !lookup.labels.some((n) => n.startsWith(prefix))) return null;
+  if (!hasPods || !lookup.labels.some((name) => name.startsWith(prefix))) return null;
+
   return {
     resource: `${owner}s`,
     group: "",
@@ -124,19 +142,23 @@ export function ownersOf(
     onlyMetadata: true,
     fields: z.object({ metadata: metadataFields }),
     keep({ metadata: { labels, annotations } }) {
-      const found = prefixedLabels(lookup.labels, prefix, labels, annotations);
-      return Object.keys(found).length === 0 ? null : found;
+      const ownerLabels = prefixedLabels(lookup.labels, prefix, labels, annotations);
+      return Object.keys(ownerLabels).length === 0 ? null : ownerLabels;
     },
   };
 }
 
+/** Includes the namespace only if the lookup covers all namespaces. */
 export function idOf(name: string, namespace: string, lookup: KubernetesLookup): string {
   return lookup.namespace === "*" ? `${name}.${namespace}` : name;
 }
 
-/** Null if there is none of that name. */
-export function portOf(all: z.infer<typeof ports>, name: string): number | undefined | null {
-  if (name === "") return (all.length === 1 && all[0]!.port) || undefined;
-  const found = all.find((one) => one.name === name);
-  return found === undefined ? null : found.port || undefined;
+/**
+ * Finds a port by name, or the only port if `name` is "". Returns null if the name does not exist,
+ * and undefined if there is no number.
+ */
+export function portOf(portList: z.infer<typeof ports>, name: string): number | undefined | null {
+  if (name === "") return (portList.length === 1 && portList[0]!.port) || undefined;
+  const match = portList.find((entry) => entry.name === name);
+  return match === undefined ? null : match.port || undefined;
 }

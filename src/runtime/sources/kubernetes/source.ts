@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Targets from one Kubernetes cluster.
+ * Discovers endpoints (targets) in one Kubernetes cluster: it starts a watch for each kind of
+ * object that the lookup needs, and reports changes of the merged targets.
  *
  * It does not use `@kubernetes/client-node`: that brings generated code for the whole API and its own
  * HTTP and WebSocket clients, for the two kinds of request that are needed here.
@@ -8,8 +9,8 @@
  * Invariants
  *   S1  Nothing is reported until each followed kind has been listed, so no target lacks its labels.
  *   S2  The source fails while any of its watches does.
- *   S3  A ready target that vanishes stays for LINGER_MS. Kubernetes moves an endpoint between slices
- *       in two writes, and it is to keep its health and its clients.
+ *   S3  A ready target that vanishes stays for LINGER_MS. Kubernetes moves an endpoint between
+ *       slices in two writes, and the endpoint must keep its health and its clients meanwhile.
  */
 
 import { sameValue } from "../../../base/common/same-value.ts";
@@ -23,12 +24,15 @@ import { createMerger, type Merger, type Table } from "./merge.ts";
 import { joinNodes, NODES } from "./nodes.ts";
 import { OWNERS, ownersOf, slicesOf } from "./objects.ts";
 
-/** Events of this time make one report. */
+/** Events within this time are combined into one report. */
 const GATHER_MS = 10;
 const LINGER_MS = 1000;
 
-/** `onWaived` is given for optional objects: without the right to read them, the source goes on as if there were none. */
-type Start = <T extends ApiObject, Kept>(
+/**
+ * Starts a watch that fills `table`. With `onWaived` the objects are optional: without permission
+ * to read them, the source continues as if there were none.
+ */
+type StartWatch = <T extends ApiObject, Kept>(
   collection: Collection<T, Kept>,
   table: Table<Kept>,
   onWaived?: (isWaived: boolean) => void,
@@ -39,7 +43,7 @@ export const watchKubernetes: Source<KubernetesLookup> = (lookup, sink, signal) 
   const merger = createMerger(lookup.labels);
   const unlisted = new Set<object>();
   const problems = new Map<object, string>();
-  const report = createReport(merger, sink, () => reportSoon());
+  const report = createReporter(merger, sink, () => reportSoon());
   let isDue = false;
 
   function reportSoon(): void {
@@ -54,7 +58,7 @@ export const watchKubernetes: Source<KubernetesLookup> = (lookup, sink, signal) 
     }, GATHER_MS);
   }
 
-  startRole(lookup, merger, (collection, table, onWaived) => {
+  startWatches(lookup, merger, (collection, table, onWaived) => {
     unlisted.add(collection);
     const onList: Follower<Parameters<typeof table.set>[1]>["onList"] = (objects) => {
       for (const key of [...table.keys()]) if (!objects.has(key)) table.set(key, null);
@@ -73,6 +77,7 @@ export const watchKubernetes: Source<KubernetesLookup> = (lookup, sink, signal) 
         const isWaived = onWaived !== undefined && isForbidden === true;
         if (reason === null || isWaived) problems.delete(collection);
         else problems.set(collection, reason);
+
         const warning = `Pods behind the balancers are not checked: ${reason}`;
         if (onWaived) merger.mentions.set("", isWaived ? { mentions: [], warning } : null);
         // After another failure the slices are still unknown.
@@ -84,11 +89,12 @@ export const watchKubernetes: Source<KubernetesLookup> = (lookup, sink, signal) 
   });
 };
 
-function startRole(lookup: KubernetesLookup, merger: Merger, start: Start): void {
+function startWatches(lookup: KubernetesLookup, merger: Merger, start: StartWatch): void {
   for (const owner of OWNERS) {
     const collection = ownersOf(owner, lookup);
     if (collection !== null) start(collection, merger.owner(owner));
   }
+
   if (lookup.role === "endpoints") {
     start(slicesOf(lookup), merger.mentions);
   } else if (lookup.role === "nodes") {
@@ -105,19 +111,23 @@ function startRole(lookup: KubernetesLookup, merger: Merger, start: Start): void
 
 const TOO_MANY = `more than ${ENDPOINTS_MAX} targets`;
 
-/** Reports what has changed. `wake` asks for another call. */
-function createReport(merger: Merger, sink: Sink, wake: () => void) {
+/**
+ * Returns the function that reports changes to the sink. It calls `wake` when it needs to be called
+ * again.
+ */
+function createReporter(merger: Merger, sink: Sink, wake: () => void) {
   const reported = new Map<string, Target>();
-  /** S3: until when, in that order. */
+  /** When each vanished target is to be removed, earliest first (S3). */
   const lingering = new Map<string, number>();
   let timer: NodeJS.Timeout | undefined;
   /** Null before the first report. */
-  let last: { problem: string | undefined; warning: string | undefined } | null = null;
+  let lastReport: { problem: string | undefined; warning: string | undefined } | null = null;
 
   const takeChanges = () => {
     const nowMs = performance.now();
     const put: Target[] = [];
     const removed: string[] = [];
+
     for (const [id, target] of merger.takeTouched()) {
       const before = reported.get(id);
       if (target !== null) {
@@ -127,6 +137,7 @@ function createReport(merger: Merger, sink: Sink, wake: () => void) {
       else if (before.phase) removed.push(id);
       else lingering.set(id, nowMs + LINGER_MS);
     }
+
     clearTimeout(timer);
     for (const [id, untilMs] of lingering) {
       if (untilMs > nowMs) {
@@ -136,6 +147,7 @@ function createReport(merger: Merger, sink: Sink, wake: () => void) {
       lingering.delete(id);
       removed.push(id);
     }
+
     for (const target of put) reported.set(target.id, target);
     for (const id of removed) reported.delete(id);
     return { put, removed };
@@ -144,18 +156,20 @@ function createReport(merger: Merger, sink: Sink, wake: () => void) {
   return (problem: string | undefined): void => {
     if (merger.size() > ENDPOINTS_MAX) {
       sink.fail(TOO_MANY);
-      last &&= { ...last, problem: TOO_MANY };
+      lastReport &&= { ...lastReport, problem: TOO_MANY };
       return;
     }
+
     const { put, removed } = takeChanges();
     const warning = merger.warning();
     const facts = warning === undefined ? {} : { warning };
-    if (last === null || (last.problem !== undefined && problem === undefined)) {
+    if (lastReport === null || (lastReport.problem !== undefined && problem === undefined)) {
       sink.replace([...reported.values()], facts);
-    } else if (put.length + removed.length > 0 || warning !== last.warning) {
+    } else if (put.length + removed.length > 0 || warning !== lastReport.warning) {
       sink.change(put, removed, facts);
     }
-    if (problem !== undefined && problem !== last?.problem) sink.fail(problem);
-    last = { problem, warning };
+
+    if (problem !== undefined && problem !== lastReport?.problem) sink.fail(problem);
+    lastReport = { problem, warning };
   };
 }
