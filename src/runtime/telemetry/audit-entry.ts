@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The form in which an entry of the audit log is stored. Most of its text comes from the caller, who
- * must not be able to fill the log with it, or to pose as somebody else.
+ * Limits and sanitizes an entry of the audit log before it is stored. Most of its text comes from
+ * the caller, who must not be able to fill the log with it, or to pose as somebody else.
  *
  * Invariants
  *   bounded      An entry has at most ENTRY_SIZE_MAX bytes as JSON. One that was cut says so.
@@ -27,28 +27,28 @@ const CLAIM_SIZE_MAX = 64;
 const ELLIPSIS = "…";
 const ODD_CHARACTERS = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/gu;
 
-/** Returns an equal entry if it is bounded already. */
-export function boundEntry(given: AuditDocument): AuditDocument {
-  const all = Object.entries(given.parameters);
-  let isShortened = all.length > PARAMETERS_MAX;
+/** Escapes and shortens the texts of an entry. An entry that needs neither comes back equal. */
+export function boundEntry(original: AuditDocument): AuditDocument {
+  const allParameters = Object.entries(original.parameters);
+  let isShortened = allParameters.length > PARAMETERS_MAX;
   const fit = (text: string, sizeMax: number): string => {
     const fitted = fitText(text, sizeMax);
     isShortened ||= fitted.isCut;
     return fitted.text;
   };
 
-  const { follower } = given;
-  const kept = all
+  const { follower } = original;
+  const kept = allParameters
     .slice(0, PARAMETERS_MAX)
     .map(([name, value]) => ({ name: fit(name, SIZES_MAX.name), value }));
   const entry = {
-    ...given,
-    who: fit(given.who, SIZES_MAX.who),
-    from: fit(given.from, SIZES_MAX.from),
+    ...original,
+    who: fit(original.who, SIZES_MAX.who),
+    from: fit(original.from, SIZES_MAX.from),
     ...(follower !== undefined && { follower: fit(follower, SIZES_MAX.follower) }),
-    operation: fit(given.operation, SIZES_MAX.operation),
+    operation: fit(original.operation, SIZES_MAX.operation),
     parameters: Object.fromEntries(kept.map(({ name }) => [name, ""])),
-    detail: fit(given.detail, SIZES_MAX.detail),
+    detail: fit(original.detail, SIZES_MAX.detail),
   };
 
   // short-first: each value gets an equal share of the room, and leaves what it does not need to the longer ones.
@@ -65,7 +65,7 @@ export function boundEntry(given: AuditDocument): AuditDocument {
   return { ...entry, parameters, ...(isShortened && { shortened: true }) };
 }
 
-/** A name that a client gives itself, made short and visible. */
+/** Shortens and escapes a name that a client gives itself. */
 export function fitClaim(name: string): string {
   return fitText(name, CLAIM_SIZE_MAX).text;
 }
@@ -96,15 +96,15 @@ export function createLocalEntry(
 }
 
 /** Escapes odd characters, and cuts the text between two characters if it is too long. */
-function fitText(given: string, sizeMax: number): { text: string; isCut: boolean } {
+function fitText(original: string, sizeMax: number): { text: string; isCut: boolean } {
   // No character has less than one byte, so the rest of a long text need not be read.
-  const start = given.slice(0, sizeMax + 1);
-  const whole = escapeText(start);
-  if (measureText(whole) <= sizeMax) return { text: whole, isCut: false };
+  const start = original.slice(0, sizeMax + 1);
+  const escaped = escapeText(start);
+  if (measureText(escaped) <= sizeMax) return { text: escaped, isCut: false };
 
   let text = "";
   let room = sizeMax - measureText(ELLIPSIS);
-  for (const character of whole) {
+  for (const character of escaped) {
     room -= character === '"' || character === "\\" ? 2 : Buffer.byteLength(character);
     if (room < 0) break;
     text += character;

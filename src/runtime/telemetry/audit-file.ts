@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The audit log: one line of JSON for each change, in files of the state folder.
+ * Writes and searches the audit log, which has one line of JSON for each change, in files of the
+ * state folder.
  *
  * Why not the server log: its destination and level are the operator's choice, and it holds much
  * else. The audit log is complete, and can be shown without knowing where logs go.
  *
- * The log has four series of files, which are rotated separately and read as one. In a single
+ * The log has four series of files, which are rotated separately and read as one: changes, changes
+ * by callers with limited rights, changes forwarded by followers, and refused requests. In a single
  * series, any caller could push the operators' changes out by sending enough requests.
  *
  * Invariants
@@ -41,9 +43,12 @@ export interface AuditQuery {
 }
 
 export interface AuditFile {
-  /** Throws what the file system says. */
+  /** Throws errors of the file system. */
   append(entry: AuditDocument): void;
-  /** At most `limit`, the newest, oldest first. It reads from the end, and yields after each line. */
+  /**
+   * Returns the latest `limit` matching entries, oldest first. It reads from the end, and yields
+   * after each line.
+   */
   last(limit: number, query?: AuditQuery): Generator<void, readonly AuditDocument[]>;
 }
 
@@ -64,15 +69,18 @@ const SERIES_NAMES = {
 } as const;
 export type AuditSeries = keyof typeof SERIES_NAMES;
 
-/** Some hundred thousand entries in each series. */
+/** Room for some hundred thousand entries in each series. */
 const BOUNDS: AuditBounds = { sizeMax: 4 * 1024 * 1024, oldMax: 9 };
-/** A stamp then has the 15 digits that an id may have. */
+/** A stamp is the time in these units, which gives it the 15 digits that an id may have. */
 const STAMPS_PER_MS = 100;
-const STAMPED = "0-";
+const STAMP_PREFIX = "0-";
 
 const LINE_END = 10;
 
-/** An operator's change with a status of 500 or more may be stored, and only not served yet. */
+/**
+ * An operator's change with a status of 500 or more does not count as refused: it may be stored,
+ * but not yet served.
+ */
 export function chooseSeries({ status, limited, follower }: AuditDocument): AuditSeries {
   if (status >= 400 && (status < 500 || limited)) return "refused";
   if (limited) return "limited";
@@ -98,12 +106,12 @@ export function openAuditFile(folder: string, bounds: AuditBounds = BOUNDS): Aud
       }
       stamp = Math.max(stamp + 1, Date.now() * STAMPS_PER_MS);
 
-      const line = JSON.stringify({ ...boundEntry(entry), id: STAMPED + stamp });
+      const line = JSON.stringify({ ...boundEntry(entry), id: STAMP_PREFIX + stamp });
       series[chooseSeries(entry)].append(line);
     },
     *last(limit, query = {}) {
       const { before, after } = query;
-      const found: AuditDocument[] = [];
+      const entries: AuditDocument[] = [];
       let hasBegun = before === undefined;
 
       for (const stored of readAll()) {
@@ -111,11 +119,11 @@ export function openAuditFile(folder: string, bounds: AuditBounds = BOUNDS): Aud
 
         hasBegun ||= isReached(stored, before!);
         const { entry } = stored;
-        if (hasBegun && entry.id !== before && matches(entry, query)) found.push(entry);
-        if (found.length === limit) break;
+        if (hasBegun && entry.id !== before && matchesQuery(entry, query)) entries.push(entry);
+        if (entries.length === limit) break;
         yield;
       }
-      return found.reverse();
+      return entries.reverse();
     },
   };
 }
@@ -135,18 +143,18 @@ function openSeries(folder: string, name: string, { sizeMax, oldMax }: AuditBoun
     }
   };
 
-  let isWhole = false;
+  let endsWithNewline = false;
   const append = (line: string): void => {
     const { size } = statSync(current, { throwIfNoEntry: false }) ?? { size: 0 };
     if (size >= sizeMax) rotate();
-    // What a process before this one has left may end within a line (D2).
-    else if (!isWhole && size > 0 && readFileSync(current).at(-1) !== LINE_END) {
+    // A previous process may have left an incomplete line (D2).
+    else if (!endsWithNewline && size > 0 && readFileSync(current).at(-1) !== LINE_END) {
       appendFileSync(current, "\n");
     }
 
-    isWhole = false;
+    endsWithNewline = false;
     appendFileSync(current, `${line}\n`, { mode: 0o600 });
-    isWhole = true;
+    endsWithNewline = true;
   };
   return { files, append };
 }
@@ -154,23 +162,25 @@ function openSeries(folder: string, name: string, { sizeMax, oldMax }: AuditBoun
 interface StoredEntry {
   /** With its id. */
   readonly entry: AuditDocument;
-  /** For an entry that has none, it is made from its time. */
+  /** Derived from the time for an entry that has no stamp. */
   readonly stamp: number;
 }
 
 const readStamp = (id: string | undefined): number | null =>
-  id?.startsWith(STAMPED) ? Number(id.slice(STAMPED.length)) : null;
+  id?.startsWith(STAMP_PREFIX) ? Number(id.slice(STAMP_PREFIX.length)) : null;
 
-/** Whether a reader that goes backwards has come to this id. Its entry may be deleted by now. */
+/** Whether reading backwards has reached or passed this id, whose entry may have been deleted. */
 function isReached({ entry, stamp }: StoredEntry, id: string): boolean {
   return entry.id === id || stamp < (readStamp(id) ?? Number.NEGATIVE_INFINITY);
 }
 
-function matches(entry: AuditDocument, { who, result, find = "" }: AuditQuery): boolean {
-  // A caller must not escape the search for its token by naming an author.
+function matchesQuery(entry: AuditDocument, { who, result, find = "" }: AuditQuery): boolean {
+  // Also match the verified name in brackets, so that a caller cannot hide its token behind a
+  // claimed name.
   if (who !== undefined && entry.who !== who && !entry.who.endsWith(` (${who})`)) return false;
   if (result !== undefined && entry.status >= 400 !== (result === "failed")) return false;
   if (find === "") return true;
+
   const { from, follower = "", operation, parameters = {}, detail } = entry;
   const text = [entry.who, from, follower, operation, ...Object.values(parameters), detail]
     .join(" ")
@@ -201,17 +211,17 @@ function* mergeSeries(readers: readonly Generator<StoredEntry, void>[]): Generat
 
 /** The newest first. */
 function* readSeries(files: readonly string[]): Generator<StoredEntry, void> {
-  /** A rotation meanwhile brings a file again. */
+  /** After a rotation during the reading, the same file appears again under the next name. */
   const seen = new Set<bigint>();
   for (const file of files) {
-    const fd = opened(file);
+    const fd = tryOpenFile(file);
     if (fd === null) continue;
     try {
       const { ino, size } = fstatSync(fd, { bigint: true });
       if (seen.has(ino)) continue;
       seen.add(ino);
 
-      for (const [offset, line] of linesBackwards(fd, Number(size))) {
+      for (const [offset, line] of readLinesBackwards(fd, Number(size))) {
         const stored = parseLine(line, `${ino}-${offset}`);
         if (stored !== null) yield stored;
       }
@@ -232,7 +242,7 @@ function parseLine(line: string, position: string): StoredEntry | null {
   }
 }
 
-function opened(file: string): number | null {
+function tryOpenFile(file: string): number | null {
   try {
     return statSync(file).isFile() ? openSync(file, "r") : null;
   } catch {
@@ -242,19 +252,19 @@ function opened(file: string): number | null {
 
 const PIECE_SIZE = 16 * 1024;
 
-function* linesBackwards(
+function* readLinesBackwards(
   fd: number,
   end: number,
 ): Generator<readonly [offset: number, line: string]> {
   /** The part of a line whose beginning is not read yet. */
   let rest = Buffer.alloc(0);
-  for (let at = end; at > 0; ) {
-    const piece = Buffer.alloc(Math.min(at, Math.max(PIECE_SIZE, rest.length)));
-    at -= piece.length;
-    readSync(fd, piece, 0, piece.length, at);
+  for (let offset = end; offset > 0; ) {
+    const piece = Buffer.alloc(Math.min(offset, Math.max(PIECE_SIZE, rest.length)));
+    offset -= piece.length;
+    readSync(fd, piece, 0, piece.length, offset);
     rest = Buffer.concat([piece, rest]);
     for (let i = rest.lastIndexOf(LINE_END); i >= 0; i = rest.lastIndexOf(LINE_END)) {
-      if (i + 1 < rest.length) yield [at + i + 1, rest.toString("utf8", i + 1)];
+      if (i + 1 < rest.length) yield [offset + i + 1, rest.toString("utf8", i + 1)];
       rest = rest.subarray(0, i);
     }
   }

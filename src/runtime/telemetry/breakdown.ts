@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The rates of one span of the history by POP, response code and type: a column of numbers for each.
+ * Stores query rates over time, broken down by POP, response code and type, for one span of the
+ * history (history.ts). It is a table with a row for each point in time, and a column for each POP,
+ * code and type.
  *
  * Invariants
- *   B1  Only what had traffic in the span has a column, and at most COLUMNS_MAX. Further POPs are
+ *   B1  Only a key with traffic in the span has a column. Beyond COLUMNS_MAX, further POPs are
  *       added to OTHER_POPS.
  *   B2  A rate that went into OTHER_POPS is unknown (NaN) in the column of its POP, not 0.
  */
@@ -21,7 +23,7 @@ export interface Breakdown {
   readonly columns: Map<string, Float32Array>;
 }
 
-/** As JSON can carry it: null is unknown. */
+/** The form for JSON, in which null stands for an unknown rate. */
 export interface SavedBreakdown {
   readonly times: readonly number[];
   readonly columns: Readonly<Record<string, readonly (number | null)[]>>;
@@ -37,9 +39,13 @@ export function createBreakdown(rowsMax: number, saved?: SavedBreakdown): Breakd
   return { rowsMax, times: saved?.times.slice(-rowsMax) ?? [], columns };
 }
 
-/** The oldest row makes room. */
-export function addRow(all: Breakdown, atMs: number, rates: ReadonlyMap<string, number>): void {
-  const { times, columns, rowsMax } = all;
+/** Appends a row, and drops the oldest one if the table is full. */
+export function addRow(
+  breakdown: Breakdown,
+  atMs: number,
+  rates: ReadonlyMap<string, number>,
+): void {
+  const { times, columns, rowsMax } = breakdown;
   if (times.length === rowsMax) {
     times.shift();
     for (const [key, column] of columns) {
@@ -47,35 +53,36 @@ export function addRow(all: Breakdown, atMs: number, rates: ReadonlyMap<string, 
       if (!column.some((rate) => rate > 0)) columns.delete(key);
     }
   }
+
   const row = times.length;
   for (const [key, rate] of rates) {
-    if (rate > 0) columnFor(all, key)[row]! += rate;
+    if (rate > 0) findOrAddColumn(breakdown, key)[row]! += rate;
   }
   times.push(atMs);
 }
 
-function columnFor({ columns, rowsMax, times }: Breakdown, key: string): Float32Array {
+function findOrAddColumn({ columns, rowsMax, times }: Breakdown, key: string): Float32Array {
   const isPop = key.startsWith(keyOf("pop", ""));
-  const place = isPop && !columns.has(key) && columns.size >= COLUMNS_MAX ? OTHER_POPS : key;
-  let column = columns.get(place);
+  const columnKey = isPop && !columns.has(key) && columns.size >= COLUMNS_MAX ? OTHER_POPS : key;
+  let column = columns.get(columnKey);
   if (column === undefined) {
     column = new Float32Array(rowsMax);
     const others = isPop ? columns.get(OTHER_POPS) : undefined;
     for (const row of times.keys()) if ((others?.[row] ?? 0) > 0) column[row] = Number.NaN;
-    columns.set(place, column);
+    columns.set(columnKey, column);
   }
   return column;
 }
 
-/** A copy with one more row, which the original does not keep. */
-export function withRow(all: Breakdown, atMs: number, rates: ReadonlyMap<string, number>) {
-  const columns = new Map(Array.from(all.columns, ([key, column]) => [key, column.slice()]));
-  const copy: Breakdown = { rowsMax: all.rowsMax, times: [...all.times], columns };
+/** Returns a copy with one more row. */
+export function withRow(breakdown: Breakdown, atMs: number, rates: ReadonlyMap<string, number>) {
+  const columns = new Map(Array.from(breakdown.columns, ([key, column]) => [key, column.slice()]));
+  const copy: Breakdown = { rowsMax: breakdown.rowsMax, times: [...breakdown.times], columns };
   addRow(copy, atMs, rates);
   return copy;
 }
 
-/** The columns of a group by name that have traffic in `rows`, the largest first. */
+/** Lists the columns of a group that have traffic in `rows`, largest first. */
 export function ranked({ columns }: Breakdown, group: Group, rows: readonly number[]) {
   const prefix = keyOf(group, "");
   return [...columns]
@@ -88,11 +95,19 @@ export function ranked({ columns }: Breakdown, group: Group, rows: readonly numb
     .sort((a, b) => b.sum - a.sum);
 }
 
-/** The `most` largest POPs and the `wanted` one, and the sum of all others; null if that is 0. */
-export function largestPops(all: Breakdown, rows: readonly number[], most: number, wanted = "") {
-  const others = all.columns.get(OTHER_POPS)?.slice() ?? new Float32Array(all.rowsMax);
-  const pops = ranked(all, "pop", rows).filter(({ name, column }, i) => {
-    if (i < most || name === wanted) return true;
+/**
+ * Returns the `countMax` largest POPs and the `wanted` one, and a column with the sum of all
+ * others, or null if that is 0.
+ */
+export function largestPops(
+  breakdown: Breakdown,
+  rows: readonly number[],
+  countMax: number,
+  wanted = "",
+) {
+  const others = breakdown.columns.get(OTHER_POPS)?.slice() ?? new Float32Array(breakdown.rowsMax);
+  const pops = ranked(breakdown, "pop", rows).filter(({ name, column }, i) => {
+    if (i < countMax || name === wanted) return true;
     for (const row of rows) others[row]! += column[row] || 0;
     return false;
   });
@@ -102,18 +117,23 @@ export function largestPops(all: Breakdown, rows: readonly number[], most: numbe
 /** Three digits are more than a chart can show. */
 export const rounded = (rate: number): number => Number(rate.toPrecision(3));
 
-/** With `popsMax` POPs at most, so that its size does not depend on their number. */
-export function savedBreakdown(all: Breakdown, popsMax: number): SavedBreakdown {
-  const rows = [...all.times.keys()];
-  const { pops, others } = largestPops(all, rows, popsMax);
+/**
+ * Converts to the saved form, with at most `popsMax` POPs, so that its size does not depend on
+ * their number.
+ */
+export function savedBreakdown(breakdown: Breakdown, popsMax: number): SavedBreakdown {
+  const rows = [...breakdown.times.keys()];
+  const { pops, others } = largestPops(breakdown, rows, popsMax);
   const columns: Record<string, (number | null)[]> = {};
+
   const put = (key: string, column: Float32Array): void => {
     columns[key] = rows.map((row) => (Number.isNaN(column[row]) ? null : rounded(column[row]!)));
   };
+
   for (const { name, column } of pops) put(keyOf("pop", name), column);
   if (others !== null) put(OTHER_POPS, others);
   for (const group of ["code", "type"] as const) {
-    for (const { name, column } of ranked(all, group, rows)) put(keyOf(group, name), column);
+    for (const { name, column } of ranked(breakdown, group, rows)) put(keyOf(group, name), column);
   }
-  return { times: [...all.times], columns };
+  return { times: [...breakdown.times], columns };
 }

@@ -7,18 +7,18 @@
  */
 import { TRANSPORT_HTTPS, TRANSPORT_TCP, TRANSPORT_TLS } from "../../base/layout/gen/enums.ts";
 
-/** A request with its answer, as a thread that answers has seen them. */
+/** A sampled request with its answer. */
 export interface QuerySample {
   readonly transport: number;
   readonly family: number;
   /** As in a slot: 16 octets, the first 4 if IPv4. */
   readonly client: Uint8Array;
   readonly port: number;
-  /** UNIX time in milliseconds, with fractions; so for the next. */
+  /** This and `answeredAt` are Unix time in milliseconds, with fractions. */
   readonly receivedAt: number;
   readonly query: Uint8Array;
   readonly answeredAt: number;
-  /** Null if there was none, or none at once. */
+  /** Null if there was no answer, or if it was left to the slow path. */
   readonly answer: Uint8Array | null;
 }
 
@@ -43,28 +43,37 @@ export interface DnstapSource {
   readonly version: string;
 }
 
-/** One message for the query, and one for the answer if there is one. */
+/**
+ * Encodes one message for the query, and one for the answer if there is one. The numbers are the
+ * field numbers of dnstap.proto.
+ */
 export function dnstapMessages({ identity, version }: DnstapSource, sample: QuerySample): Buffer[] {
   const { query, answer, family, client, port, transport, receivedAt, answeredAt } = sample;
   const isUpdate = (((query[2] ?? 0) >> 3) & 0xf) === OPCODE_UPDATE;
-  const about = [
-    number(2, family === 4 ? 1 : 2),
-    number(3, PROTOCOLS[transport] ?? 1),
-    octets(4, client.subarray(0, family === 4 ? 4 : 16)),
-    number(6, port),
-    ...time(8, receivedAt),
+  // socket_family, socket_protocol, query_address, query_port and query_time.
+  const commonFields = [
+    encodeNumber(2, family === 4 ? 1 : 2),
+    encodeNumber(3, PROTOCOLS[transport] ?? 1),
+    encodeOctets(4, client.subarray(0, family === 4 ? 4 : 16)),
+    encodeNumber(6, port),
+    ...encodeTime(8, receivedAt),
   ];
-  const wrap = (type: number, ...rest: readonly Uint8Array[]): Buffer =>
+
+  const encodeMessage = (type: number, ...rest: readonly Uint8Array[]): Buffer =>
     Buffer.concat([
-      octets(1, Buffer.from(identity)),
-      octets(2, Buffer.from(version)),
-      octets(14, Buffer.concat([number(1, type), ...about, ...rest])),
-      number(15, 1),
+      encodeOctets(1, Buffer.from(identity)),
+      encodeOctets(2, Buffer.from(version)),
+      encodeOctets(14, Buffer.concat([encodeNumber(1, type), ...commonFields, ...rest])),
+      encodeNumber(15, 1),
     ]);
-  const asked = wrap(isUpdate ? UPDATE_QUERY : AUTH_QUERY, octets(10, query));
-  if (answer === null) return [asked];
+
+  const queryMessage = encodeMessage(isUpdate ? UPDATE_QUERY : AUTH_QUERY, encodeOctets(10, query));
+  if (answer === null) return [queryMessage];
   const type = isUpdate ? UPDATE_RESPONSE : AUTH_RESPONSE;
-  return [asked, wrap(type, ...time(12, answeredAt), octets(14, answer))];
+  return [
+    queryMessage,
+    encodeMessage(type, ...encodeTime(12, answeredAt), encodeOctets(14, answer)),
+  ];
 }
 
 /** Wire types of protocol buffers. */
@@ -73,24 +82,27 @@ const LENGTH = 2;
 const FIXED32 = 5;
 
 /** All fields have numbers below 16, so that a tag is one octet. */
-function number(field: number, value: number): Buffer {
-  return Buffer.from([(field << 3) | VARINT, ...varint(value)]);
+function encodeNumber(field: number, value: number): Buffer {
+  return Buffer.from([(field << 3) | VARINT, ...encodeVarint(value)]);
 }
 
-function octets(field: number, value: Uint8Array): Buffer {
-  return Buffer.concat([Buffer.from([(field << 3) | LENGTH, ...varint(value.length)]), value]);
+function encodeOctets(field: number, value: Uint8Array): Buffer {
+  return Buffer.concat([
+    Buffer.from([(field << 3) | LENGTH, ...encodeVarint(value.length)]),
+    value,
+  ]);
 }
 
-/** Seconds in one field, nanoseconds in the next. */
-function time(field: number, ms: number): readonly Buffer[] {
+/** Encodes a time as seconds in `field`, and nanoseconds in the next field. */
+function encodeTime(field: number, ms: number): readonly Buffer[] {
   const secs = Math.floor(ms / 1000);
   const nanos = Buffer.alloc(5);
   nanos[0] = ((field + 1) << 3) | FIXED32;
   nanos.writeUInt32LE(Math.floor((ms - secs * 1000) * 1e6), 1);
-  return [number(field, secs), nanos];
+  return [encodeNumber(field, secs), nanos];
 }
 
-function varint(value: number): number[] {
+function encodeVarint(value: number): number[] {
   const list: number[] = [];
   let rest = value;
   for (; rest > 0x7f; rest = Math.floor(rest / 128)) list.push((rest % 128) | 0x80);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The sender of a Frame Stream, the transport of dnstap: frames with a length prefix, after both
+ * Sends dnstap messages to a receiver as a Frame Stream: frames with a length prefix, after both
  * sides have agreed on the content type.
  *
  *   READY ─►   ◄─ ACCEPT   START ─►   data ─► …
@@ -17,19 +17,19 @@ const ACCEPT = 1;
 const START = 2;
 const READY = 4;
 const CONTENT_TYPE_FIELD = 1;
-/** A longer control frame is none. Octets. */
+/** A longer control frame is invalid. */
 const CONTROL_SIZE_MAX = 512;
-/** Unread octets of a receiver that is too slow. */
+/** With more unsent octets than this, the receiver is too slow and frames are refused. */
 export const UNREAD_MAX = 1 << 20;
 const RETRY_MS = { first: 500, most: 30_000 };
 
 export interface FrameStream {
-  /** False if it was refused (F1). */
+  /** Returns false if no stream is open, or too much data is unsent (F1). */
   send(frame: Uint8Array): boolean;
   close(): void;
 }
 
-export function openFrameStream(to: NetConnectOpts, contentType: string): FrameStream {
+export function openFrameStream(target: NetConnectOpts, contentType: string): FrameStream {
   let socket: Socket | null = null;
   let isOpen = false;
   let isClosed = false;
@@ -37,22 +37,27 @@ export function openFrameStream(to: NetConnectOpts, contentType: string): FrameS
 
   const open = (): void => {
     if (isClosed) return;
+
     let received = Buffer.alloc(0);
-    const one = connect(to, () => one.write(controlFrame(READY, contentType)));
-    socket = one;
-    one.unref();
-    one.on("error", () => {});
-    one.on("data", (chunk) => {
+    const connection = connect(target, () =>
+      connection.write(encodeControlFrame(READY, contentType)),
+    );
+    socket = connection;
+    connection.unref();
+    connection.on("error", () => {});
+
+    connection.on("data", (chunk) => {
       if (isOpen) return;
       received = Buffer.concat([received, chunk]);
-      const control = controlOf(received);
-      if (control === null) return;
-      if (control !== ACCEPT) return void one.destroy();
-      one.write(controlFrame(START, contentType));
+      const controlType = controlOf(received);
+      if (controlType === null) return;
+      if (controlType !== ACCEPT) return void connection.destroy();
+
+      connection.write(encodeControlFrame(START, contentType));
       isOpen = true;
       retryMs = RETRY_MS.first;
     });
-    one.on("close", () => {
+    connection.on("close", () => {
       isOpen = false;
       setTimeout(open, retryMs).unref();
       retryMs = Math.min(retryMs * 2, RETRY_MS.most);
@@ -63,7 +68,8 @@ export function openFrameStream(to: NetConnectOpts, contentType: string): FrameS
   return {
     send(frame) {
       if (!isOpen || socket === null || socket.writableLength > UNREAD_MAX) return false;
-      // All frames of a turn leave together.
+
+      // All frames of one turn of the event loop are written together.
       if (socket.writableCorked === 0) {
         const corked = socket;
         corked.cork();
@@ -82,8 +88,11 @@ export function openFrameStream(to: NetConnectOpts, contentType: string): FrameS
   };
 }
 
-/** A length of zero announces it; then its own length, its type and one field. */
-function controlFrame(type: number, contentType: string): Buffer {
+/**
+ * Encodes a control frame: a zero length as its marker, then its real length, its type and the
+ * content type field.
+ */
+function encodeControlFrame(type: number, contentType: string): Buffer {
   const text = Buffer.from(contentType);
   const head = Buffer.alloc(20);
   [0, 12 + text.length, type, CONTENT_TYPE_FIELD, text.length].forEach((word, i) => {
@@ -92,7 +101,7 @@ function controlFrame(type: number, contentType: string): Buffer {
   return Buffer.concat([head, text]);
 }
 
-/** The type of a whole control frame, null while octets are missing, 0 if it is none. */
+/** Returns the type of a control frame, null while it is incomplete, or 0 if it is invalid. */
 export function controlOf(octets: Buffer): number | null {
   if (octets.length < 12) return null;
   const size = octets.readUInt32BE(4);

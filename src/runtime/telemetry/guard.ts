@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The last defence of each thread against errors that nobody handles. Node.js would end the thread,
- * and the control thread would lose what it has learned because, say, an audit entry did not fit on
- * the disk.
+ * Keeps a thread running after an unhandled error. Node.js would end the thread, and the control
+ * thread would lose all that it has learned only because, for example, an audit entry did not fit
+ * on the disk.
  *
- * A rejected promise and a failed write are logged and counted, and the thread goes on. A Breach
- * still ends it (assert.ts), and so does a failure of its start.
+ * A rejected promise and a failed write are logged and counted, and the thread continues. A failed
+ * assertion (a Breach, assert.ts) still ends it, and so does a failure during its start.
  */
 import { isMainThread } from "node:worker_threads";
 import { Breach } from "../../base/common/assert.ts";
@@ -22,25 +22,29 @@ const REPEAT_MS = 10_000;
 /** To be called first in each thread of a process that keeps running. */
 export function guardThread(thread: string): void {
   nameThread(thread);
-  let last = { message: "", atMs: 0 };
+  let lastError = { message: "", atMs: 0 };
   const report = (error: unknown): void => {
     countFailure("unhandledErrors");
     const { name, message, stack } = error instanceof Error ? error : new Error("no Error object");
     const atMs = performance.now();
-    if (message === last.message && atMs - last.atMs < REPEAT_MS) return;
-    last = { message, atMs };
+    if (message === lastError.message && atMs - lastError.atMs < REPEAT_MS) return;
+
+    lastError = { message, atMs };
     const err = { type: name, message, stack };
     writeStderr(logLine("error", { err }, "an error was not handled; the thread continues"));
   };
+
   process.on("unhandledRejection", (error) => {
     if (error instanceof Breach) throw error;
     report(error);
   });
+
   if (isMainThread) {
-    // The command line would end at an error of this stream.
+    // The command line's listener would exit on an error of this stream.
     process.stderr.removeAllListeners("error").on("error", () => countFailure("droppedLines"));
     return;
   }
+
   process.on("uncaughtException", (error: NodeJS.ErrnoException | null, origin) => {
     // A failed start has the origin unhandledRejection.
     if (origin !== "uncaughtException" || !WRITE_ERRORS.has(error?.code)) throw error;

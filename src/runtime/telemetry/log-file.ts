@@ -23,10 +23,13 @@ export const LOG_OCTETS_MAX = 10 * 1024 * 1024;
 
 const STDERR = 2;
 const CHECK_MS = 5000;
-/** Of `blocks` in stat(2). */
+/** The unit of `blocks` in stat(2). */
 const BLOCK_OCTETS = 512;
 
-/** Does nothing if stderr is any other file: that one is the operator's to rotate. */
+/**
+ * Rotates the log whenever it is full. Does nothing if stderr is any other file, which the operator
+ * must rotate.
+ */
 export function boundLogFile(stateFolder: string): void {
   const file = join(stateFolder, LOG_NAME);
   if (!isStderr(file)) return;
@@ -58,13 +61,16 @@ function rotateIfFull(file: string): void {
   }
 }
 
-/** Empty if the file cannot be read: it must not fill the disk even then. */
+/**
+ * Returns the last LOG_OCTETS_MAX of whole lines, or nothing if the file cannot be read: it must be
+ * truncated even then.
+ */
 function readLastLines(file: string, size: number): Uint8Array {
   let descriptor = STDERR;
   try {
     descriptor = openSync(file, "r");
   } catch {
-    // Root has made the file for a server of another user.
+    // Root may have created the file for a server of another user. Read from stderr itself then.
   }
 
   try {

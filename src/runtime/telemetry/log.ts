@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The log: one JSON object per line, to stderr, the same from every thread.
+ * Creates the log of a thread, which writes one JSON object per line to stderr and leaves out
+ * secrets.
  *
  * Each thread makes its own log with `createLog` and writes to file descriptor 2 itself. The
  * obvious alternative, a logging thread, would lose the last lines of a thread that dies, which
@@ -33,7 +34,7 @@ export interface LogOptions {
   readonly format?: "auto" | "json" | "pretty";
   /** Fields of every line, such as the server's name. */
   readonly base?: Readonly<Record<string, unknown>>;
-  /** Where lines go; stderr if absent. Given, it gets JSON unless `pretty` is asked for. */
+  /** Replaces stderr. It gets JSON unless the format is `pretty`. */
   readonly destination?: DestinationStream;
 }
 
@@ -48,13 +49,16 @@ export function createLog(options: LogOptions): Log {
       log: redact,
     },
     serializers: {
-      // Libraries hang requests and options onto their errors: those are searched as well.
+      // Libraries attach requests and options to their errors, so those are searched for secrets
+      // too.
       err: (error: unknown) =>
         error instanceof Error ? redact({ ...pino.stdSerializers.err(error) }) : error,
     },
   };
-  const log = pino(config, destinationOf(options));
-  // The fields of a child pass no formatter of pino; its prototype is this log, so one cover does.
+
+  const log = pino(config, chooseDestination(options));
+  // Pino does not pass a child's fields through the formatter. Children inherit from this log, so
+  // one override covers all.
   const child = log.child;
   log.child = function (this: Log, bindings: Record<string, unknown>, childOptions) {
     return child.call(this, redact(bindings), childOptions);
@@ -64,7 +68,7 @@ export function createLog(options: LogOptions): Log {
 
 export const REDACTED = "[redacted]";
 
-/** Depth below which a value is not searched but left out: deeper is a mistake of the caller. */
+/** Values nested deeper than this are left out instead of searched. */
 const DEPTH_MAX = 8;
 
 /** Names of fields that hold secrets, compared without case, `-` and `_`. */
@@ -79,10 +83,10 @@ export function redact(fields: Record<string, unknown>): Record<string, unknown>
 function redactRecord(fields: object, depth: number): Record<string, unknown> {
   const copy: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(fields)) {
-    const secret = SECRET_NAME.test(name.toLowerCase().replaceAll(/[-_]/g, ""));
-    // The serializer takes the error at `err`; copied here it would lose its message and stack.
+    const isSecret = SECRET_NAME.test(name.toLowerCase().replaceAll(/[-_]/g, ""));
+    // An error in `err` is left to the serializer. A copy would lose its message and stack.
     if (name === "err" && depth === 0 && value instanceof Error) copy[name] = value;
-    else copy[name] = secret ? REDACTED : redactValue(value, depth + 1);
+    else copy[name] = isSecret ? REDACTED : redactValue(value, depth + 1);
   }
   return copy;
 }
@@ -90,7 +94,7 @@ function redactRecord(fields: object, depth: number): Record<string, unknown> {
 function redactValue(value: unknown, depth: number): unknown {
   if (typeof value === "bigint") return String(value);
   if (typeof value !== "object" || value === null) return value;
-  // Message and name are not enumerable: taken field by field an error would come out empty.
+  // Message and name are not enumerable, so a copy of the fields would be empty.
   if (value instanceof Error) return { type: value.name, message: value.message };
   if (value instanceof Date) return value;
   if (ArrayBuffer.isView(value)) return `[${value.byteLength} octets]`;
@@ -99,18 +103,21 @@ function redactValue(value: unknown, depth: number): unknown {
   return redactRecord(value, depth);
 }
 
-function destinationOf(options: LogOptions): DestinationStream {
+function chooseDestination(options: LogOptions): DestinationStream {
   const format = options.format ?? "auto";
-  const terminal = options.destination === undefined && isatty(2);
+  const isTerminal = options.destination === undefined && isatty(2);
   const destination = options.destination ?? { write: writeStderr };
-  if (format === "pretty" || (format === "auto" && terminal)) {
-    return prettyStream(destination, terminal) ?? destination;
+  if (format === "pretty" || (format === "auto" && isTerminal)) {
+    return createPrettyStream(destination, isTerminal) ?? destination;
   }
   return destination;
 }
 
-/** Puts lines into a form for people, or gives null where pino-pretty is not installed. */
-function prettyStream(destination: DestinationStream, colorize: boolean): DestinationStream | null {
+/** Formats lines for people. Returns null if pino-pretty is not installed. */
+function createPrettyStream(
+  destination: DestinationStream,
+  colorize: boolean,
+): DestinationStream | null {
   let module: { prettyFactory: (options: object) => (line: string) => string };
   try {
     module = createRequire(import.meta.url)("pino-pretty") as typeof module;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Metrics in the text form of Prometheus, from counter rows and from lists of samples.
+ * Builds metric families, from the counters of the data plane or from lists of samples, and formats
+ * them as text for Prometheus.
  *
  * Why not a metrics library: the counters of the data plane already lie in shared memory, one block
  * per worker, and need only be read and summed. A library would keep a second copy of each number,
@@ -68,30 +69,31 @@ export interface WorkerBlock {
 }
 
 /**
- * The text of a page of metrics. Families of one name are joined, in the order of their first
- * appearance; a sample that repeats the name and labels of an earlier one is left out (M2).
+ * Formats a page of metrics. Families of the same name are merged, in the order of their first
+ * appearance. A sample that repeats the name and labels of an earlier one is left out (M2).
  */
 export function exposition(families: readonly Family[]): string {
   let text = "";
-  for (const family of joined(families).flatMap(withBaseUnit)) {
+  for (const family of mergeFamilies(families).flatMap(withBaseUnit)) {
     assert(METRIC_NAME.test(family.name), `metric name ${family.name}`);
     text += `# HELP ${family.name} ${escapeHelp(family.help)}\n`;
     text += `# TYPE ${family.name} ${family.type}\n`;
+
     const seen = new Set<string>();
     for (const sample of family.samples) {
-      const key = family.name + (sample.suffix ?? "") + labelText(sample.labels);
+      const key = family.name + (sample.suffix ?? "") + formatLabels(sample.labels);
       if (seen.has(key)) continue;
       seen.add(key);
-      text += `${key} ${valueText(sample.value)}\n`;
+      text += `${key} ${formatValue(sample.value)}\n`;
     }
   }
   return text;
 }
 
 /**
- * The data plane's counters as families: summed over the workers, or one sample per worker with
- * the label `worker`. The sum is the default because it does not change its shape with the number
- * of threads. A value may be one packet old, and is never torn.
+ * Converts the data plane's counters to families: summed over the workers, or with one sample per
+ * worker and the label `worker`. The sum is the default, because its series do not depend on the
+ * number of threads. A value may be one packet old, but is never half written.
  */
 export function counterFamilies(
   blocks: readonly WorkerBlock[],
@@ -100,6 +102,7 @@ export function counterFamilies(
   for (const block of blocks) {
     assert(block.words.length >= COUNTER_BLOCK_WORDS, `counter block of ${block.worker}`);
   }
+
   return COUNTER_ROWS.map(({ name, help, labels }, index) => {
     if (options.perWorker === true) {
       const samples = blocks.map(({ worker, words }) => ({
@@ -108,6 +111,7 @@ export function counterFamilies(
       }));
       return { name, help, type: "counter", samples };
     }
+
     let value = 0;
     for (const { words } of blocks) value += words[index]!;
     return { name, help, type: "counter", samples: [{ labels, value }] };
@@ -120,9 +124,11 @@ export interface Durations {
   readonly words: Float64Array;
 }
 
-/** Samples of histograms, in seconds. Prometheus wants each bucket to hold the lower ones as well. */
-export function durationSamples(all: readonly Durations[]): readonly Sample[] {
-  return all.flatMap(({ labels, words }) => {
+/**
+ * Converts histograms to samples in seconds. In Prometheus, each bucket includes the lower ones.
+ */
+export function durationSamples(histograms: readonly Durations[]): readonly Sample[] {
+  return histograms.flatMap(({ labels, words }) => {
     let count = 0;
     const buckets = BOUNDS_SECS.map((le, i): Sample => {
       count += words[i]!;
@@ -152,33 +158,38 @@ const COUNTER_ROWS = Object.values(counters).map((row) => ({
   ),
 }));
 
-/** Families of one name as one family (M1). Two types under one name are a breach. */
-function joined(families: readonly Family[]): readonly Family[] {
+/** Merges families of the same name (M1), which must have the same type. */
+function mergeFamilies(families: readonly Family[]): readonly Family[] {
   const byName = new Map<string, Family>();
   for (const family of families) {
-    const before = byName.get(family.name);
-    assert(before === undefined || before.type === family.type, `two types of ${family.name}`);
-    const samples = before === undefined ? family.samples : [...before.samples, ...family.samples];
-    byName.set(family.name, { ...(before ?? family), samples });
+    const merged = byName.get(family.name);
+    assert(merged === undefined || merged.type === family.type, `two types of ${family.name}`);
+    const samples = merged === undefined ? family.samples : [...merged.samples, ...family.samples];
+    byName.set(family.name, { ...(merged ?? family), samples });
   }
   return [...byName.values()];
 }
 
-/** The same families as on the page, each under its name in base units alone. */
+/**
+ * Merges the families and converts them to base units (bytes, seconds), without the legacy names.
+ */
 export function withBaseUnits(families: readonly Family[]): readonly Family[] {
-  return joined(families).map((family) => withBaseUnit(family)[0]!);
+  return mergeFamilies(families).map((family) => withBaseUnit(family)[0]!);
 }
 
-/** M4 */
+/** For a family in octets or microseconds, puts a copy in bytes or seconds in front of it (M4). */
 function withBaseUnit(family: Family): readonly Family[] {
   const unit = baseUnitOf(family.name);
   if (unit === null) return [family];
-  const samples = family.samples.map((one) => ({ ...one, value: one.value / unit.divisor }));
+  const samples = family.samples.map((sample) => ({
+    ...sample,
+    value: sample.value / unit.divisor,
+  }));
   const legacy = { ...family, help: legacyHelp(family.help, unit) };
   return [{ ...family, name: unit.name, samples }, legacy];
 }
 
-function labelText(labels: Labels): string {
+function formatLabels(labels: Labels): string {
   const parts = Object.entries(labels).map(([name, value]) => {
     assert(LABEL_NAME.test(name), `label name ${name}`);
     return `${name}="${escapeLabel(String(value))}"`;
@@ -187,7 +198,7 @@ function labelText(labels: Labels): string {
 }
 
 /** The format spells infinity `+Inf`; everything else is as JavaScript writes it. */
-function valueText(value: number): string {
+function formatValue(value: number): string {
   if (value === Number.POSITIVE_INFINITY) return "+Inf";
   if (value === Number.NEGATIVE_INFINITY) return "-Inf";
   return String(value);

@@ -26,7 +26,7 @@ const REPLY_LENGTH_MAX = 65_536;
 
 export interface OtlpSender {
   span(span: Span): void;
-  /** Sends metrics; gives why they were not all taken, or null. */
+  /** Sends metrics. Resolves to null if all were accepted, or else to the reason. */
   metrics(families: readonly Family[]): Promise<string | null>;
   close(): void;
 }
@@ -39,28 +39,31 @@ export function createOtlpSender(
   const { source } = settings;
   const sinceMs = Date.now();
   const [postSpans, postMetrics] = [
-    createPost(settings, "traces"),
-    createPost(settings, "metrics"),
+    createPoster(settings, "traces"),
+    createPoster(settings, "metrics"),
   ];
-  let waiting: Span[] = [];
+  let queuedSpans: Span[] = [];
   let failures = 0;
   let nextAtMs = 0;
 
   const flush = async (): Promise<void> => {
-    if (waiting.length === 0 || performance.now() < nextAtMs) return;
+    if (queuedSpans.length === 0 || performance.now() < nextAtMs) return;
+
     nextAtMs = Number.POSITIVE_INFINITY;
-    const spans = waiting;
-    waiting = [];
+    const spans = queuedSpans;
+    queuedSpans = [];
     const refusal = await postSpans(() => otlpSpans(source, spans));
-    // Once for an outage, not with each try.
+
+    // Log once per outage, not for each attempt.
     if (refusal !== null && failures === 0) {
       log.warn({ reason: refusal.reason }, "some spans could not be exported to the collector");
     }
     if (refusal === null && failures > 0) log.info("the collector accepts spans again");
+
     failures = refusal === null ? 0 : failures + 1;
     nextAtMs = 0;
     if (!refusal?.isRetryable) return;
-    waiting = [...spans, ...waiting].slice(0, WAITING_MAX);
+    queuedSpans = [...spans, ...queuedSpans].slice(0, WAITING_MAX);
     const backoffMs = Math.min(flushMs * (2 ** (failures - 1) - 1), BACKOFF_MS_MAX);
     nextAtMs = performance.now() + backoffMs;
   };
@@ -69,7 +72,7 @@ export function createOtlpSender(
 
   return {
     span(span) {
-      if (waiting.length < WAITING_MAX) waiting.push(span);
+      if (queuedSpans.length < WAITING_MAX) queuedSpans.push(span);
     },
     async metrics(families) {
       const refusal = await postMetrics(() => otlpMetrics(source, families, sinceMs, Date.now()));
@@ -79,26 +82,39 @@ export function createOtlpSender(
   };
 }
 
-/** Posts to one path. While the collector has asked for a pause, its last refusal is the result. */
-function createPost({ url, tokenFile }: OtlpSettings, path: string) {
-  const tokenOf = createTokens();
-  const trusted = createAuthorities();
-  const unsent = (reason: string): OtlpRefusal => ({ reason, isRetryable: true, waitMs: 0 });
-  let last: OtlpRefusal | null = null;
+/**
+ * Returns a function that posts to one path. During a pause that the collector has asked for, it
+ * returns the last refusal without sending.
+ */
+function createPoster({ url, tokenFile }: OtlpSettings, path: string) {
+  const loadToken = createTokens();
+  const loadTlsContext = createAuthorities();
+  const createSendFailure = (reason: string): OtlpRefusal => ({
+    reason,
+    isRetryable: true,
+    waitMs: 0,
+  });
+  let lastRefusal: OtlpRefusal | null = null;
   let lastAtMs = 0;
-  return async (textOf: () => string): Promise<OtlpRefusal | null> => {
-    if (last !== null && performance.now() < lastAtMs + last.waitMs) return last;
-    const token = tokenFile === "" ? "" : tokenOf(tokenFile);
-    if (typeof token !== "string") return unsent(token.message);
-    const secureContext = url.startsWith("https:") ? trusted("") : null;
-    if (typeof secureContext === "string") return unsent(secureContext);
+
+  return async (serialize: () => string): Promise<OtlpRefusal | null> => {
+    if (lastRefusal !== null && performance.now() < lastAtMs + lastRefusal.waitMs)
+      return lastRefusal;
+
+    const token = tokenFile === "" ? "" : loadToken(tokenFile);
+    if (typeof token !== "string") return createSendFailure(token.message);
+    const secureContext = url.startsWith("https:") ? loadTlsContext("") : null;
+    if (typeof secureContext === "string") return createSendFailure(secureContext);
+
     const headers: Record<string, string> =
       token === "" ? {} : { authorization: `Bearer ${token}` };
-    const body = Buffer.from(textOf());
+    const body = Buffer.from(serialize());
     const request = { url: `${url.replace(/\/$/, "")}/v1/${path}`, headers, body, secureContext };
+
     const reply = await exchangeJson(request, REPLY_LENGTH_MAX);
-    last = typeof reply === "string" ? unsent(reply) : otlpRefusal(reply, Date.now());
+    lastRefusal =
+      typeof reply === "string" ? createSendFailure(reply) : otlpRefusal(reply, Date.now());
     lastAtMs = performance.now();
-    return last;
+    return lastRefusal;
   };
 }

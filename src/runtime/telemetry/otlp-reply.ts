@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the reply of a collector means for the data that was sent (OTLP/HTTP, "Response"). */
+/**
+ * Interprets the reply of an OpenTelemetry collector: whether it accepted the data, and whether and
+ * when to retry (OTLP/HTTP, "Response").
+ */
 
 export interface OtlpRefusal {
   readonly reason: string;
@@ -10,20 +13,21 @@ export interface OtlpRefusal {
 }
 
 const RETRYABLE: readonly number[] = [429, 502, 503, 504];
-/** A wrong date must not end the export for good. */
+/** Caps Retry-After, so that a wrong date cannot stop the export for ever. */
 const WAIT_MS_MAX = 3_600_000;
 const MESSAGE_LENGTH_MAX = 200;
 
-/** Null if the collector has taken everything. `nowMs` is UNIX time. */
+/** Returns null if the collector has accepted everything. `nowMs` is Unix time. */
 export function otlpRefusal(
   reply: { status: number; retryAfter: string | undefined; body: string },
   nowMs: number,
 ): OtlpRefusal | null {
   const { status, retryAfter = "", body } = reply;
   if (status >= 200 && status < 300) {
-    const reason = rejectedIn(body);
+    const reason = describeRejectedItems(body);
     return reason === null ? null : { reason, isRetryable: false, waitMs: 0 };
   }
+
   const isRetryable = RETRYABLE.includes(status);
   // RFC 9110 §10.2.3: seconds or a date.
   const requestedMs = /^\d+$/.test(retryAfter)
@@ -33,8 +37,8 @@ export function otlpRefusal(
   return { reason: `it answered with status ${status}`, isRetryable, waitMs };
 }
 
-/** A success may name a part that was rejected. Its count is a number or a text. */
-function rejectedIn(body: string): string | null {
+/** A success may report that some items were rejected. Their count is a number or a string. */
+function describeRejectedItems(body: string): string | null {
   try {
     const { rejectedSpans, rejectedDataPoints, errorMessage } = JSON.parse(body).partialSuccess;
     const count = Number(rejectedSpans ?? rejectedDataPoints);

@@ -17,10 +17,10 @@ export interface Span {
   /** 32 and 16 hexadecimal digits. */
   readonly traceId: string;
   readonly spanId: string;
-  /** "" for the first of a trace. */
+  /** "" for the root span of a trace. */
   readonly parentSpanId: string;
   readonly name: string;
-  /** Answers a request from outside. */
+  /** The span covers a request from outside. */
   readonly isServer: boolean;
   /** UNIX time in milliseconds, with fractions. */
   readonly startMs: number;
@@ -41,73 +41,79 @@ export function otlpSpans(source: OtlpSource, spans: readonly Span[]): string {
     parentSpanId: span.parentSpanId,
     name: span.name,
     kind: span.isServer ? KINDS.server : KINDS.internal,
-    startTimeUnixNano: nanos(span.startMs),
-    endTimeUnixNano: nanos(span.endMs),
-    attributes: attributesOf(span.attributes),
+    startTimeUnixNano: msToNanos(span.startMs),
+    endTimeUnixNano: msToNanos(span.endMs),
+    attributes: encodeAttributes(span.attributes),
     status: span.error === "" ? {} : { code: STATUS_ERROR, message: span.error },
   }));
-  const scopeSpans = [{ scope: scopeOf(source), spans: rows }];
-  return JSON.stringify({ resourceSpans: [{ resource: resourceOf(source), scopeSpans }] });
+  const scopeSpans = [{ scope: encodeScope(source), spans: rows }];
+  return JSON.stringify({ resourceSpans: [{ resource: encodeResource(source), scopeSpans }] });
 }
 
-/** Counts are since `sinceMs`, the values of `atMs`. */
+/** Counters count from `sinceMs`, and all values were read at `atMs`. */
 export function otlpMetrics(
   source: OtlpSource,
   families: readonly Family[],
   sinceMs: number,
   atMs: number,
 ): string {
-  const time = { startTimeUnixNano: nanos(sinceMs), timeUnixNano: nanos(atMs) };
+  const time = { startTimeUnixNano: msToNanos(sinceMs), timeUnixNano: msToNanos(atMs) };
   const metrics = withBaseUnits(families).map(({ name, help, type, samples }) => {
-    const about = { name, description: help, unit: unitOf(name) };
+    const header = { name, description: help, unit: unitOf(name) };
     if (type === "histogram") {
-      const dataPoints = histogramsOf(samples).map((one) => ({ ...one, ...time }));
-      return { ...about, histogram: { dataPoints, aggregationTemporality: CUMULATIVE } };
+      const dataPoints = encodeHistograms(samples).map((point) => ({ ...point, ...time }));
+      return { ...header, histogram: { dataPoints, aggregationTemporality: CUMULATIVE } };
     }
+
     const dataPoints = samples.map(({ labels, value }) => ({
-      attributes: attributesOf(labels),
+      attributes: encodeAttributes(labels),
       asDouble: value,
       ...time,
     }));
-    if (type === "gauge") return { ...about, gauge: { dataPoints } };
+    if (type === "gauge") return { ...header, gauge: { dataPoints } };
     const sum = { dataPoints, aggregationTemporality: CUMULATIVE, isMonotonic: true };
-    return { ...about, sum };
+    return { ...header, sum };
   });
-  const scopeMetrics = [{ scope: scopeOf(source), metrics }];
-  return JSON.stringify({ resourceMetrics: [{ resource: resourceOf(source), scopeMetrics }] });
+
+  const scopeMetrics = [{ scope: encodeScope(source), metrics }];
+  return JSON.stringify({ resourceMetrics: [{ resource: encodeResource(source), scopeMetrics }] });
 }
 
-function resourceOf({ instance, version }: OtlpSource) {
-  const about = { "service.name": "azimuth", "service.instance.id": instance };
-  return { attributes: attributesOf({ ...about, "service.version": version }) };
+function encodeResource({ instance, version }: OtlpSource) {
+  const identity = { "service.name": "azimuth", "service.instance.id": instance };
+  return { attributes: encodeAttributes({ ...identity, "service.version": version }) };
 }
 
-function scopeOf({ version }: OtlpSource) {
+function encodeScope({ version }: OtlpSource) {
   return { name: "azimuth", version };
 }
 
-/** By the ends of their names. Others have no unit: with "1", Prometheus appends `_ratio` to a gauge. */
+/**
+ * Derives the unit from the suffix of the name. Other metrics get none, because with "1" Prometheus
+ * appends `_ratio` to a gauge.
+ */
 function unitOf(name: string): string {
   if (/_seconds(_total)?$/.test(name)) return "s";
   if (/_bytes(_total)?$/.test(name)) return "By";
   return name.endsWith("_ratio") ? "1" : "";
 }
 
-function attributesOf(labels: Labels) {
+function encodeAttributes(labels: Labels) {
   return Object.entries(labels).map(([key, value]) => ({
     key,
     value: typeof value === "number" ? { doubleValue: value } : { stringValue: value },
   }));
 }
 
-/** Prometheus has a sample for each bucket, and in it all lower ones. */
-function histogramsOf(samples: readonly Sample[]) {
+/** Converts the cumulative bucket samples of Prometheus to data points with a count per bucket. */
+function encodeHistograms(samples: readonly Sample[]) {
   const byLabels = Map.groupBy(samples, ({ labels: { le, ...rest } }) => JSON.stringify(rest));
-  return [...byLabels].map(([labels, own]) => {
-    const buckets = own.filter(({ suffix }) => suffix === "_bucket");
-    const valueAt = (suffix: string): number => own.find((one) => one.suffix === suffix)!.value;
+  return [...byLabels].map(([labels, series]) => {
+    const buckets = series.filter(({ suffix }) => suffix === "_bucket");
+    const valueAt = (suffix: string): number =>
+      series.find((sample) => sample.suffix === suffix)!.value;
     return {
-      attributes: attributesOf(JSON.parse(labels) as Labels),
+      attributes: encodeAttributes(JSON.parse(labels) as Labels),
       count: String(valueAt("_count")),
       sum: valueAt("_sum"),
       bucketCounts: buckets.map(({ value }, i) => String(value - (buckets[i - 1]?.value ?? 0))),
@@ -116,8 +122,8 @@ function histogramsOf(samples: readonly Sample[]) {
   });
 }
 
-/** As text: a number of JavaScript does not hold so many digits. */
-function nanos(ms: number): string {
+/** Returns a string, because a JavaScript number cannot hold so many digits. */
+function msToNanos(ms: number): string {
   return String(BigInt(Math.round(ms * 1000)) * 1000n);
 }
 
@@ -126,9 +132,9 @@ export interface OtlpSettings {
   readonly url: string;
   /** Absolute path, or "". */
   readonly tokenFile: string;
-  /** From one report of all metrics to the next. */
+  /** The interval between two exports of all metrics. */
   readonly intervalMs: number;
-  /** One query in so many becomes a span; 0 for none. */
+  /** One of this many queries is traced; 0 for none. */
   readonly every: number;
   readonly logLevel?: "trace" | "debug" | "info" | "warn" | "error" | "silent";
   /** The resource: the name of the node, and its version. */

@@ -10,7 +10,7 @@ import { availableParallelism } from "node:os";
 import { failureCount } from "./failure-counts.ts";
 import { type Family, single } from "./metrics.ts";
 
-/** Facts that only the composition root knows. */
+/** The version and the chosen implementations, which only the code that starts the server knows. */
 export interface BuildFacts {
   readonly version: string;
   readonly kernel: string;

@@ -3,8 +3,8 @@
  * Writes to stderr from any thread, and never waits or throws: failover must not depend on the
  * disk of the log, or on its reader.
  *
- * A line is written at once, so a thread that dies has left its last lines. While a pipe is full,
- * lines wait in a bounded queue. Lines that do not fit there, or that the system refuses, are
+ * A line is written at once, so a thread that dies does not lose its last lines. While a pipe is
+ * full, lines wait in a bounded queue. Lines that do not fit there, or that the system refuses, are
  * dropped and counted.
  */
 import { constants, fstatSync, openSync, writeSync } from "node:fs";
@@ -12,7 +12,7 @@ import { addPriorities, isJournal } from "../../base/common/journal.ts";
 import { countFailure } from "./failure-counts.ts";
 
 const STDERR = 2;
-/** Of each thread: some thousand lines, more than a reload of many zones writes. */
+/** For each thread. It holds some thousand lines, more than a reload of many zones writes. */
 const QUEUE_OCTETS_MAX = 1 << 20;
 const RETRY_MS = 50;
 /** A slow reader gets this long for the last lines of a thread. */
@@ -30,7 +30,7 @@ export interface LineWriter {
 let stderr: LineWriter | undefined;
 let thread = "main";
 
-/** For the lines of `logLine`. */
+/** Sets the thread name that `logLine` writes. */
 export function nameThread(name: string): void {
   thread = name;
 }
@@ -48,28 +48,33 @@ export function logLine(level: "warn" | "error", fields: object, msg: string): s
   return `${JSON.stringify({ level, time: new Date().toISOString(), thread, ...fields, msg })}\n`;
 }
 
+/** With `hasPriorities`, lines get the priority prefixes of the systemd journal. */
 export function createLineWriter(writeSome: WriteSome, hasPriorities = false): LineWriter {
   const queue: Uint8Array[] = [];
   let queuedOctets = 0;
-  let unreported = 0;
+  let unreportedDrops = 0;
   /** The output ends in the middle of a line. */
   let isMidLine = false;
-  let retry: NodeJS.Timeout | undefined;
+  let retryTimer: NodeJS.Timeout | undefined;
+
   const push = (text: string): void => {
     const octets = Buffer.from(hasPriorities ? addPriorities(text) : text);
     queue.push(octets);
     queuedOctets += octets.length;
   };
+
   const drop = (count: number): void => {
-    unreported += count;
+    unreportedDrops += count;
     countFailure("droppedLines", count);
   };
+
   const dropQueue = (): void => {
     drop(queue.splice(0).length);
     queuedOctets = 0;
   };
+
   const flush = (): void => {
-    clearTimeout(retry);
+    clearTimeout(retryTimer);
     try {
       for (let first = queue[0]; first !== undefined; first = queue[0]) {
         const size = writeSome(first);
@@ -80,27 +85,31 @@ export function createLineWriter(writeSome: WriteSome, hasPriorities = false): L
       }
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "EAGAIN") dropQueue();
-      else retry = setTimeout(flush, RETRY_MS).unref();
+      else retryTimer = setTimeout(flush, RETRY_MS).unref();
     }
   };
+
   return {
     write(line) {
       if (queuedOctets > QUEUE_OCTETS_MAX) flush();
       if (queuedOctets > QUEUE_OCTETS_MAX) return drop(1);
-      // A full disk has cut off the line before.
+
+      // If a full disk has cut off the previous line, end that first.
       push(isMidLine && queue.length === 0 ? `\n${line}` : line);
-      const dropped = unreported;
+      const dropped = unreportedDrops;
       flush();
-      if (dropped === 0 || unreported > dropped || queue.length > 0) return;
-      unreported = 0;
+
+      // Report earlier drops once writing works again.
+      if (dropped === 0 || unreportedDrops > dropped || queue.length > 0) return;
+      unreportedDrops = 0;
       push(logLine("warn", { dropped }, "log lines were dropped"));
       flush();
     },
     finish() {
       const deadline = performance.now() + LAST_LINES_MS;
-      const never = new Int32Array(new SharedArrayBuffer(4));
+      const sleepWord = new Int32Array(new SharedArrayBuffer(4));
       for (flush(); queue.length > 0 && performance.now() < deadline; flush()) {
-        Atomics.wait(never, 0, 0, 5);
+        Atomics.wait(sleepWord, 0, 0, 5);
       }
       dropQueue();
     },
@@ -120,13 +129,14 @@ function openStderr(): WriteSome {
     const stat = fstatSync(STDERR);
     if (stat.isFIFO() || stat.isSocket()) return openPipe();
     if (stat.isCharacterDevice()) {
-      // A terminal can be stopped. Opened again, it has a mode that the shell does not share.
+      // A terminal can be suspended. Reopening it gives a non-blocking descriptor without affecting
+      // the shell's.
       const { O_WRONLY, O_NONBLOCK, O_NOCTTY } = constants;
       const terminal = openSync(`/proc/self/fd/${STDERR}`, O_WRONLY | O_NONBLOCK | O_NOCTTY);
       return (octets) => writeSync(terminal, octets);
     }
   } catch {
-    // It is written like a file.
+    // Fall back to writing it like a file.
   }
   return (octets) => writeSync(STDERR, octets);
 }
@@ -136,9 +146,9 @@ interface PipeHandle {
 }
 
 /**
- * All processes that have a pipe share its mode, and Node.js resets it when it starts a child or
- * ends, as in an upgrade. So the mode is set before each write. Only the handle can do that. It is
- * not documented, and a Node.js without it must still log.
+ * Writes to a pipe without blocking. All processes that have the pipe share its blocking mode, and
+ * Node.js resets that when it starts a child or exits, as in an upgrade. So the mode is set before
+ * each write. Only the undocumented `_handle` can do that, and logging must work without it too.
  */
 function openPipe(): WriteSome {
   const { Socket } = process.getBuiltinModule("node:net");

@@ -12,29 +12,29 @@ import type { Span } from "./otlp.ts";
 import type { Transition } from "./transitions.ts";
 
 export interface Tracer {
-  /** A reload; `work` gives whether it was good. */
+  /** Runs and traces a reload. `work` returns whether it succeeded. */
   reload(work: () => boolean): boolean;
-  /** A zone or map is to be compiled. */
+  /** Starts the span for compiling a zone or map. */
   compiling(subject: string): void;
-  /** It has been; `error` is "" if it was sound. */
+  /** Ends that span. `error` is "" on success. */
   compiled(subject: string, error: string): void;
-  /** Carries a publication out; `work` gives why it was refused, or "". */
+  /** Runs and traces a publication. `errorOf` returns why it was refused, or "". */
   publish<T>(work: () => T, errorOf: (result: T) => string): T;
-  /** An endpoint, a POP or something else is in another state. */
+  /** Records a state change of an endpoint, a POP or another subject as a span. */
   turned(transition: Transition): void;
 }
 
 type Context = Pick<Span, "traceId" | "spanId">;
 
-/** Compilations under way that are remembered; of more only the publication is seen. */
+/** The most running compilations that are traced. Further ones get no span. */
 const COMPILING_MAX = 1000;
 
 export function createTracer(onSpan: (span: Span) => void): Tracer {
   const compilations = new Map<string, { readonly at: number; readonly parent: Context | null }>();
-  let current: Context | null = null;
-  let compiledLast: Context | null = null;
+  let currentReload: Context | null = null;
+  let lastCompilation: Context | null = null;
 
-  const end = (
+  const endSpan = (
     context: Context,
     parent: Context | null,
     rest: Pick<Span, "name" | "startMs" | "attributes" | "error">,
@@ -46,51 +46,56 @@ export function createTracer(onSpan: (span: Span) => void): Tracer {
   return {
     reload(work) {
       const startMs = unixMs();
-      current = contextIn(null);
-      const context = current;
+      currentReload = contextIn(null);
+      const context = currentReload;
       const isGood = work();
-      current = null;
+      currentReload = null;
       const error = isGood ? "" : "the configuration was refused";
-      end(context, null, { name: "reload", startMs, attributes: {}, error });
+      endSpan(context, null, { name: "reload", startMs, attributes: {}, error });
       return isGood;
     },
     compiling(subject) {
       if (compilations.size >= COMPILING_MAX) return;
-      compilations.set(subject, { at: unixMs(), parent: current });
+      compilations.set(subject, { at: unixMs(), parent: currentReload });
     },
     compiled(subject, error) {
       const begun = compilations.get(subject);
       if (begun === undefined) return;
       compilations.delete(subject);
       const { at: startMs, parent } = begun;
-      compiledLast = contextIn(parent);
+      lastCompilation = contextIn(parent);
       const attributes = { "azimuth.subject": subject };
-      end(compiledLast, parent, { name: "compile", startMs, attributes, error });
+      endSpan(lastCompilation, parent, { name: "compile", startMs, attributes, error });
     },
     publish(work, errorOf) {
       const startMs = unixMs();
       const result = work();
       const error = errorOf(result);
-      end(contextIn(compiledLast), compiledLast, {
+      endSpan(contextIn(lastCompilation), lastCompilation, {
         name: "publish",
         startMs,
         attributes: {},
         error,
       });
-      compiledLast = null;
+      lastCompilation = null;
       return result;
     },
     turned({ atMs, kind, subject, from, to, reason }) {
-      const about = { kind, subject, from, to, reason };
+      const fields = { kind, subject, from, to, reason };
       const attributes = Object.fromEntries(
-        Object.entries(about).map(([name, value]) => [`azimuth.${name}`, value]),
+        Object.entries(fields).map(([name, value]) => [`azimuth.${name}`, value]),
       );
-      end(contextIn(null), null, { name: `${kind} change`, startMs: atMs, attributes, error: "" });
+      endSpan(contextIn(null), null, {
+        name: `${kind} change`,
+        startMs: atMs,
+        attributes,
+        error: "",
+      });
     },
   };
 }
 
-/** A new span, in the trace of its parent if it has one. */
+/** Creates the ids of a new span, in the trace of its parent if it has one. */
 export function contextIn(parent: Context | null): Context {
   const traceId = parent?.traceId ?? randomBytes(16).toString("hex");
   return { traceId, spanId: randomBytes(8).toString("hex") };

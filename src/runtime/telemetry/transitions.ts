@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The last state changes: the subject, the old and new state, the time and the reason.
+ * Keeps the latest state changes (transitions) in a ring buffer, each with its subject, old and new
+ * state, time and reason.
  *
  * They are kept in addition to the log, so that operators can see what happened to a POP in the
  * last hour without a log collector. The ring has a fixed capacity, because a flapping endpoint
@@ -14,7 +15,10 @@
  */
 import { assert } from "../../base/common/assert.ts";
 
-/** What can turn. The subject is the operator's own name for the thing. */
+/**
+ * The kinds of things that change state. A transition's subject is the operator's own name for the
+ * thing.
+ */
 export type TransitionKind =
   | "endpoint"
   | "pop"
@@ -44,13 +48,13 @@ export interface TransitionInput {
 }
 
 export interface Transition extends TransitionInput {
-  /** Place in the history of this server, from 1. */
+  /** Position in the history of this server, from 1. */
   readonly sequence: number;
   /** The same time for people, ISO 8601 in UTC. */
   readonly at: string;
 }
 
-/** Which transitions to give. All conditions hold together; `limit` keeps the newest. */
+/** A filter for transitions. All conditions must hold; `limit` keeps the newest. */
 export interface TransitionQuery {
   readonly after?: number;
   readonly kinds?: readonly string[] | undefined;
@@ -59,58 +63,67 @@ export interface TransitionQuery {
 }
 
 export interface TransitionRing {
-  /** Records a change, or gives null when nothing turned (T3). */
+  /** Records a change. Returns null if `from` equals `to` (T3). */
   readonly record: (input: TransitionInput) => Transition | null;
   /** Oldest first. */
   readonly list: (query?: TransitionQuery) => readonly Transition[];
-  /** Calls back soon after changes, once for many, until the function that it gives is called. */
+  /**
+   * Calls back soon after changes, once for a burst of them. Returns a function that unsubscribes.
+   */
   readonly listen: (listener: () => void) => () => void;
   /** How many were ever recorded, and how many of them the ring no longer holds. */
   readonly counts: () => { readonly recorded: number; readonly dropped: number };
 }
 
-/** A month of a calm network, an hour of a bad one; about 1 MB. */
+/** Enough for a month of a calm network, or an hour of a bad one. It takes about 1 MB. */
 const TRANSITIONS_MAX = 4096;
 
 /** Makes an empty ring. `onRecord` sees each transition once, for the log and for webhooks. */
 export function createTransitionRing(
   options: {
     readonly capacity?: number;
-    /** Of an earlier run, oldest first and without gaps. */
+    /** Transitions of a previous run, oldest first and without gaps. */
     readonly earlier?: readonly Transition[];
     readonly onRecord?: (transition: Transition) => void;
   } = {},
 ): TransitionRing {
   const capacity = options.capacity ?? TRANSITIONS_MAX;
   assert(Number.isInteger(capacity) && capacity > 0, "capacity of a transition ring");
-  const kept: Transition[] = [];
-  let recorded = 0;
-  let held = 0;
-  let last = { atMs: Number.NaN, at: "" };
+
+  const ring: Transition[] = [];
+  let recordedCount = 0;
+  let heldCount = 0;
+  let lastTime = { atMs: Number.NaN, at: "" };
   const listeners = new Set<() => void>();
   let isNotified = true;
+
   const notify = (): void => {
     isNotified = true;
     for (const listener of listeners) listener();
   };
-  const keep = (transition: Transition): void => {
-    // The sequence number names the place: the newest overwrites what is `capacity` older.
-    kept[(transition.sequence - 1) % capacity] = transition;
-    recorded = transition.sequence;
-    held = Math.min(capacity, held + 1);
+
+  const store = (transition: Transition): void => {
+    // The sequence number determines the index, so the newest entry overwrites the oldest.
+    ring[(transition.sequence - 1) % capacity] = transition;
+    recordedCount = transition.sequence;
+    heldCount = Math.min(capacity, heldCount + 1);
   };
-  for (const transition of options.earlier ?? []) keep(transition);
+  for (const transition of options.earlier ?? []) store(transition);
 
   return {
     record(input) {
       if (input.from === input.to) return null;
-      // A start with many zones has hundreds in each millisecond.
-      if (input.atMs !== last.atMs)
-        last = { atMs: input.atMs, at: new Date(input.atMs).toISOString() };
-      const { at } = last;
-      const transition: Transition = { sequence: recorded + 1, at, ...input };
-      keep(transition);
+
+      // Reuse the formatted time, because a start with many zones has hundreds of transitions per
+      // millisecond.
+      if (input.atMs !== lastTime.atMs)
+        lastTime = { atMs: input.atMs, at: new Date(input.atMs).toISOString() };
+      const { at } = lastTime;
+
+      const transition: Transition = { sequence: recordedCount + 1, at, ...input };
+      store(transition);
       options.onRecord?.(transition);
+
       if (isNotified && listeners.size > 0) {
         isNotified = false;
         setImmediate(notify);
@@ -124,18 +137,22 @@ export function createTransitionRing(
     },
 
     list(query = {}) {
-      const found: Transition[] = [];
+      const matches: Transition[] = [];
       const limit = query.limit ?? capacity;
-      const oldest = Math.max(recorded - held, query.after ?? 0);
-      for (let sequence = recorded; sequence > oldest && found.length < limit; sequence -= 1) {
-        const transition = kept[(sequence - 1) % capacity]!;
+      const oldest = Math.max(recordedCount - heldCount, query.after ?? 0);
+      for (
+        let sequence = recordedCount;
+        sequence > oldest && matches.length < limit;
+        sequence -= 1
+      ) {
+        const transition = ring[(sequence - 1) % capacity]!;
         if (query.kinds?.includes(transition.kind) === false) continue;
         if (query.subject !== undefined && transition.subject !== query.subject) continue;
-        found.push(transition);
+        matches.push(transition);
       }
-      return found.reverse();
+      return matches.reverse();
     },
 
-    counts: () => ({ recorded, dropped: recorded - held }),
+    counts: () => ({ recorded: recordedCount, dropped: recordedCount - heldCount }),
   };
 }

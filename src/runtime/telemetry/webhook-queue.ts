@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The queue of transitions for one webhook.
+ * Queues the transitions (state changes) for one webhook, and delivers them in batches, with
+ * retries.
  *
  * Invariants
  *   W1  One request at a time, in the order of the transitions; new transitions are sent together
@@ -15,9 +16,9 @@ import { type Family, single } from "./metrics.ts";
 import type { Transition, TransitionKind } from "./transitions.ts";
 
 export const WAITING_MAX = 1000;
-/** Transitions in one request. */
+/** The most transitions in one request. */
 export const BATCH_MAX = 100;
-/** With the waits between them about half an hour. */
+/** With the pauses between them, these attempts take about half an hour. */
 export const TRIES_MAX = 14;
 const WAIT_MS_MAX = 300_000;
 
@@ -29,15 +30,16 @@ export interface WebhookQueue {
 
 export interface WebhookQueueOptions {
   readonly id: string;
-  /** Sends them; gives why they were not taken, or null. Must not reject. */
+  /** Sends a batch. Resolves to null on success, or else to the reason. Must not reject. */
   readonly post: (batch: readonly Transition[]) => Promise<string | null>;
   readonly onFailure: (reason: string, triesLeft: number) => void;
-  /** Milliseconds until the next try; doubled with each one if not given. */
+  /** Milliseconds until the next attempt. By default the pause doubles each time. */
   readonly waitMs?: (tries: number) => number;
 }
 
 interface QueueState extends WebhookQueueOptions {
   readonly waiting: Transition[];
+  /** The transitions being sent or retried. */
   batch: readonly Transition[];
   tries: number;
   timer: NodeJS.Timeout | null;
@@ -48,7 +50,7 @@ interface QueueState extends WebhookQueueOptions {
 }
 
 export function createWebhookQueue(options: WebhookQueueOptions): WebhookQueue {
-  const s: QueueState = {
+  const queue: QueueState = {
     ...options,
     waiting: [],
     batch: [],
@@ -61,26 +63,27 @@ export function createWebhookQueue(options: WebhookQueueOptions): WebhookQueue {
   };
   return {
     push(transition) {
-      if (s.isClosed) return;
-      if (s.waiting.length === WAITING_MAX) {
-        s.waiting.shift();
-        s.dropped += 1;
+      if (queue.isClosed) return;
+
+      if (queue.waiting.length === WAITING_MAX) {
+        queue.waiting.shift();
+        queue.dropped += 1;
       }
-      s.waiting.push(transition);
-      // At the end of the turn: all that turned in it goes together.
-      if (s.batch.length === 0 && s.timer === null) wait(s, 0);
+      queue.waiting.push(transition);
+      // Send after this turn of the event loop, so that all its transitions go into one request.
+      if (queue.batch.length === 0 && queue.timer === null) scheduleSend(queue, 0);
     },
-    families: () => familiesOf(s),
+    families: () => buildMetricFamilies(queue),
     close() {
-      s.isClosed = true;
-      if (s.timer !== null) clearTimeout(s.timer);
+      queue.isClosed = true;
+      if (queue.timer !== null) clearTimeout(queue.timer);
     },
   };
 }
 
 /**
- * Whether an operator wants to hear of it: that something fails or is well again, not that it was looked at
- * for the first time, or that a new version of a zone is served.
+ * Whether an operator wants to be notified: of failures and recoveries, but not of a first
+ * successful probe or a new version of a zone.
  */
 export function isNotable({ kind, from, to }: Pick<Transition, "kind" | "from" | "to">): boolean {
   if (kind === "endpoint" || kind === "pop") return from !== "unknown" || to !== "up";
@@ -89,7 +92,10 @@ export function isNotable({ kind, from, to }: Pick<Transition, "kind" | "from" |
   return before !== after && [before, after].some((state) => ZONE_TROUBLE.has(state!));
 }
 
-/** Of phases of zones (src/steering/planning/state.ts), which begin the text of their transitions. */
+/**
+ * The bad phases of a zone (src/steering/planning/state.ts). A zone's `from` and `to` begin with
+ * its phase.
+ */
 const ZONE_TROUBLE: ReadonlySet<string> = new Set(["stale", "failed", "expired"]);
 
 /** Whether a webhook subscribes to this kind, and the transition is notable. */
@@ -97,41 +103,50 @@ export function isWanted(kinds: readonly string[], transition: Transition): bool
   return kinds.includes(transition.kind satisfies TransitionKind) && isNotable(transition);
 }
 
-function wait(s: QueueState, ms: number): void {
-  s.timer = setTimeout(() => {
-    s.timer = null;
-    void send(s);
+function scheduleSend(queue: QueueState, ms: number): void {
+  queue.timer = setTimeout(() => {
+    queue.timer = null;
+    void sendBatch(queue);
   }, ms);
-  // The process may end; what is not delivered is in the log.
-  s.timer.unref();
+  // The process may exit meanwhile. Undelivered transitions are still in the log.
+  queue.timer.unref();
 }
 
-async function send(s: QueueState): Promise<void> {
-  if (s.batch.length === 0) s.batch = s.waiting.splice(0, BATCH_MAX);
-  const reason = await s.post(s.batch);
-  if (s.isClosed) return;
+async function sendBatch(queue: QueueState): Promise<void> {
+  if (queue.batch.length === 0) queue.batch = queue.waiting.splice(0, BATCH_MAX);
+  const reason = await queue.post(queue.batch);
+  if (queue.isClosed) return;
+
   if (reason === null) {
-    s.delivered += 1;
+    queue.delivered += 1;
   } else {
-    s.failed += 1;
-    s.tries += 1;
-    s.onFailure(reason, TRIES_MAX - s.tries);
-    if (s.tries < TRIES_MAX) {
-      wait(s, (s.waitMs ?? doubled)(s.tries));
+    queue.failed += 1;
+    queue.tries += 1;
+    queue.onFailure(reason, TRIES_MAX - queue.tries);
+    if (queue.tries < TRIES_MAX) {
+      scheduleSend(queue, (queue.waitMs ?? computeBackoffMs)(queue.tries));
       return;
     }
-    s.dropped += s.batch.length;
+    queue.dropped += queue.batch.length;
   }
-  s.batch = [];
-  s.tries = 0;
-  if (s.waiting.length > 0) wait(s, 0);
+
+  queue.batch = [];
+  queue.tries = 0;
+  if (queue.waiting.length > 0) scheduleSend(queue, 0);
 }
 
-function doubled(tries: number): number {
+function computeBackoffMs(tries: number): number {
   return Math.min(1000 * 2 ** (tries - 1), WAIT_MS_MAX);
 }
 
-function familiesOf({ id, delivered, failed, dropped, waiting, batch }: QueueState): Family[] {
+function buildMetricFamilies({
+  id,
+  delivered,
+  failed,
+  dropped,
+  waiting,
+  batch,
+}: QueueState): Family[] {
   const labels = { webhook: id };
   return [
     single("azimuth_webhook_requests_total", delivered, {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The metrics of voters and followers. */
+/** Declares the labels and help text of each metric of a cluster's voters and followers. */
 import { counter, gauge, histogram } from "./row.ts";
 
 export const clusterRows = {

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The metrics of a server, except for the counters of the data plane (src/base/layout/counters.ts).
+ * Collects the declarations (rows) of all metrics of a server, except the counters of the data
+ * plane (src/base/layout/counters.ts).
  *
- * They are rows, and not texts beside the code that measures, because no single server exposes all of
- * them: the reference could not be generated from a running one.
+ * They are declared in tables, and not next to the code that measures, so that the reference can be
+ * generated from them. No single running server exposes them all.
  */
 import { clusterRows } from "./cluster.ts";
 import { serverRows } from "./server.ts";

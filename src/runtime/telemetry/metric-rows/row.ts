@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** How a metric is described. Its name is the key of the row. */
+/**
+ * Provides the functions that declare a metric: its type, labels and help text. Its name is its key
+ * in the table that holds the row.
+ */
 
 export interface MetricRow<Label extends string = string> {
   readonly type: "counter" | "gauge" | "histogram";
@@ -8,13 +11,13 @@ export interface MetricRow<Label extends string = string> {
   readonly help: string;
 }
 
-const rowOf =
+const createRowMaker =
   (type: MetricRow["type"]) =>
   <const Label extends string = never>(
     labels: readonly Label[],
     help: string,
   ): MetricRow<NoInfer<Label>> => ({ type, labels, help });
 
-export const counter = rowOf("counter");
-export const gauge = rowOf("gauge");
-export const histogram = rowOf("histogram");
+export const counter = createRowMaker("counter");
+export const gauge = createRowMaker("gauge");
+export const histogram = createRowMaker("histogram");

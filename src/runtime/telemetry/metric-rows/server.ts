@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The metrics of the process, the table and the interfaces of one server. */
+/**
+ * Declares the labels and help text of each metric of one server's process, table and interfaces.
+ */
 import { counter, gauge, histogram } from "./row.ts";
 
 export const serverRows = {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The metrics of policies, endpoints, probes, load and discovery. */
+/**
+ * Declares the labels and help text of each metric of policies, endpoints, probes, load and
+ * discovery.
+ */
 import { counter, gauge } from "./row.ts";
 
 export const steeringRows = {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The metrics of zones, catalogs, forwarding and signing. */
+/** Declares the labels and help text of each metric of zones, catalogs, forwarding and signing. */
 import { counter, gauge } from "./row.ts";
 
 export const zoneRows = {
