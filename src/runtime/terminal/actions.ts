@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The functions that commands need from folders beside and above this one, which it may not import
- * (ARCHITECTURE.md, "Direction of imports"). src/app/server/actions.ts provides them.
+ * Declares the functions that commands need from other parts of the program, which this folder may
+ * not import (ARCHITECTURE.md, "Direction of imports"). src/app/server/actions.ts provides them.
  *
  * A function that only one feature needs does not belong here: see `withActions` in command.ts.
  */
@@ -34,7 +34,9 @@ import type {
 import type { ApiAddress } from "./client.ts";
 import type { OpenRemote } from "./remote.ts";
 
-/** Why there is no result. `faults` are those of the configuration, if it had any. */
+/**
+ * The reason why a command has no result. `faults` are those of the configuration, if it had any.
+ */
 export interface Refusal {
   readonly error: string;
   readonly faults?: readonly Fault[];
@@ -75,7 +77,7 @@ export interface Actions {
   readonly version: string;
   /** Absolute paths of its script and its Node.js, by which a server could start it. */
   readonly program: { readonly script: string; readonly node: string };
-  /** Imported on first use: that takes long, and a server needs none of them. */
+  /** Imports the readers on first use, because that is slow and a server does not need them. */
   readers(): Promise<Readers>;
   /** Runs the server until it is stopped; resolves with the exit code of the process. */
   serve(config: string): Promise<number>;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks of arguments and options that commands of several folders use. */
+/** Validators for the command-line arguments and options that commands of several folders share. */
 
 import { typeNumber } from "../../dns/protocol/iana.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
@@ -44,7 +44,7 @@ export const reasonCheck = must(
   `It must have at most ${REASON_MAX} characters and no control characters.`,
 );
 
-/** Of a server: with or without a port, and no wildcard. */
+/** Accepts the address of a server, with or without a port, but no wildcard address. */
 export const serverAddressCheck = must((text) => {
   const server = parseServer(text, 53);
   return typeof server !== "string" && !/^(0\.0\.0\.0|::)$/.test(server.host);

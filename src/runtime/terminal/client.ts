@@ -10,7 +10,7 @@ import { SOCKET_HEADER, USER_HEADER } from "../../state/documents/documents.ts";
 import { readBody, sendRequest } from "../net/http-client.ts";
 
 export type ServerReply =
-  /** 2xx: the document. Of a part of a list, `next` is the path of the next one. */
+  /** Status 2xx. For a page of a list, `next` is the path of the next page. */
   | { readonly kind: "document"; readonly document: unknown; readonly next?: string }
   /** Any other status: the content of the problem document (RFC 9457). */
   | {
@@ -19,13 +19,16 @@ export type ServerReply =
       readonly reasons: readonly string[];
       readonly status?: number;
     }
-  /** No server answered; a phrase for people. */
+  /** No server answered. `reason` is a phrase for people. */
   | {
       readonly kind: "unreachable";
       readonly reason: string;
       /** Nothing listens there, so the request was not sent. */
       readonly isMissing?: boolean;
-      /** The API's address gives fewer rights than the missing socket would, and has refused. */
+      /**
+       * The socket was missing, and the API's address, which grants fewer rights, refused with this
+       * reply.
+       */
       readonly refusal?: ServerReply;
     };
 
@@ -35,7 +38,7 @@ export type Method = "GET" | "POST" | "PUT" | "DELETE";
 const READ_TIMEOUT_MS = 10_000;
 /** A reload may compile millions of records before it answers. */
 const CHANGE_TIMEOUT_MS = 600_000;
-/** Octets; more than the endpoints of the largest table take. */
+/** In octets. It exceeds the list of endpoints of the largest table. */
 const REPLY_MAX = 256 * 1024 * 1024;
 
 /** Where the API of a server listens beside its control socket. */
@@ -51,11 +54,13 @@ export interface RemoteServer {
   readonly token: string | null;
   /** Authorities in PEM; null for those that come with Node. */
   readonly ca: readonly string[] | null;
-  /** SHA-256 fingerprints of certificates that count under any name: a self-signed one is its own CA. */
+  /**
+   * SHA-256 fingerprints of certificates that are accepted under any name, for self-signed ones.
+   */
   readonly pinned: readonly string[];
 }
 
-/** The same as `askServer` for another machine. */
+/** Like `askServer`, for a server on another machine. */
 export async function askRemote(
   { url, token, ca, pinned }: RemoteServer,
   method: Method,
@@ -66,13 +71,14 @@ export async function askRemote(
 ): Promise<ServerReply> {
   const { protocol, hostname, port, pathname } = new URL(url);
   const { checkServerIdentity } = await import("node:tls");
-  const to: RequestOptions = {
+
+  const target: RequestOptions = {
     protocol,
     host: hostname.replace(/^\[|\]$/g, ""),
     ...(port === "" ? {} : { port }),
     headers: {
       ...headers,
-      ...headersOf(method, user),
+      ...buildChangeHeaders(method, user),
       ...(token === null ? {} : { authorization: `Bearer ${token}` }),
     },
     ...(ca === null ? {} : { ca: [...ca] }),
@@ -81,7 +87,7 @@ export async function askRemote(
         ? undefined
         : checkServerIdentity(host, certificate),
   };
-  return send(to, method, pathname.replace(/\/$/, "") + path, body);
+  return send(target, method, pathname.replace(/\/$/, "") + path, body);
 }
 
 /** `localhost` and loopback addresses, as a URL writes them. */
@@ -89,16 +95,18 @@ export function isLoopbackHost(host: string): boolean {
   return host === "localhost" || host === "[::1]" || /^127\.\d+\.\d+\.\d+$/.test(host);
 }
 
-/** The audit log gets the user who makes a change. A person's likely mistakes are to be refused. */
-function headersOf(method: Method, user: string): Readonly<Record<string, string>> {
+/**
+ * For a change: names the user for the audit log, and asks the server to refuse likely mistakes.
+ */
+function buildChangeHeaders(method: Method, user: string): Readonly<Record<string, string>> {
   if (method === "GET") return {};
   return { prefer: "handling=strict", ...(user && { [USER_HEADER]: encodeURIComponent(user) }) };
 }
 
 /**
- * Sends one request. `path` begins with a slash and is already encoded. A server whose state folder
- * cannot be written has no control socket: it is asked at `address`, and answers only if that socket
- * would be its own.
+ * Sends one request to the server on this machine. `path` begins with a slash and is already
+ * encoded. A server whose state folder cannot be written has no control socket. It is then reached
+ * at `address`, and answers only if `socketPath` would be its own.
  */
 export async function askServer(
   socketPath: string,
@@ -108,18 +116,22 @@ export async function askServer(
   user = "",
   body?: object | Uint8Array,
 ): Promise<ServerReply> {
-  const own = headersOf(method, user);
-  const reply = await send({ socketPath, headers: own }, method, path, body);
+  const changeHeaders = buildChangeHeaders(method, user);
+  const reply = await send({ socketPath, headers: changeHeaders }, method, path, body);
   if (address === null || reply.kind !== "unreachable" || !reply.isMissing) return reply;
-  const headers = { ...own, [SOCKET_HEADER]: encodeURIComponent(socketPath) };
-  const second = await send({ ...address, headers }, method, path, body);
-  if (second.status === 401 || second.status === 403) return { ...reply, refusal: second };
-  // Another server, or another program.
-  return second.kind === "unreachable" || second.status === 421 ? reply : second;
+
+  const headers = { ...changeHeaders, [SOCKET_HEADER]: encodeURIComponent(socketPath) };
+  const fallbackReply = await send({ ...address, headers }, method, path, body);
+  if (fallbackReply.status === 401 || fallbackReply.status === 403)
+    return { ...reply, refusal: fallbackReply };
+  // Status 421 means that the address belongs to another server.
+  return fallbackReply.kind === "unreachable" || fallbackReply.status === 421
+    ? reply
+    : fallbackReply;
 }
 
 async function send(
-  to: RequestOptions,
+  target: RequestOptions,
   method: Method,
   path: string,
   body: object | Uint8Array | undefined,
@@ -127,19 +139,21 @@ async function send(
   const isFile = body instanceof Uint8Array;
   const media = isFile ? "application/octet-stream" : "application/json";
   const timeoutMs = method === "GET" ? READ_TIMEOUT_MS : CHANGE_TIMEOUT_MS;
+
   try {
     const response = await sendRequest({
-      ...to,
+      ...target,
       method,
       path,
       headers: {
-        ...to.headers,
+        ...target.headers,
         accept: "application/json",
         ...(body === undefined ? {} : { "content-type": media }),
       },
       body: body === undefined || isFile ? body : JSON.stringify(body),
       idle: { ms: timeoutMs, message: `no answer within ${timeoutMs / 1000} s` },
     });
+
     const text = new TextDecoder().decode(await readBody(response, REPLY_MAX));
     const isText = response.headers["content-type"]?.startsWith("text/plain") === true;
     const status = response.statusCode ?? 0;
@@ -148,9 +162,9 @@ async function send(
   } catch (thrown) {
     const error = thrown as NodeJS.ErrnoException;
     const isMissing = error.code === "ENOENT" || error.code === "ECONNREFUSED";
-    const lacksRights = error.code === "EACCES" && to.socketPath !== undefined;
+    const lacksRights = error.code === "EACCES" && target.socketPath !== undefined;
     const remedy = lacksRights ? "; run the command as root or as the server's user" : "";
-    return { kind: "unreachable", reason: reasonOf(error) + remedy, isMissing };
+    return { kind: "unreachable", reason: describeConnectionError(error) + remedy, isMissing };
   }
 }
 
@@ -158,13 +172,15 @@ function readReply(status: number, text: string, isText: boolean): ServerReply {
   let document: unknown;
   // A master file is itself the document.
   if (isText && status === 200) return { kind: "document", document: text };
+
   try {
     document = JSON.parse(text);
   } catch {
     return { kind: "problem", detail: `status ${status}, and the reply is not JSON`, reasons: [] };
   }
   if (status >= 200 && status < 300) return { kind: "document", document };
-  // The API of PowerDNS has `error`.
+
+  // The PowerDNS API has `error` in place of `detail`.
   const { error, detail = error, reasons } = (document ?? {}) as Record<string, unknown>;
   return {
     kind: "problem",
@@ -173,7 +189,7 @@ function readReply(status: number, text: string, isText: boolean): ServerReply {
   };
 }
 
-function reasonOf(error: NodeJS.ErrnoException): string {
+function describeConnectionError(error: NodeJS.ErrnoException): string {
   if (error.code === "ENOENT") return "the socket does not exist";
   if (error.code === "ECONNREFUSED") return "connection refused";
   if (error.code === "EACCES" || error.code === "EPERM") return "permission denied";
@@ -181,7 +197,7 @@ function reasonOf(error: NodeJS.ErrnoException): string {
 }
 
 const UNTRUSTED = "its certificate is not trusted; give the certificate or its authority with --ca";
-/** What people can do about a server's certificate. */
+/** Messages for errors of TLS and of name resolution. */
 const TLS_REASONS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: "its certificate has expired",
   DEPTH_ZERO_SELF_SIGNED_CERT: UNTRUSTED,

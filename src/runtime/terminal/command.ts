@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The interface between a feature and the command line: rows with their handlers.
+ * Defines how a feature adds commands (verbs) to the command line: each is a row that describes it,
+ * with a handler. The `with...` helpers give a handler the configuration, the running server or
+ * extra functions.
  *
  * The `commands.ts` of every feature is imported for each command, also for `azimuth status`. So it
  * imports only light modules at the top, and everything else with `lazy`.
@@ -21,7 +23,10 @@ interface SharedOptions extends RemoteOptions {
   readonly color?: ColourOption;
 }
 
-/** One call of a verb, after parsing. `Options` are its own: `--dry-run` is `dryRun`. */
+/**
+ * One invocation of a verb, after parsing. `Options` are the verb's own, in camel case: `--dry-run`
+ * is `dryRun`.
+ */
 export interface Call<Options = unknown, Own = unknown> extends VerbContext<Own> {
   readonly args: readonly (string | undefined)[];
   readonly options: SharedOptions & Options;
@@ -56,10 +61,13 @@ export function lazy<Args extends readonly unknown[], Result>(
  * Adds functions of a feature to the `actions` of its verbs. Those that were passed to the program
  * take precedence, so a test can replace one that reads files or opens sockets.
  */
-export function withActions<Own>(own: Own, verbs: readonly Verb<Own>[]): readonly Verb[] {
+export function withActions<Own>(
+  featureActions: Own,
+  verbs: readonly Verb<Own>[],
+): readonly Verb[] {
   return verbs.map((verb) => ({
     ...verb,
-    run: (call) => verb.run({ ...call, actions: { ...own, ...call.actions } }),
+    run: (call) => verb.run({ ...call, actions: { ...featureActions, ...call.actions } }),
   }));
 }
 
@@ -87,6 +95,7 @@ export async function withServer<Own>(
   const target = chooseRemote(terminal, options);
   if (target === null) return withSocket(call, run);
   if ("misuse" in target) return target;
+
   const remote =
     (await actions.openRemote?.(target)) ?? "connections to other machines are not available";
   if (typeof remote !== "string") return run({ ...call, socketPath: "", remote });
@@ -103,14 +112,17 @@ async function withSocket<Own>(
   if (options.socket !== undefined) {
     return run({ ...call, socketPath: pathOf(call, options.socket) });
   }
+
   const chosen = chooseServerConfig(terminal, options.config);
   if ("error" in chosen)
     return { misuse: `${chosen.error}; or give the socket of a server with --socket` };
+
   const socketPath = await actions.controlSocket(chosen.path);
   if (socketPath !== null) {
     const apiAddress = (await actions.apiAddress?.(chosen.path)) ?? null;
     return run({ ...call, socketPath, apiAddress, serverConfig: chosen.path });
   }
+
   const config = printable(chosen.path);
   const why = terminal.exists(chosen.path)
     ? `cannot find the state folder of the server, because ${config} cannot be read or parsed: correct that file`

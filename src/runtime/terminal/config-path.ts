@@ -9,31 +9,40 @@ import { isCheckoutFile } from "../../state/config/checkout.ts";
 import type { Terminal } from "./terminal.ts";
 import { CONFIG_PLACES } from "./verb-rows.ts";
 
-/** The absolute path, or words on why none is meant. */
+/**
+ * Returns the absolute path, or an error message. `argument` is the positional one, and `option` is
+ * `--config`.
+ */
 export function chooseConfig(
   terminal: Pick<Terminal, "exists" | "folder">,
   argument: string | undefined,
   option: string | undefined,
 ): { readonly path: string } | { readonly error: string } {
-  const [first, second] = [argument, option].map((text) =>
+  const [fromArgument, fromOption] = [argument, option].map((text) =>
     text === undefined ? undefined : resolve(terminal.folder, text),
   );
-  if (first !== undefined && second !== undefined && first !== second) {
+  if (fromArgument !== undefined && fromOption !== undefined && fromArgument !== fromOption) {
     return { error: `two configurations are given, ${argument} and ${option}: give only one` };
   }
-  // Its paths count from its own folder, and it is watched: a stream has neither folder nor changes.
+
+  // Paths are relative to the file's folder, and the file is watched. Neither works with a stream.
   if (argument === "-" || option === "-") {
     return { error: "the configuration must be a file, not standard input" };
   }
-  const named = first ?? second;
+
+  const named = fromArgument ?? fromOption;
   if (named !== undefined) return { path: named };
+
   const places = CONFIG_PLACES.map((place) => resolve(terminal.folder, place));
   const found = places.find((place) => terminal.exists(place));
   if (found !== undefined) return { path: found };
   return { error: `no configuration is given, and neither ${CONFIG_PLACES.join(" nor ")} exists` };
 }
 
-/** The same for the server on this machine. A checkout has no section `node` that could say where it is. */
+/**
+ * Like `chooseConfig`, for the server on this machine. A checkout of a cluster's files has no
+ * `node` section to locate the server, so the system's configuration is used instead.
+ */
 export function chooseServerConfig(
   terminal: Pick<Terminal, "exists" | "folder">,
   option: string | undefined,

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The context of every command, and the output that all commands share. */
+/**
+ * Defines the context that every command (verb) gets, and prints results, faults and errors in the
+ * form that all commands share.
+ */
 
 import type { Fault } from "../../base/common/faults.ts";
 import type { Actions, Refusal } from "./actions.ts";

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Turns what a verb throws into text and an exit code. */
+/** Prints an exception thrown by a command, and chooses the exit code. */
 import { Breach } from "../../base/common/assert.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { printable } from "./table.ts";
@@ -7,8 +7,8 @@ import type { Terminal } from "./terminal.ts";
 import { exitCodes } from "./verb-rows.ts";
 
 /**
- * An error of the system, such as a folder without write permission, is one line. Anything else is a
- * mistake of the program, and printed with its stack.
+ * An error of the system, such as a folder without write permission, is printed as one line.
+ * Anything else is a bug, and is printed with its stack.
  */
 export function reportFailure(error: unknown, { err }: Pick<Terminal, "err">): number {
   const { code, path, dest, stack } = error as NodeJS.ErrnoException & { dest?: string };
@@ -18,10 +18,12 @@ export function reportFailure(error: unknown, { err }: Pick<Terminal, "err">): n
     err(`azimuth: ${printable(where === undefined ? reason : `${where}: ${reason}`)}\n`);
     return exitCodes.NEGATIVE;
   }
+
   if (error instanceof Error && (error.cause as NodeJS.ErrnoException)?.syscall !== undefined) {
     err(`azimuth: ${printable(error.message)}\n`);
     return exitCodes.NEGATIVE;
   }
+
   err(`azimuth: internal error; please report this\n${stack ?? String(error)}\n`);
   return exitCodes.BREACH;
 }

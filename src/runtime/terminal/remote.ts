@@ -41,17 +41,19 @@ export function chooseRemote(
     const other = socket === undefined ? "--config" : "--socket";
     return { misuse: `--server names a server on another machine, so ${other} is not allowed` };
   }
-  const given = (name: string): string | undefined => environment[name] || undefined;
-  const url = server ?? (isLocal ? undefined : given("AZIMUTH_SERVER"));
-  if (url === undefined) {
-    const alone = options.tokenFile !== undefined ? "--token-file" : "--ca";
-    const isAlone = options.tokenFile !== undefined || options.ca !== undefined;
-    return isAlone ? { misuse: `${alone} needs --server` } : null;
-  }
-  const wrong = whyWrong(url);
-  if (wrong !== null) return { misuse: `${JSON.stringify(url)} is not a server: ${wrong}` };
 
-  const ca = options.ca ?? given("AZIMUTH_CA");
+  const readVariable = (name: string): string | undefined => environment[name] || undefined;
+  const url = server ?? (isLocal ? undefined : readVariable("AZIMUTH_SERVER"));
+  if (url === undefined) {
+    const strayOption = options.tokenFile !== undefined ? "--token-file" : "--ca";
+    const hasStrayOption = options.tokenFile !== undefined || options.ca !== undefined;
+    return hasStrayOption ? { misuse: `${strayOption} needs --server` } : null;
+  }
+
+  const urlFault = findUrlFault(url);
+  if (urlFault !== null) return { misuse: `${JSON.stringify(url)} is not a server: ${urlFault}` };
+
+  const ca = options.ca ?? readVariable("AZIMUTH_CA");
   return {
     url,
     tokenFile: findTokenFile({ environment, folder }, options),
@@ -60,8 +62,9 @@ export function chooseRemote(
 }
 
 /**
- * A command that has a server on another machine may run in CI. A pull request can make its files look like those of a
- * single server there, but it cannot change the environment.
+ * Decides whether configuration files must be treated as untrusted. A command with AZIMUTH_SERVER
+ * set may run in CI. There a pull request can make its files look like those of a single server,
+ * but cannot change the environment.
  */
 export function findDistrust(
   terminal: Pick<Terminal, "environment" | "folder">,
@@ -79,12 +82,12 @@ export function findTokenFile(
   return file === undefined ? "" : resolve(folder, file);
 }
 
-function whyWrong(text: string): string | null {
-  const form = "write it as https://ns1.example.org:8443";
-  if (!URL.canParse(text)) return form;
+function findUrlFault(text: string): string | null {
+  const formatAdvice = "write it as https://ns1.example.org:8443";
+  if (!URL.canParse(text)) return formatAdvice;
   const { protocol, hostname, username, password, search, hash } = new URL(text);
-  if (username + password + search + hash !== "") return form;
+  if (username + password + search + hash !== "") return formatAdvice;
   if (protocol === "https:") return null;
-  if (protocol !== "http:") return form;
+  if (protocol !== "http:") return formatAdvice;
   return isLoopbackHost(hostname) ? null : "a token must not be sent without TLS, so use https://";
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Prints faults: for people, for editors, for programs.
+ * Formats the faults of configuration and zone files, as text for people and editors, or as data
+ * for programs.
  *
  *   zones/example.org:41:1 error ZONE_CNAME_NOT_ALONE www.example.org. has a CNAME and an A
  *     a CNAME may not stand beside other data at one name (RFC 2181 §10.1)
@@ -24,7 +25,7 @@ export interface ReportOptions {
   readonly colour: boolean;
   /** Absolute places below this folder are printed relative to it. */
   readonly folder?: string;
-  /** Ends the closing line: what goes on being served. */
+  /** Appended to the last line, to state what is still being served. */
   readonly closing?: string;
 }
 
@@ -32,40 +33,40 @@ export interface ReportOptions {
 export function reportFaults(list: readonly Fault[], options: ReportOptions): string {
   if (list.length === 0) return "";
   const closing = options.closing === undefined ? "" : ` ${options.closing}`;
-  const lines = list.flatMap((f) => linesOf(f, options));
+  const lines = list.flatMap((fault) => formatFault(fault, options));
   return [...lines, `${summary(list)}${closing}`, ""].join("\n");
 }
 
 /** `3 findings, 1 error.` */
 export function summary(list: readonly Fault[]): string {
   const errorCount = errorsOf(list).length;
-  const errors = errorCount === 0 ? "no error" : count(errorCount, "error");
-  return `${count(list.length, "finding")}, ${errors}.`;
+  const errors = errorCount === 0 ? "no error" : pluralize(errorCount, "error");
+  return `${pluralize(list.length, "finding")}, ${errors}.`;
 }
 
-function count(n: number, word: string): string {
-  return `${n} ${word}${n === 1 ? "" : "s"}`;
+function pluralize(count: number, word: string): string {
+  return `${count} ${word}${count === 1 ? "" : "s"}`;
 }
 
-function linesOf(f: Fault, options: ReportOptions): string[] {
-  const row: FaultRow = faults[f.key];
+function formatFault(fault: Fault, options: ReportOptions): string[] {
+  const row: FaultRow = faults[fault.key];
   const severity = paint(row.severity, row.severity, options);
-  const where = paint(placeText(f, options.folder), "place", options);
+  const where = paint(placeText(fault, options.folder), "place", options);
   const see = row.see === undefined ? "" : ` (${row.see})`;
   const rule = paint(`  ${row.text}${see}`, "rule", options);
-  return [`${where} ${severity} ${f.key} ${oneLine(f.detail)}`, rule];
+  return [`${where} ${severity} ${fault.key} ${escapeControls(fault.detail)}`, rule];
 }
 
-/** `file:line:column`; the file alone where a fault concerns it as a whole. */
-export function placeText(f: Fault, folder?: string): string {
-  const { file, line, column } = f.place;
+/** Returns `file:line:column`, or only the file if the fault concerns it as a whole. */
+export function placeText(fault: Fault, folder?: string): string {
+  const { file, line, column } = fault.place;
   const inside = folder !== undefined && file.startsWith(`${folder}/`);
-  const name = oneLine(inside ? relative(folder, file) : file);
+  const name = escapeControls(inside ? relative(folder, file) : file);
   return line === 0 ? name : `${name}:${line}:${column}`;
 }
 
 /** Input may hold line ends and escape sequences, which a terminal must not interpret. */
-function oneLine(text: string): string {
+function escapeControls(text: string): string {
   return text.replace(
     /[\u0000-\u001f\u007f-\u009f]/g,
     (c) => `\\x${c.charCodeAt(0).toString(16).padStart(2, "0")}`,
@@ -84,8 +85,8 @@ function paint(text: string, kind: keyof typeof SEQUENCES, options: ReportOption
 }
 
 /**
- * Whether to print in colour: on a terminal, unless NO_COLOR is set to anything but nothing
- * (no-color.org) or the terminal is dumb.
+ * Whether to print in colour: on a terminal, unless NO_COLOR is set and not empty (no-color.org),
+ * or the terminal is dumb.
  */
 export function wantsColour(
   stream: { readonly isTTY?: boolean },
@@ -109,14 +110,14 @@ export interface FaultReport {
 }
 
 /** One finding as plain data. */
-export function faultReport(f: Fault): FaultReport {
-  const row: FaultRow = faults[f.key];
+export function faultReport(fault: Fault): FaultReport {
+  const row: FaultRow = faults[fault.key];
   const { severity, text, see } = row;
   return {
-    ...f.place,
+    ...fault.place,
     severity,
-    code: f.key,
-    detail: f.detail,
+    code: fault.key,
+    detail: fault.detail,
     text,
     ...(see === undefined ? {} : { see }),
   };

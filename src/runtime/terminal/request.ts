@@ -25,38 +25,42 @@ export interface ServerContext<Own = unknown> extends VerbContext<Own> {
   readonly serverConfig?: string;
   /** Tried if the socket does not exist. */
   readonly apiAddress?: ApiAddress | null;
-  /** Asked instead of one on this machine. */
+  /** A server on another machine, which is used instead of the socket. */
   readonly remote?: RemoteServer | null;
 }
 
+/** A request, and how to check and print its reply. */
 export interface Question<T> {
   readonly method?: Method;
   readonly path: string;
   /** Sent as JSON, or as it is. */
   readonly body?: object | Uint8Array;
-  /** Chooses what checks the document. */
+  /** Selects the reader that validates the reply. */
   readonly read: (readers: Readers) => Reader<T>;
   readonly print: (document: T, colour: boolean) => string;
-  /** Exit code of a document; good unless given. */
+  /** Derives the exit code from the document. The default is success. */
   readonly code?: (document: T) => number;
 }
 
+/** Sends the request, prints the reply as text or JSON, and returns the exit code. */
 export async function ask<T>(context: ServerContext, question: Question<T>): Promise<number> {
   const { terminal } = context;
   const reply = await fetchDocument(context, question.path, question.method, question.body);
   if ("code" in reply) return reply.code;
+
   const document = question.read(await context.actions.readers())(reply.document);
   if (context.json) {
     terminal.out(jsonText(reply.document));
     if (question.code === undefined) return exitCodes.GOOD;
     if (document !== null) return question.code(document);
   }
+
   if (document === null) return printUnreadable(context);
   terminal.out(question.print(document, isColoured(terminal, "out", context.color)));
   return question.code?.(document) ?? exitCodes.GOOD;
 }
 
-/** The document of the server; or the exit code, after the refusal has been printed. */
+/** Returns the server's document, or prints the refusal and returns the exit code. */
 export async function fetchDocument(
   context: ServerContext,
   path: string,
@@ -67,7 +71,7 @@ export async function fetchDocument(
   return reply.kind === "document" ? reply : { code: printRefusal(context, reply) };
 }
 
-/** A server answers queries for some seconds before its socket is there. Milliseconds. */
+/** A starting server answers queries for some seconds before its socket exists. */
 const START_WAIT_MS = 15_000;
 const START_POLL_MS = 50;
 
@@ -80,13 +84,16 @@ export async function request(
 ): Promise<ServerReply> {
   const user = method === "GET" ? "" : terminal.user();
   if (remote !== null) return askRemote(remote, method, path, user, body);
+
   const deadline = performance.now() + START_WAIT_MS;
-  // The address opens before the socket. It is not asked again, since each refusal is audited.
+  // The API's address opens before the socket. After a refusal it is not tried again, because each
+  // one is audited.
   let refusal: ServerReply | undefined;
   for (;;) {
     const address = refusal ? null : apiAddress;
     const reply = await askServer(socketPath, method, path, address, user, body);
     if (reply.kind !== "unreachable" || !reply.isMissing) return reply;
+
     refusal ??= reply.refusal;
     if (serverIn(dirname(socketPath)) === null || performance.now() > deadline)
       return refusal ?? reply;
@@ -100,10 +107,13 @@ export function printRefusal(
   reply: Exclude<ServerReply, { readonly kind: "document" }>,
 ): number {
   if (reply.kind === "unreachable") {
-    const at = remote?.url ?? socketPath;
-    terminal.err(`azimuth: no server answers at ${printable(at)}: ${printable(reply.reason)}\n`);
+    const target = remote?.url ?? socketPath;
+    terminal.err(
+      `azimuth: no server answers at ${printable(target)}: ${printable(reply.reason)}\n`,
+    );
     return exitCodes.UNREACHABLE;
   }
+
   const lines = [reply.detail, ...reply.reasons.map((reason) => `  ${reason}`)];
   terminal.err(`azimuth: ${lines.map(printable).join("\n")}\n`);
   return exitCodes.NEGATIVE;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Redraws the terminal until the user quits.
+ * Provides a full-screen display that `azimuth top` redraws until the user quits.
  *
  * It uses the alternate screen, so the previous content returns when the program ends for any
  * reason. The terminal truncates long lines, because it knows the width of each character.
@@ -9,9 +9,9 @@ import type { ReadStream, WriteStream } from "node:tty";
 
 export interface Screen {
   readonly size: () => { readonly columns: number; readonly rows: number };
-  /** `text` has a line end behind each line. */
+  /** Each line of `text` ends in a newline. */
   readonly draw: (text: string) => void;
-  /** Waits that long, or until the size changes; false if somebody wants to quit. */
+  /** Waits for `ms`, or until the size changes. Resolves to false if the user quits. */
   readonly wait: (ms: number) => Promise<boolean>;
   readonly close: () => void;
 }
@@ -19,7 +19,10 @@ export interface Screen {
 type Input = Pick<ReadStream, "isTTY" | "setRawMode" | "on" | "off" | "resume" | "pause">;
 type Output = Pick<WriteStream, "columns" | "rows" | "write" | "on" | "off">;
 
-/** Alternate screen, no cursor, no line breaks of its own; and the contrary. */
+/**
+ * OPEN switches to the alternate screen, hides the cursor and disables line wrapping. CLOSE undoes
+ * that.
+ */
 const OPEN = "\u001b[?1049h\u001b[?25l\u001b[?7l";
 const CLOSE = "\u001b[?7h\u001b[?25h\u001b[?1049l";
 /** q, Ctrl-C, Ctrl-D and Escape alone. */
@@ -38,7 +41,8 @@ export function openScreen(input: Input = process.stdin, output: Output = proces
   };
   const onResize = (): void => wake();
   const restore = (): void => void output.write(CLOSE);
-  // Without a keyboard Ctrl-C comes as a signal.
+
+  // If the input is not a terminal, Ctrl-C arrives as a signal instead of a key.
   const hasKeys = input.isTTY === true;
   if (hasKeys) input.setRawMode(true);
   input.on("data", onKey);
@@ -47,6 +51,7 @@ export function openScreen(input: Input = process.stdin, output: Output = proces
   for (const signal of SIGNALS) process.on(signal, quit);
   process.once("exit", restore);
   output.write(OPEN);
+
   return {
     size: () => ({ columns: output.columns || 80, rows: output.rows || 24 }),
     draw(text) {

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** States and faults as text, in the form that the commands of several features share. */
+/**
+ * Formats states (in their colours), counts of states and lists of faults, for the commands of
+ * several features.
+ */
 import { type HealthStatus, healthStatuses } from "../../steering/health/types.ts";
 import { type Cell, cell, paint, type Style } from "./table.ts";
 
-/** Styles of the words for states, of all kinds of things together. */
+/** The style of each state of an endpoint, a zone or a thread. */
 const STATE_STYLES: Readonly<Record<string, Style>> = {
   up: "good",
   loaded: "good",

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Aligned text: tables with a heading, and lists of names and values.
+ * Formats aligned text for the terminal: tables with a heading, and lists of names and values.
  *
  * Cells are padded first and coloured afterwards, so that escape sequences do not affect the width.
  * Control characters in untrusted text are removed here, in one place: an error message that a
@@ -16,7 +16,7 @@ export interface Cell {
 
 export interface Column {
   readonly heading: string;
-  /** Numbers stand at the right. */
+  /** Aligns the column to the right, as for numbers. */
   readonly right?: true;
 }
 
@@ -40,7 +40,7 @@ export function paint(text: string, style: Style, colour: boolean): string {
   return colour && sequence !== "" && safe !== "" ? `${sequence}${safe}\u001b[0m` : safe;
 }
 
-/** Control characters as `\x1b`, so that a terminal shows them and does not obey them. */
+/** Escapes control characters as `\x1b`, so that a terminal shows them instead of obeying them. */
 export function printable(text: string): string {
   return text.replace(
     /[\u0000-\u001f\u007f-\u009f]/g,
@@ -55,12 +55,14 @@ export function tableText(
   colour: boolean,
 ): string {
   const heading = columns.map((column) => cell(column.heading, "bold"));
-  const all = [heading, ...rows];
+  const allRows = [heading, ...rows];
+
   // Not Math.max of a spread list: a call cannot have a hundred thousand arguments.
   const widths = columns.map((_, i) =>
-    all.reduce((width, row) => Math.max(width, widthOf(row[i]?.text ?? "")), 0),
+    allRows.reduce((width, row) => Math.max(width, widthOf(row[i]?.text ?? "")), 0),
   );
-  const line = (row: readonly Cell[]): string => {
+
+  const formatRow = (row: readonly Cell[]): string => {
     // No padding after the last cell with text.
     const last = row.findLastIndex(({ text }) => text !== "");
     const parts = row.slice(0, last + 1).map(({ text, style }, i) => {
@@ -71,10 +73,10 @@ export function tableText(
     });
     return `${parts.join("  ")}\n`;
   };
-  return all.map(line).join("");
+  return allRows.map(formatRow).join("");
 }
 
-/** `word   what it is`, one per line, the words in one column. */
+/** Formats one name and value per line, with the values aligned. */
 export function listText(rows: readonly (readonly [string, Cell])[], colour: boolean): string {
   const width = Math.max(...rows.map(([word]) => word.length));
   return rows

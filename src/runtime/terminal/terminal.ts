@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The environment of the command line as a value: streams, environment variables, folder and the
- * end of the process.
+ * Wraps what a command needs from its process in one value: streams, environment variables, working
+ * folder and exit.
  *
  * Tests pass a record that collects text. `exit` and `finish` are different: a usage error exits at
  * once, while a finished command waits until its output is written, and a running server continues.
@@ -37,7 +37,8 @@ export type ColourOption = "auto" | "always" | "never";
 
 /** The terminal of this process. */
 export function processTerminal(): Terminal {
-  // A reader such as `head` that has seen enough is no failure. The command goes on: it may have a change to make.
+  // A closed pipe, as with `head`, is not a failure. The command continues, because it may have a
+  // change to make.
   for (const stream of [process.stdout, process.stderr]) {
     stream.on("error", (error: NodeJS.ErrnoException) => {
       if (error.code !== "EPIPE") throw error;
@@ -53,7 +54,7 @@ export function processTerminal(): Terminal {
     exists: existsSync,
     user: () => userName(process.env["SUDO_USER"]),
     openScreen,
-    ...(process.stdin.isTTY === true ? { ask } : {}),
+    ...(process.stdin.isTTY === true ? { ask: askUser } : {}),
     exit: (code) => process.exit(code),
     finish: (code) => {
       process.exitCode = code;
@@ -61,7 +62,7 @@ export function processTerminal(): Terminal {
   };
 }
 
-async function ask(question: string): Promise<string> {
+async function askUser(question: string): Promise<string> {
   const { createInterface } = await import("node:readline/promises");
   const lines = createInterface({ input: process.stdin, output: process.stderr });
   try {

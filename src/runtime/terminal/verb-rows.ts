@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The format of command descriptions, and the options that several commands share.
+ * Defines the rows that describe a command (verb) for the parser and the help, along with shared
+ * options and the exit codes.
  *
  * Options belong to a command and come after it, since each command accepts only those that have an
  * effect. Options of several commands are defined once.
@@ -44,7 +45,7 @@ export interface ExampleRow {
   readonly doc: string;
 }
 
-/** The first word of verbs that have two, if it is not a verb itself. */
+/** Describes the first word of two-word verbs, if that word is not a verb itself. */
 export interface GroupRow {
   readonly name: string;
   readonly summary: string;
