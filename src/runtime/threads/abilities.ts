@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a program can serve of a state folder. In an upgrade the new program lists its abilities, and the
- * running server looks for what it serves by one that is missing (src/features/upgrade/losses.ts).
+ * Lists the abilities of this program: the kinds of content in a state folder that it can serve. In
+ * an upgrade the new program reports its list, and the running server checks whether anything it
+ * serves needs a missing one (src/features/upgrade/losses.ts).
  *
  * Programs of different versions compare these names, so a name never changes its meaning. A version that
  * stores something new, or serves the same files in a new way, adds one. Options and the syntax of zone

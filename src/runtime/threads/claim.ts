@@ -21,7 +21,10 @@ import { explainListenFailure, reasonOf } from "../../base/common/reason.ts";
 import { hasInterface, type ListenAddress } from "../../base/system/address.ts";
 import { isRunning } from "../../base/system/running.ts";
 
-/** Rejects with words for people, which name the address, if one of them cannot be had. */
+/**
+ * Checks that all addresses are free. Otherwise rejects with a message for people that names the
+ * address.
+ */
 export async function claimAddresses(
   addresses: readonly ListenAddress[],
   transports: readonly ("UDP" | "TCP")[] = ["UDP", "TCP"],
@@ -36,7 +39,10 @@ export async function claimAddresses(
   }
 }
 
-/** Null if the machine has the address, even if it is in use; else the error of the system. */
+/**
+ * Resolves to null if the machine has the address, even if it is in use, or else to the system's
+ * error.
+ */
 export function whyMissing(address: ListenAddress): Promise<Error | null> {
   return tryUdp({ ...address, port: 0 }).then(
     () => null,
@@ -74,7 +80,7 @@ function tryTcp({ host, port, family }: ListenAddress): Promise<void> {
   });
 }
 
-/** Throws why an address cannot be had, in words for people. */
+/** Throws an error for people that explains why the server cannot listen on an address. */
 export function refuseAddress(
   { host, port }: ListenAddress,
   transport: string,
@@ -85,87 +91,95 @@ export function refuseAddress(
   throw new Error(`cannot listen on ${where} (${transport}): ${reason}`, { cause: error });
 }
 
-/** Name of the file in the state folder that says whose it is. */
+/** The lock file in the state folder. */
 export const CLAIM_NAME = "azimuth.pid";
 
 const RELEASE_POLL_MS = 50;
 /**
- * A killed process counts as ended when its first thread has, but its sockets are open until the last one
- * has, which takes a moment on a busy machine.
+ * The longest wait for a killed server to end completely. It counts as ended when its first thread
+ * has, but its sockets stay open until the last one has, which takes a moment on a busy machine.
  */
 const ENDING_MS = 3000;
 const ENDING_POLL_MS = 5;
 
 /**
- * Claims a state folder for this process; gives what gives it back. Rejects with words for people,
- * which name the other process, if another server works there. `socketName` is null if this
- * process may listen there itself.
+ * Locks a state folder for this process, and returns the function that releases it. If another
+ * server uses the folder, it rejects with a message that names that process. `socketName` is the
+ * control socket, or null if this process may be listening there itself.
  */
 export async function claimFolder(folder: string, socketName: string | null): Promise<() => void> {
-  const isServed = async () => socketName !== null && (await answers(join(folder, socketName)));
+  const isServed = async () => socketName !== null && (await isListening(join(folder, socketName)));
   const file = join(folder, CLAIM_NAME);
-  const mine = `${process.pid} ${identityOf(process.pid)}\n`;
+  const ownClaim = `${process.pid} ${readProcessIdentity(process.pid)}\n`;
+
   try {
     for (let tries = 0; ; tries += 1) {
       try {
-        writeFileSync(file, mine, { flag: "wx", mode: 0o640 });
+        writeFileSync(file, ownClaim, { flag: "wx", mode: 0o640 });
         break;
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code !== "EEXIST" || tries >= 3) throw error;
       }
-      const pid = livingOwner(file);
-      if (pid !== null) throw taken(folder, `process ${pid}`);
-      await untilClosed(Number(readOr(file).split(" ", 1)[0]));
+
+      const pid = findLivingOwner(file);
+      if (pid !== null) throw createTakenError(folder, `process ${pid}`);
+      // The lock is stale. Remove it once its process has closed its sockets.
+      await waitForProcessEnd(Number(readOrEmpty(file).split(" ", 1)[0]));
       rmSync(file, { force: true });
     }
   } catch (error) {
-    if (error instanceof Taken) throw error;
+    if (error instanceof FolderTakenError) throw error;
     // A full disk may have taken the file without its content.
-    if (readOr(file) === "") removeQuietly(file);
-    if (await isServed()) throw taken(folder, UNSEEN);
+    if (readOrEmpty(file) === "") removeQuietly(file);
+    if (await isServed()) throw createTakenError(folder, INVISIBLE_HOLDER);
     throw new Unwritable(`cannot write into the state folder ${folder}: ${reasonOf(error)}`);
   }
+
   const release = (): void => {
-    if (readOr(file) === mine) removeQuietly(file);
+    if (readOrEmpty(file) === ownClaim) removeQuietly(file);
   };
+
   if (await isServed()) {
     release();
-    throw taken(folder, UNSEEN);
+    throw createTakenError(folder, INVISIBLE_HOLDER);
   }
   return release;
 }
 
-async function untilClosed(pid: number): Promise<void> {
+async function waitForProcessEnd(pid: number): Promise<void> {
   const deadline = performance.now() + ENDING_MS;
   while (isEnding(pid) && performance.now() < deadline) await pause(ENDING_POLL_MS);
 }
 
-/** The first thread has ended, and others have not. */
+/** Whether the first thread of a process has ended while others are still running. */
 function isEnding(pid: number): boolean {
-  const status = readOr(`/proc/${pid}/status`);
+  const status = readOrEmpty(`/proc/${pid}/status`);
   return /^State:\tZ/m.test(status) && Number(/^Threads:\t(\d+)/m.exec(status)?.[1]) > 1;
 }
 
-const UNSEEN = "a process outside this container or namespace";
+const INVISIBLE_HOLDER = "a process outside this container or namespace";
 
-/** The process of the server that works in a folder, as far as it can be seen from here, or null. */
+/**
+ * Returns the process id of the server that has locked a folder, or null if none is visible from
+ * here.
+ */
 export function serverIn(folder: string): number | null {
-  return livingOwner(join(folder, CLAIM_NAME));
+  return findLivingOwner(join(folder, CLAIM_NAME));
 }
 
-/** Waits until no server works in a folder; false if it takes longer than `patienceMs`. */
+/** Waits until no server holds a folder. Returns false after `patienceMs`. */
 export async function untilReleased(folder: string, patienceMs: number): Promise<boolean> {
   const deadline = Date.now() + patienceMs;
-  // That of another container cannot be seen: there the file alone tells.
-  const isSeen = serverIn(folder) !== null;
-  while (existsSync(join(folder, CLAIM_NAME)) && !(isSeen && serverIn(folder) === null)) {
+  // A server in another container is invisible, so then only the removal of the file counts.
+  const isVisible = serverIn(folder) !== null;
+  while (existsSync(join(folder, CLAIM_NAME)) && !(isVisible && serverIn(folder) === null)) {
     if (Date.now() > deadline) return false;
     await pause(RELEASE_POLL_MS);
   }
   return true;
 }
 
-class Taken extends Error {}
+class FolderTakenError extends Error {}
 
 /** No other server was found in the folder, but it cannot be claimed. */
 export class Unwritable extends Error {}
@@ -179,21 +193,25 @@ function removeQuietly(file: string): void {
   }
 }
 
-function taken(folder: string, holder: string): Taken {
-  return new Taken(`another server uses the state folder ${folder}: ${holder}`);
+function createTakenError(folder: string, holder: string): FolderTakenError {
+  return new FolderTakenError(`another server uses the state folder ${folder}: ${holder}`);
 }
 
-/** The process that claimed the folder, if it lives; null for what it left behind. */
-function livingOwner(file: string): number | null {
-  const [first = "", identity = ""] = readOr(file).trim().split(" ");
-  const pid = Number(first);
+/**
+ * Returns the process id in the lock file if that process is still running, or null for a stale
+ * lock.
+ */
+function findLivingOwner(file: string): number | null {
+  const [pidText = "", identity = ""] = readOrEmpty(file).trim().split(" ");
+  const pid = Number(pidText);
   if (!Number.isSafeInteger(pid) || pid <= 0 || !isRunning(pid)) return null;
 
-  const present = identityOf(pid);
-  if (identity === present) return pid;
+  const currentIdentity = readProcessIdentity(pid);
+  if (identity === currentIdentity) return pid;
 
   // In a system container, a shell sees the boot id of the container, and a service that of the host.
-  const isSameStart = present !== "" && identity.split("/")[1] === present.split("/")[1];
+  const isSameStart =
+    currentIdentity !== "" && identity.split("/")[1] === currentIdentity.split("/")[1];
   return isSameStart && pid !== process.pid && isWrittenSinceBoot(file) ? pid : null;
 }
 
@@ -203,18 +221,18 @@ function isWrittenSinceBoot(file: string): boolean {
 }
 
 /**
- * Boot and start time of a process: no other one has both. Empty where the system does not say, and for
- * one that has ended and whose parent has not asked for its exit code yet.
+ * Returns the boot id and start time of a process, which together are unique. Returns "" if the
+ * system does not provide them, or for a zombie.
  */
-function identityOf(pid: number): string {
-  // The name in parentheses may hold anything; the start time is the 20th word behind it.
-  const stat = readOr(`/proc/${pid}/stat`);
+function readProcessIdentity(pid: number): string {
+  // The name in parentheses may contain anything. The start time is the 20th field after it.
+  const stat = readOrEmpty(`/proc/${pid}/stat`);
   const words = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const start = words[0] === "Z" ? "" : (words[19] ?? "");
-  return start === "" ? "" : `${readOr("/proc/sys/kernel/random/boot_id").trim()}/${start}`;
+  return start === "" ? "" : `${readOrEmpty("/proc/sys/kernel/random/boot_id").trim()}/${start}`;
 }
 
-function readOr(file: string): string {
+function readOrEmpty(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch {
@@ -222,19 +240,19 @@ function readOr(file: string): string {
   }
 }
 
-function answers(socketPath: string): Promise<boolean> {
+function isListening(socketPath: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(socketPath);
     socket.once("connect", () => {
       socket.destroy();
       resolve(true);
     });
-    // Other errors are found when it is bound.
+    // Other errors surface when the socket is bound.
     socket.once("error", () => resolve(false));
   });
 }
 
-/** What the small files of the state folder need together. */
+/** The space that the small files of the state folder need together. */
 const ROOM_OCTETS = 64 * 1024;
 
 /** For an upgrade. Throws if nothing can be saved in the state folder. */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The paths of the thread entries, and threads that are started in advance.
+ * Locates the entry file of each worker thread, and starts spare threads in advance, so that they
+ * load while the server is still starting.
  *
  * This file imports next to nothing: a thread takes 40 ms to start, and the first one is started before
  * anything else is imported.
@@ -8,7 +9,7 @@
 import { Worker } from "node:worker_threads";
 import { sizeHeap } from "../../base/system/heap.ts";
 
-/** URLs of sources or of compiled output, which stand beside each other. */
+/** The URL of each thread's entry file. */
 export interface Entries {
   readonly udp: URL;
   readonly stream: URL;
@@ -23,11 +24,14 @@ export interface Entries {
   readonly store: URL;
 }
 
-/** Entries beside this file's folder: `.ts` in sources, `.js` in compiled output. */
+/**
+ * Returns the entries in `workers/`: `.ts` files in the sources, `.js` files in compiled output.
+ */
 export function threadEntries(): Entries {
-  // The compiled program lies one folder higher than its sources.
-  const [top, ending] = import.meta.url.endsWith(".ts") ? ["../../..", "ts"] : ["../..", "js"];
-  const entry = (name: string): URL => new URL(`${top}/workers/${name}.${ending}`, import.meta.url);
+  // The compiled program is one folder higher than its sources.
+  const [root, extension] = import.meta.url.endsWith(".ts") ? ["../../..", "ts"] : ["../..", "js"];
+  const entry = (name: string): URL =>
+    new URL(`${root}/workers/${name}.${extension}`, import.meta.url);
   return {
     udp: entry("udp/index"),
     stream: entry("stream/index"),
@@ -43,14 +47,14 @@ export function threadEntries(): Entries {
   };
 }
 
-/** A thread that waits for a message with its work. It keeps no process alive. */
+/** Starts a thread that waits for a message with its work. It does not keep the process alive. */
 export function spareThread(entry: URL, name: string): Worker {
   const worker = new Worker(entry, {
     workerData: null,
     name,
     resourceLimits: sizeHeap(name === "control" ? "control" : "light"),
   });
-  // A later user of the thread sees that it has ended.
+  // The code that takes the thread later notices that it has ended.
   worker.on("error", () => {});
   worker.unref();
   return worker;
@@ -58,7 +62,7 @@ export function spareThread(entry: URL, name: string): Worker {
 
 /** Threads that are started in advance, by name, each of which can be taken once. */
 export interface Spares {
-  /** Starts it, unless that is done. */
+  /** Starts the thread, unless it is already there. */
   start(name: SpareName): Worker;
   take(name: string): Worker | null;
   /** Ends those that were not taken. */
@@ -88,7 +92,7 @@ export function createSpares({ control, udp, stream }: Entries): Spares {
   };
 }
 
-/** False when the thread has ended. A spare thread may have died of what it imported. */
+/** False once the thread has ended. A spare thread may have died while importing its modules. */
 export function isAlive(worker: Worker): boolean {
   return worker.threadId >= 0;
 }

@@ -64,15 +64,16 @@ export interface ListeningReport {
   readonly missing: readonly string[];
 }
 
-/** What the control thread is started with. */
+/** The start data of the control thread. */
 export interface ControlData extends ListeningReport {
   readonly memory: SharedMemory;
   readonly configFile: string;
   /** Section `node` as the process was started with it; the port of the API is the bound one. */
   readonly node: NodeConfig;
   /**
-   * What the main thread has read, or the octets of the last report (last-good.ts); null for none, and
-   * if this thread has read it by a ConfigurationOrder.
+   * The configuration that the main thread has read, or the packed one from the last report
+   * (last-good.ts). Null if there is none, or if this thread has read it after a
+   * ConfigurationOrder.
    */
   readonly lastGood: LastGood | Packed | null;
   /** The forced states that the previous control thread reported last. */
@@ -87,7 +88,7 @@ export interface ControlData extends ListeningReport {
   readonly readers: readonly ReaderInfo[];
   /** Reader number of the transfer thread, which selects its block of counters. */
   readonly transferReader: number;
-  /** Reader number of the program at XDP; null without. */
+  /** Reader number of the XDP program; null without XDP. */
   readonly xdpReader: number | null;
   readonly dataPlane: DataPlane;
   /** The secret for DNS cookies if the configuration has none. Random, and new for each process. */
@@ -262,7 +263,7 @@ export interface ClusterAudited {
   readonly entry: AuditDocument;
 }
 
-/** What the cluster thread is started with. */
+/** The start data of the cluster thread. */
 export interface RaftData {
   readonly name: string;
   readonly cluster: ClusterConfig;
@@ -392,7 +393,7 @@ export type RaftReport =
   | RolloutMoved
   | ClusterAudited;
 
-/** What the transfer thread is started with. */
+/** The start data of the transfer thread. */
 export interface TransferData {
   readonly memory: SharedMemory;
   /** Its number among the WORKERS_MAX readers of the table. */

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs a thread that gets one job, sends one message, and ends. */
+/**
+ * Runs one job, such as a dry run, in a new thread that sends one message and then ends. The job
+ * runs under the server's budget for work, and `signal` cancels it.
+ */
 
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";

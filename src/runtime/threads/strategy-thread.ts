@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The thread of the operator's own strategies: how it is started, and its messages. A server keeps
- * one running for each file (src/features/strategies/strategy-file.ts). Commands that try a configuration use
- * one for all files, for a few requests (strategies.ts).
+ * Starts the thread that runs the operator's own steering strategies (script files), defines its
+ * messages, and lists those files. A server keeps one thread running for each file
+ * (src/features/strategies/strategy-file.ts). Commands that try out a configuration use one thread
+ * for all files, for a few requests (strategies.ts).
  */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +11,10 @@ import { Worker } from "node:worker_threads";
 import { sizeHeap } from "../../base/system/heap.ts";
 import type { StrategyAnswer } from "../../steering/plugins/strategy.ts";
 
-/** Loading and one round of scores. A busy machine must not cost an honest file its place. */
+/**
+ * The time allowed for loading and one round of scores. It is generous, so that a busy machine does
+ * not get a good file refused.
+ */
 export const STRATEGY_ANSWER_MS = 10_000;
 const HEAP_MIB = 128;
 
@@ -24,7 +28,9 @@ export type StrategyReport =
   | { readonly kind: "scored"; readonly answers: readonly StrategyAnswer[] }
   | { readonly kind: "failed"; readonly error: string };
 
-/** It loads the files, reports that, and then answers each list of inputs with its scores. */
+/**
+ * The thread loads the files, reports that, and then answers each list of inputs with its scores.
+ */
 export function startStrategyThread(entry: URL, files: readonly string[]): Worker {
   return new Worker(entry, {
     name: "strategy",
@@ -33,7 +39,7 @@ export function startStrategyThread(entry: URL, files: readonly string[]): Worke
   });
 }
 
-/** The files of strategies, and what changes when one of them does. */
+/** Lists the strategy files of a folder, with a stamp that changes when any of them does. */
 export function strategyFiles(folder: string): {
   readonly files: readonly string[];
   readonly stamp: string;
@@ -41,10 +47,10 @@ export function strategyFiles(folder: string): {
   try {
     const names = readdirSync(folder).filter((name) => /^[^.].*\.m?[jt]s$/.test(name));
     const files = names.sort().map((name) => join(folder, name));
-    // A link that leads nowhere fails by itself when it is loaded.
+    // A dangling link is kept in the list, and fails when it is loaded.
     const stamps = files.map((file) => {
-      const found = statSync(file, { throwIfNoEntry: false });
-      return [file, found?.mtimeMs, found?.size, found?.ino];
+      const stats = statSync(file, { throwIfNoEntry: false });
+      return [file, stats?.mtimeMs, stats?.size, stats?.ino];
     });
     return { files, stamp: JSON.stringify(stamps) };
   } catch {

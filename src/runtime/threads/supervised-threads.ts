@@ -8,17 +8,19 @@ import type { Worker } from "node:worker_threads";
 import type { ThreadReport } from "../dataplane/threads.ts";
 import type { Log } from "../telemetry/log.ts";
 
-/** Restarts wait this long at least and at most, milliseconds, doubling while a thread keeps dying. */
+/** The delay before a restart doubles between these bounds while a thread keeps dying. */
 const RESTART_MS_MIN = 20;
 const RESTART_MS_MAX = 5000;
-/** A thread that lived so long is sound again. Milliseconds. */
-const SOUND_MS = 10_000;
+/** After a thread has lived this long, its restart delay is reset. */
+const STABLE_MS = 10_000;
 const STOP_MS_MAX = 5000;
 /** A thread that is blocked outside JavaScript cannot be terminated; the wait for it then ends. */
 const TERMINATE_MS_MAX = 10_000;
-/** The same where another process waits for what a thread saves at its end. */
+/**
+ * The time to stop in an upgrade (`hold`), where another process waits for what the thread saves.
+ */
 const HOLD_MS_MAX = 30_000;
-/** How long it may go on with requests of clients that it has taken. */
+/** How long a held thread may go on with the client requests that it has accepted. */
 const FINISH_MS_MAX = 5000;
 
 /** One supervised thread. */
@@ -30,31 +32,36 @@ export interface SupervisedThread {
   state: ThreadReport["state"];
   restarts: number;
   startedAt: number;
+  /** The delay before the last restart. */
   delayMs: number;
-  /** Ended by `hold`: it stays so until `release`. */
+  /** Stopped by `hold`, and not restarted until `release`. */
   isHeld: boolean;
 }
 
 export interface SupervisedThreads {
   /** The threads, by name; for tests that kill them, and for people with a debugger. */
   readonly threads: ReadonlyMap<string, Worker>;
-  /** A thread to be supervised; it is started by `run`, and then whenever it has ended. */
+  /** Registers a thread. `run` starts it, and after that it is restarted whenever it ends. */
   add(name: string, start: () => Worker, onEnd?: () => void): SupervisedThread;
-  run(post: SupervisedThread): Worker;
-  /** The thread does its work by now. */
-  running(post: SupervisedThread): void;
+  run(thread: SupervisedThread): Worker;
+  /** Marks the thread as running, once it has started up. */
+  running(thread: SupervisedThread): void;
   /** Between `hold` and `release`. */
   readonly isHolding: boolean;
-  /** A thread that is started now would not be ended. */
+  /** A stop has begun, so a thread started from here on would never be ended. */
   readonly isStopping: boolean;
   /**
-   * Ends those of the names that run, one after the other, and starts none of them again. One that says
-   * `left` has nothing more to save, and goes on for the clients of this process.
+   * For an upgrade: stops the named threads one after the other, and does not restart them. A
+   * thread that replies `left` has nothing more to save, and keeps running for the clients of this
+   * process.
    */
   hold(names: readonly string[]): Promise<void>;
-  /** Starts again what was held, in the same order. */
+  /** Restarts the held threads, in the same order. */
   release(): void;
-  /** Gives all an order after which they end; late ones are terminated. */
+  /**
+   * Sends all threads an order that makes them end. Those still running after `limitMs` are
+   * terminated.
+   */
   finish(order: object, limitMs: number): Promise<void>;
   /** The first step of a stop: asks that thread to stop while all others go on. */
   stopFirst(name: string): Promise<void>;
@@ -62,7 +69,7 @@ export interface SupervisedThreads {
   stop(first: readonly string[]): Promise<void>;
   /** For callers that would start a thread later, which would keep the process alive. */
   throwIfStopping(): void;
-  /** Ends all at once: for a start that failed. */
+  /** Terminates all threads at once, after a failed start. */
   terminate(): Promise<void>;
 }
 
@@ -87,19 +94,20 @@ export function createSupervisedThreads(
       [...supervised.values()].map(({ name, state, restarts }) => ({ name, state, restarts })),
     );
   const state: State = { log, supervised, threads, report, stopping: false, held: null };
+
   return {
     threads,
-    run: (post) => run(state, post),
+    run: (thread) => startThread(state, thread),
     get isHolding() {
       return state.held !== null;
     },
     get isStopping() {
       return state.stopping;
     },
-    hold: (names) => hold(state, names),
-    release: () => release(state),
+    hold: (names) => holdThreads(state, names),
+    release: () => releaseThreads(state),
     add(name, start, onEnd = () => {}) {
-      const post: SupervisedThread = {
+      const thread: SupervisedThread = {
         name,
         start,
         onEnd,
@@ -110,28 +118,32 @@ export function createSupervisedThreads(
         delayMs: RESTART_MS_MIN / 2,
         isHeld: false,
       };
-      supervised.set(name, post);
-      return post;
+      supervised.set(name, thread);
+      return thread;
     },
-    running(post) {
-      post.state = "running";
+    running(thread) {
+      thread.state = "running";
       report();
     },
     finish: async (order, limitMs) => {
       state.stopping = true;
-      await Promise.all([...supervised.values()].map((one) => stopOne(log, one, limitMs, order)));
+      await Promise.all(
+        [...supervised.values()].map((thread) => stopThread(log, thread, limitMs, order)),
+      );
     },
     async stopFirst(name) {
       state.stopping = true;
-      const post = supervised.get(name);
-      if (post !== undefined) await stopOne(log, post);
+      const thread = supervised.get(name);
+      if (thread !== undefined) await stopThread(log, thread);
     },
     async stop(first) {
       state.stopping = true;
       const isFirst = ({ name }: SupervisedThread): boolean => first.includes(name);
       const all = [...supervised.values()];
-      await Promise.all(all.filter(isFirst).map((one) => stopOne(log, one)));
-      await Promise.all(all.filter((one) => !isFirst(one)).map((one) => stopOne(log, one)));
+      await Promise.all(all.filter(isFirst).map((thread) => stopThread(log, thread)));
+      await Promise.all(
+        all.filter((thread) => !isFirst(thread)).map((thread) => stopThread(log, thread)),
+      );
     },
     throwIfStopping() {
       if (state.stopping) throw new Error("the server is stopping");
@@ -143,74 +155,80 @@ export function createSupervisedThreads(
   };
 }
 
-function run(state: State, post: SupervisedThread): Worker {
+function startThread(state: State, thread: SupervisedThread): Worker {
   const { log, threads } = state;
-  const worker = post.start();
-  post.worker = worker;
-  post.startedAt = performance.now();
-  post.state = "starting";
-  threads.set(post.name, worker);
-  worker.on("error", (error) => log.error({ err: error, thread: post.name }, "thread failed"));
+  const worker = thread.start();
+  thread.worker = worker;
+  thread.startedAt = performance.now();
+  thread.state = "starting";
+  threads.set(thread.name, worker);
+
+  worker.on("error", (error) => log.error({ err: error, thread: thread.name }, "thread failed"));
   worker.on("exit", (code) => {
-    post.onEnd();
-    post.worker = null;
-    if (state.stopping || post.isHeld) return;
-    const delayMs = restartLater(state, post);
-    log.warn({ thread: post.name, code, delayMs }, "thread ended and will be restarted");
+    thread.onEnd();
+    thread.worker = null;
+    if (state.stopping || thread.isHeld) return;
+    const delayMs = restartLater(state, thread);
+    log.warn({ thread: thread.name, code, delayMs }, "thread ended and will be restarted");
   });
   return worker;
 }
 
-/** Returns the delay. */
-function restartLater(state: State, post: SupervisedThread): number {
-  post.state = "restarting";
-  post.restarts += 1;
-  const lived = performance.now() - post.startedAt;
-  post.delayMs = lived > SOUND_MS ? RESTART_MS_MIN : Math.min(post.delayMs * 2, RESTART_MS_MAX);
+/** Schedules a restart, and returns its delay. */
+function restartLater(state: State, thread: SupervisedThread): number {
+  thread.state = "restarting";
+  thread.restarts += 1;
+  const livedMs = performance.now() - thread.startedAt;
+  thread.delayMs =
+    livedMs > STABLE_MS ? RESTART_MS_MIN : Math.min(thread.delayMs * 2, RESTART_MS_MAX);
   state.report();
-  setTimeout(() => restart(state, post), post.delayMs);
-  return post.delayMs;
+  setTimeout(() => restart(state, thread), thread.delayMs);
+  return thread.delayMs;
 }
 
-/** A start can throw, without descriptors for example. That must not end the threads that answer. */
-function restart(state: State, post: SupervisedThread): void {
-  if (state.stopping || post.isHeld) return;
+/**
+ * Starting can throw, for example without free descriptors. That must not end the threads that
+ * answer.
+ */
+function restart(state: State, thread: SupervisedThread): void {
+  if (state.stopping || thread.isHeld) return;
   try {
-    run(state, post);
+    startThread(state, thread);
   } catch (error) {
-    post.startedAt = performance.now();
-    const delayMs = restartLater(state, post);
-    state.log.error({ err: error, thread: post.name, delayMs }, "thread could not be started");
+    thread.startedAt = performance.now();
+    const delayMs = restartLater(state, thread);
+    state.log.error({ err: error, thread: thread.name, delayMs }, "thread could not be started");
   }
 }
 
-async function hold(state: State, names: readonly string[]): Promise<void> {
+async function holdThreads(state: State, names: readonly string[]): Promise<void> {
   const held = names.flatMap((name) => state.supervised.get(name) ?? []);
   state.held = held;
-  // All at first: one may end with another.
-  for (const post of held) post.isHeld = true;
+  // Mark them all first, because stopping one may end another.
+  for (const thread of held) thread.isHeld = true;
+
   const order = { kind: "stop", finishMs: FINISH_MS_MAX };
-  for (const post of held) await stopOne(state.log, post, HOLD_MS_MAX, order);
+  for (const thread of held) await stopThread(state.log, thread, HOLD_MS_MAX, order);
 }
 
-function release(state: State): void {
-  const posts = state.held ?? [];
+function releaseThreads(state: State): void {
+  const heldThreads = state.held ?? [];
   state.held = null;
-  for (const post of state.stopping ? [] : posts) {
-    const again = (): void => {
-      post.isHeld = false;
-      restart(state, post);
+  for (const thread of state.stopping ? [] : heldThreads) {
+    const resume = (): void => {
+      thread.isHeld = false;
+      restart(state, thread);
     };
-    if (post.worker === null) again();
+    if (thread.worker === null) resume();
     else {
-      post.worker.once("exit", again);
-      void post.worker.terminate();
+      thread.worker.once("exit", resume);
+      void thread.worker.terminate();
     }
   }
 }
 
-/** Asks a thread to stop; if it does not within the limit, it is ended. */
-async function stopOne(
+/** Asks a thread to stop, and terminates it after `limitMs`. */
+async function stopThread(
   log: Log,
   { name, worker }: SupervisedThread,
   limitMs = STOP_MS_MAX,
@@ -218,12 +236,14 @@ async function stopOne(
 ): Promise<void> {
   // One that has ended already sends no further exit event.
   if (worker === null) return;
+
   const { promise: ended, resolve } = Promise.withResolvers<void>();
   worker.once("exit", () => resolve());
   worker.on("message", ({ kind }: { readonly kind?: string }) => {
     if (kind === "left") resolve();
   });
   worker.postMessage(order);
+
   const giveUp = (): void => {
     log.error({ thread: name }, "thread cannot be ended");
     resolve();
@@ -232,16 +252,23 @@ async function stopOne(
     void worker.terminate();
     timer = setTimeout(giveUp, TERMINATE_MS_MAX);
   }, limitMs);
+
   await ended;
   clearTimeout(timer);
 }
 
-/** The first words of a thread, or the reason why it died before them. */
-export function firstMessage<T>(worker: Worker, isIt: (message: unknown) => T | null): Promise<T> {
+/**
+ * Resolves to the first non-null result of `select` on a message. Rejects if the thread dies before
+ * that.
+ */
+export function firstMessage<T>(
+  worker: Worker,
+  select: (message: unknown) => T | null,
+): Promise<T> {
   return new Promise((resolve, reject) => {
     worker.on("message", (message) => {
-      const found = isIt(message);
-      if (found !== null) resolve(found);
+      const selected = select(message);
+      if (selected !== null) resolve(selected);
     });
     worker.once("error", reject);
     worker.once("exit", (code) => reject(new Error(`the thread exited with code ${code}`)));

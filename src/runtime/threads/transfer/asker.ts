@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The sender of a slow request, in the form that access rules need. */
+/**
+ * Identifies the sender of a request that reached the transfer thread (its address, TSIG key and
+ * TLS certificate), and checks it against access rules such as `allowTransfer`.
+ */
 
 import { X509Certificate } from "node:crypto";
 import { addressText } from "../../../base/common/address.ts";
@@ -15,11 +18,12 @@ import type { SlowJob } from "./slow-jobs.ts";
 
 export function askerOf(context: TransferContext, { job, key }: Asked): Client {
   const name = key === null ? null : nameToText(key.name);
-  const known = name === null ? undefined : context.wanted().keys.find((one) => one.name === name);
-  return describeClient(job, known?.id ?? null);
+  const configuredKey =
+    name === null ? undefined : context.wanted().keys.find((candidate) => candidate.name === name);
+  return describeClient(job, configuredKey?.id ?? null);
 }
 
-/** `key`: the id of the key that counts as its own. */
+/** `key` is the id of the TSIG key that is attributed to the client. */
 export function describeClient({ request }: SlowJob, key: string | null): Client {
   const { client, family, transport, certificate } = request;
   return {
@@ -36,13 +40,13 @@ function isValidFor(der: Uint8Array, name: string): boolean {
   return isValidNow(certificate) && (name === "any" || isCertificateFor(certificate, name));
 }
 
-/** Its address for people, and as remotes have theirs. */
+/** Returns the sender's address as text, in the same form as the addresses of remotes. */
 export function addressOf({ job }: Pick<Asked, "job">): string {
   const { client, family } = job.request;
   return addressText(client.subarray(0, family === 4 ? 4 : 16));
 }
 
-/** Whether a list of the configuration lets it pass. */
+/** Whether the access rules admit the sender. */
 export function mayAsk(
   context: TransferContext,
   rules: readonly AccessRule[],
@@ -51,16 +55,16 @@ export function mayAsk(
   return mayPass(checksOf(rules), askerOf(context, asked));
 }
 
-/** Each list is parsed once: forwarded queries are many. */
+/** Each list is parsed only once, because forwarded queries are frequent. */
 const parsedLists = new WeakMap<readonly AccessRule[], readonly AccessCheck[]>();
 
 export function checksOf(rules: readonly AccessRule[]): readonly AccessCheck[] {
-  const known = parsedLists.get(rules) ?? rules.map(checkOf);
-  parsedLists.set(rules, known);
-  return known;
+  const checks = parsedLists.get(rules) ?? rules.map(parseAccessRule);
+  parsedLists.set(rules, checks);
+  return checks;
 }
 
-function checkOf({ prefix, key, tls, certificate }: AccessRule): AccessCheck {
+function parseAccessRule({ prefix, key, tls, certificate }: AccessRule): AccessCheck {
   const parsed = prefix === null ? null : parsePrefix(prefix);
   return { prefix: typeof parsed === "string" ? null : parsed, key, tls, certificate };
 }

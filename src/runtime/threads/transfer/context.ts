@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the handlers of the transfer thread share. */
+/**
+ * Defines the context that the transfer thread gives to each handler (transfers, NOTIFY, UPDATE,
+ * forwarding): the table, the store, the log, the configuration ("wanted") and the way to the
+ * control thread.
+ */
 import type { ListChanges } from "../../../base/common/sorted-list.ts";
 import type { TsigKey } from "../../../dns/protocol/tsig.ts";
 import type { ListenAddress } from "../../../state/config/listen.ts";
@@ -17,7 +21,7 @@ import type { Asked } from "./questions.ts";
 import type { StoreLog } from "./store-log.ts";
 import type { TableWatch } from "./table-watch.ts";
 
-/** How the wanted zones differ from those before. */
+/** The changes to the configured zones. */
 export interface WantedChanges extends ListChanges<WantedZone> {
   /** `put` has all zones, as after a start of either thread. */
   readonly isWhole: boolean;
@@ -31,19 +35,26 @@ export interface TransferContext extends Asked {
   readonly storeLog: StoreLog;
   readonly stateFolder: string;
   readonly udpSizeMax: number;
-  /** Where this server answers. */
+  /** The addresses on which this server answers. */
   readonly listen: readonly ListenAddress[];
-  /** Of a follower: has the cluster handle a signed UPDATE, and gives its reply; null if there is none. */
+  /**
+   * Only on a follower: passes a signed UPDATE to the cluster, and returns its reply, or null if
+   * there is none.
+   */
   readonly passUpdate?: (octets: Uint8Array) => Promise<Uint8Array | null>;
   /** In a cluster: asks the voters for a piece of a secondary zone. */
   readonly askCopy?: (question: CopyQuestion) => Promise<unknown>;
+  /** The current configuration, as the control thread has sent it. */
   wanted(): TransferWanted;
-  /** What is wanted of a zone, by its apex as text in lower case. */
+  /** Finds the configuration of a zone by its apex, as text in lower case. */
   zoneOf(apex: string): WantedZone | undefined;
   remoteOf(id: string): Remote | undefined;
-  /** Keys by their name, as octets in lower case. */
+  /** Finds a TSIG key by its name, in wire format and lower case. */
   keyOf(name: Uint8Array): TsigKey | null;
   count(counter: number, by?: number): void;
-  /** Sends it to the control thread; lost if there is none at the moment, which then asks anew. */
+  /**
+   * Sends a report to the control thread. It is lost if there is none at the moment; the next one
+   * asks again.
+   */
   report(report: TransferReport): void;
 }

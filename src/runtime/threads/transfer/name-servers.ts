@@ -4,7 +4,8 @@
  *
  * Invariants
  *   S1  This server is left out, and so is the primary of the SOA unless the zone asks for it.
- *   S2  A name of our own zones is not sent to a resolver, unless it is steered or delegated without glue.
+ *   S2  A name in this server's own zones is not sent to a resolver, unless it is steered, or
+ *       delegated without glue.
  *   S3  A name that waits for a resolver delays no other name.
  */
 import { networkInterfaces } from "node:os";
@@ -23,20 +24,29 @@ import type { Remote, ZoneTransfer } from "../../../steering/resource/types.ts";
 import { createAddressLookup } from "../../net/address-lookup.ts";
 import type { TransferContext } from "./context.ts";
 
-/** Of the NS records of a zone, and of the addresses of each. Whoever may write NS records chooses them. */
+/**
+ * Limits on the NS names of a zone and the addresses of each, since anyone who may write NS records
+ * chooses them.
+ */
 const NAMES_MAX = 32;
 const ADDRESSES_MAX = 8;
-/** At a start all zones are announced, and requests must get their turns meanwhile. */
-const ZONES_OF_TURN = 200;
+/**
+ * Zones searched per turn of the event loop. At a start all zones are notified, and requests must
+ * be served meanwhile.
+ */
+const ZONES_PER_TURN = 200;
 
-/** No id of a remote begins so. */
+/** No id of a configured remote begins with this. */
 const ID_PREFIX = "@";
 export const isNameServer = (id: string): boolean => id.startsWith(ID_PREFIX);
 
 export interface NameServers {
-  /** `onFound` is called later, for each address that is not in the zone's `notify`. */
+  /**
+   * Starts a search. `onFound` is called later for each address that is not already in the zone's
+   * `notify`.
+   */
   find(apex: string, serial: number): void;
-  /** The same servers by their names, each address as a remote, when all are resolved. */
+  /** Resolves to the same servers by NS name, with each address as a remote. */
   list(apex: string): Promise<ReadonlyMap<string, readonly Remote[]>>;
   /** A server that was found, in the form of a remote. */
   remoteOf(id: string): Remote | undefined;
@@ -55,44 +65,56 @@ export function createNameServers(
 ): NameServers {
   const { log, memory } = context;
   const lookup = createAddressLookup();
-  const isOwn = ownAddressTest(context.listen);
+  const isOwn = createOwnAddressTest(context.listen);
   const servers = new Map<string, Remote>();
-  /** Serials by zone. They wait for a later turn, since a new serial is seen in the middle of a read. */
+  /**
+   * The zones to search, with their serials. The search waits for a later turn, because a new
+   * serial is noticed during a read of the table.
+   */
   const waiting = new Map<string, number>();
-  let turn: NodeJS.Immediate | undefined;
+  let nextTurn: NodeJS.Immediate | undefined;
 
-  /** Returns the lookups that are under way. */
-  const search = (apex: string, found: (name: string, server: Remote) => void): Promise<void>[] => {
-    const { primary, resolvers } = notifyOf(context, apex);
+  /**
+   * Calls `onServer` for each server of a zone. Returns the resolver lookups that are still
+   * running.
+   */
+  const search = (
+    apex: string,
+    onServer: (name: string, server: Remote) => void,
+  ): Promise<void>[] => {
+    const { primary, resolvers } = readNotifySettings(context, apex);
     if (primary === undefined) return [];
+
     const seen = new Set<string>();
-    const take = (name: string, hosts: readonly string[]): void => {
+    const addHosts = (name: string, hosts: readonly string[]): void => {
       const transfer = context.zoneOf(apex)?.transfer;
       if (transfer?.notifyNs === undefined) return;
       if (hosts.length === 0) log.warn({ zone: apex, name }, "no address for NOTIFY was found");
       for (const host of hosts.slice(0, ADDRESSES_MAX)) {
         if (seen.has(host) || !isUnicast(host) || isOwn(host, transfer.notifyNs.port)) continue;
         seen.add(host);
-        const server = serverAt(context, host, transfer);
+        const server = buildNotifyRemote(context, host, transfer);
         if (server === null) continue;
         servers.set(server.id, server);
-        found(name, server);
+        onServer(name, server);
       }
     };
+
     const names = context.watch.read((root) =>
-      nameServersOf(memory.table, root, nameFromText(apex)!, primary).map((name) => {
-        return { name: nameToText(name), hosts: ownAddresses(memory.table, root, name) };
+      listNsNames(memory.table, root, nameFromText(apex)!, primary).map((name) => {
+        return { name: nameToText(name), hosts: findLocalAddresses(memory.table, root, name) };
       }),
     );
-    for (const { name, hosts } of names) if (hosts !== null) take(name, hosts);
+
+    for (const { name, hosts } of names) if (hosts !== null) addHosts(name, hosts);
     return names
       .filter(({ hosts }) => hosts === null)
-      .map(async ({ name }) => take(name, await lookup.addressesOf(name, resolvers)));
+      .map(async ({ name }) => addHosts(name, await lookup.addressesOf(name, resolvers)));
   };
 
-  const searchSome = (): void => {
-    turn = waiting.size > ZONES_OF_TURN ? setImmediate(searchSome) : undefined;
-    let left = ZONES_OF_TURN;
+  const searchBatch = (): void => {
+    nextTurn = waiting.size > ZONES_PER_TURN ? setImmediate(searchBatch) : undefined;
+    let left = ZONES_PER_TURN;
     for (const [apex, serial] of waiting) {
       waiting.delete(apex);
       void search(apex, (_, { id }) => onFound(apex, serial, id));
@@ -104,23 +126,24 @@ export function createNameServers(
   return {
     find(apex, serial) {
       waiting.set(apex, serial);
-      turn ??= setImmediate(searchSome);
+      nextTurn ??= setImmediate(searchBatch);
     },
     async list(apex) {
-      const all = new Map<string, Remote[]>();
-      const add = (name: string, one: Remote) => all.set(name, [...(all.get(name) ?? []), one]);
+      const serversByName = new Map<string, Remote[]>();
+      const add = (name: string, server: Remote) =>
+        serversByName.set(name, [...(serversByName.get(name) ?? []), server]);
       await Promise.all(search(apex, add));
-      return all;
+      return serversByName;
     },
     remoteOf: (id) => servers.get(id),
     close() {
-      clearImmediate(turn);
+      clearImmediate(nextTurn);
       lookup.close();
     },
   };
 }
 
-function nameServersOf(
+function listNsNames(
   table: TableViews,
   root: number,
   apex: Uint8Array,
@@ -128,6 +151,7 @@ function nameServersOf(
 ): readonly Uint8Array[] {
   const zone = servedZone(table, root, apex);
   if (zone === null) return [];
+
   const { rrsets } = zoneNode(table, zone, apex)!;
   const soa = rrsets.get(Type.SOA)!.rdatas[0]!;
   return (rrsets.get(Type.NS)?.rdatas ?? [])
@@ -136,83 +160,96 @@ function nameServersOf(
     .map(lowerName);
 }
 
-/** S2. Null if a resolver has to be asked. */
-function ownAddresses(table: TableViews, root: number, name: Uint8Array): string[] | null {
+/** Looks a name up in this server's own zones. Returns null if a resolver must be asked (S2). */
+function findLocalAddresses(table: TableViews, root: number, name: Uint8Array): string[] | null {
   const below: Uint8Array[] = [];
   for (let above: Uint8Array | null = name; above !== null; above = parentName(above)) {
     const zone = servedZone(table, root, above);
-    if (zone !== null) return addressesIn(table, zone, name, below);
+    if (zone !== null) return findAddressesInZone(table, zone, name, below);
     below.push(above);
   }
   return null;
 }
 
-/** `path`: the name and its ancestors below the apex. */
-function addressesIn(
+/**
+ * Finds the addresses of a name in a zone, also by wildcard. `path` has the name and its ancestors
+ * below the apex.
+ */
+function findAddressesInZone(
   table: TableViews,
   zone: ZonePlace,
   name: Uint8Array,
   path: readonly Uint8Array[],
 ): string[] | null {
-  const nodes = [...path, zone.apex].map((one) => zoneNode(table, zone, one));
-  const isDelegated = nodes.slice(0, -1).some((one) => one?.rrsets.has(Type.NS));
-  const encloser = path[nodes.findIndex((one) => one !== null)] ?? zone.apex;
-  const isWild = encloser.length < name.length && !isDelegated;
-  const node = isWild ? zoneNode(table, zone, nameFromText("*", encloser)!) : nodes[0];
+  const nodes = [...path, zone.apex].map((owner) => zoneNode(table, zone, owner));
+  const isDelegated = nodes.slice(0, -1).some((pathNode) => pathNode?.rrsets.has(Type.NS));
+  const encloser = path[nodes.findIndex((pathNode) => pathNode !== null)] ?? zone.apex;
+  const usesWildcard = encloser.length < name.length && !isDelegated;
+  const node = usesWildcard ? zoneNode(table, zone, nameFromText("*", encloser)!) : nodes[0];
   const hosts = [Type.A, Type.AAAA].flatMap((type) => node?.rrsets.get(type)?.rdatas ?? []);
   if (hosts.length > 0) return hosts.map((octets) => addressText(octets));
   return isDelegated || (node?.steered.length ?? 0) > 0 ? null : [];
 }
 
-/** A remote with that address lends its key and source. Null if the zone notifies that remote anyway. */
-function serverAt(
+/**
+ * Builds the remote for one address. It takes key and source from a configured remote with that
+ * address, if there is one. Returns null if the zone already notifies that address.
+ */
+function buildNotifyRemote(
   context: Context,
   host: string,
   { notify, notifyNs }: ZoneTransfer,
 ): Remote | null {
   const { port, sources = [] } = notifyNs!;
-  const isThere = (remote: Remote | undefined): boolean =>
-    remote?.addresses.some((one) => one.host === host && one.port === port) === true;
-  if (notify.some((id) => isThere(context.remoteOf(id)))) return null;
-  const known = context.wanted().remotes.filter(isThere);
+  const hasAddress = (remote: Remote | undefined): boolean =>
+    remote?.addresses.some((address) => address.host === host && address.port === port) === true;
+  if (notify.some((id) => hasAddress(context.remoteOf(id)))) return null;
+
+  const matchingRemotes = context.wanted().remotes.filter(hasAddress);
   const isV6 = host.includes(":");
-  const key = known.find((one) => one.key !== null)?.key ?? null;
+  const key = matchingRemotes.find((remote) => remote.key !== null)?.key ?? null;
   const source =
-    [...known.map((one) => one.source), ...sources].find((one) => one?.includes(":") === isV6) ??
-    null;
-  const id = [`${ID_PREFIX}${host}#${port}`, key, source].filter((one) => one !== null).join(" ");
+    [...matchingRemotes.map((remote) => remote.source), ...sources].find(
+      (address) => address?.includes(":") === isV6,
+    ) ?? null;
+
+  const id = [`${ID_PREFIX}${host}#${port}`, key, source].filter((part) => part !== null).join(" ");
   return { id, addresses: [{ host, port }], key, source, tls: null };
 }
 
 const isUnicast = (host: string): boolean =>
   host.includes(":") ? !/^(?:ff..:|::$)/.test(host) : !/^(?:0|22[4-9]|2[3-5]\d)\./.test(host);
 
-/** The addresses of the machine are read again after this time. Milliseconds. */
+/** The machine's addresses are read again after this time. */
 const MACHINE_MS = 10_000;
 
-function ownAddressTest(listen: Context["listen"]): (host: string, port: number) => boolean {
-  let machine: ReadonlySet<string> = new Set();
+function createOwnAddressTest(listen: Context["listen"]): (host: string, port: number) => boolean {
+  let machineAddresses: ReadonlySet<string> = new Set();
   let readAt = Number.NEGATIVE_INFINITY;
   const isOfMachine = (host: string): boolean => {
     if (performance.now() > readAt + MACHINE_MS) {
       readAt = performance.now();
       try {
         const all = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
-        machine = new Set(all.map(({ address }) => address));
+        machineAddresses = new Set(all.map(({ address }) => address));
       } catch {
-        // Without a free descriptor the last list stays. A NOTIFY to ourselves does no harm.
+        // Without a free descriptor the last list stays. A NOTIFY to this server itself does no
+        // harm.
       }
     }
-    return machine.has(host);
+    return machineAddresses.has(host);
   };
   return (host, port) =>
-    listen.some(({ address, every, family, port: own }) => {
-      if (own !== port || (family === 6) !== host.includes(":")) return false;
+    listen.some(({ address, every, family, port: listenPort }) => {
+      if (listenPort !== port || (family === 6) !== host.includes(":")) return false;
       return every ? isOfMachine(host) : address === host;
     });
 }
 
-function notifyOf(context: Context, apex: string) {
-  const own = context.zoneOf(apex)?.transfer.notifyNs;
-  return { primary: own?.primary, resolvers: own?.resolvers ?? context.wanted().resolvers ?? [] };
+function readNotifySettings(context: Context, apex: string) {
+  const notifyNs = context.zoneOf(apex)?.transfer.notifyNs;
+  return {
+    primary: notifyNs?.primary,
+    resolvers: notifyNs?.resolvers ?? context.wanted().resolvers ?? [],
+  };
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Requests to the control thread that are not answered yet. */
+/**
+ * Lets the transfer thread ask the control thread about a zone, and matches the replies to these
+ * requests.
+ */
 import type { MessagePort } from "node:worker_threads";
 import type { Fault } from "../../../base/common/faults.ts";
 import type { ReceivedValue } from "../../../dns/zone/received.ts";
@@ -13,25 +16,35 @@ import { createPending } from "../../net/pending.ts";
 
 /** Each resolves with null if there is no control thread, or it ends before it answers. */
 export interface Asked {
-  /** What is wrong with a received text; of its faults a warning is no reason to refuse it. */
+  /**
+   * Checks a received zone, and returns its faults. Warnings among them are no reason to refuse it.
+   */
   check(apex: string, text: ReceivedText, value?: ReceivedValue): Promise<readonly Fault[] | null>;
-  /** What a change of a zone can be prepared against, or why there is nothing. It waits for a compilation. */
+  /**
+   * Returns the version that a change of the zone builds on, or the reason why there is none. It
+   * waits for a compilation.
+   */
   basisOf(apex: string): Promise<ZoneBasis | string | null>;
-  /** Whether the table has a secondary as it was received. It waits for a running compilation. */
+  /**
+   * Whether the table has a secondary zone as it was received. It waits for a running compilation.
+   */
   isServed(apex: string): Promise<boolean | null>;
 }
 
 export interface Questions {
   readonly asked: Asked;
+  /** Settles the request that this reply belongs to. */
   answered(order: Extract<TransferOrder, { kind: "checked" | "basis" | "served" }>): void;
-  /** The control thread is gone, or another one. */
+  /**
+   * Resolves all pending requests with null, after the control thread has ended or been replaced.
+   */
   forsake(): void;
 }
 
-export function createQuestions(control: () => MessagePort | null): Questions {
+export function createQuestions(getControlPort: () => MessagePort | null): Questions {
   const pending = createPending();
   const ask = <T>(question: (id: number) => TransferReport): Promise<T | null> => {
-    const port = control();
+    const port = getControlPort();
     if (port === null) return Promise.resolve(null);
     return pending.request((id) => port.postMessage(question(id)));
   };

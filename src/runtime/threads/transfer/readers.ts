@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The channels to the threads that received the requests, by their names. */
+/**
+ * Manages the transfer thread's ports to the readers, the data-plane threads that receive requests
+ * and hand the slow ones over. It also keeps them informed of the networks that may transfer zones,
+ * which get more connections.
+ */
 import type { MessagePort } from "node:worker_threads";
 import type { ListChanges } from "../../../base/common/sorted-list.ts";
 import { Rcode } from "../../../dns/protocol/iana.ts";
@@ -13,11 +17,14 @@ import { dropJob, type SlowHandler, serveReader } from "./slow-jobs.ts";
 import { waitUntil } from "./work.ts";
 
 export interface Readers {
-  /** Instead of the port that it had before. */
+  /** Sets the port of a reader, and closes its previous one. */
   connect(name: string, port: MessagePort): void;
-  /** Sends the readers the networks that may transfer zones, if these changes make them others. */
+  /**
+   * Applies changes of zones, and sends the readers the networks that may transfer zones if those
+   * have changed.
+   */
   wanted(changes: ListChanges<WantedZone>): void;
-  /** Takes no more requests. Resolves when those under way are answered, or after that time. */
+  /** Drops further requests. Resolves when the running ones are answered, or after `ms`. */
   finish(ms: number): Promise<void>;
   haveEnded(): boolean;
   close(): void;
@@ -25,18 +32,20 @@ export interface Readers {
 
 export function createReaders(handle: SlowHandler, log: Log): Readers {
   const ports = new Map<string, MessagePort>();
-  const networksAfter = createNetworks();
-  let sent = "";
+  const updateNetworks = createNetworkTracker();
+  let sentNetworks = "";
   let secondaries: SlowSecondaries | null = null;
   let running = 0;
   let isFinishing = false;
-  const counted: SlowHandler = (job) => {
+
+  const handleCounted: SlowHandler = (job) => {
     if (isFinishing) return dropJob(job);
     running += 1;
     return handle(job).finally(() => {
       running -= 1;
     });
   };
+
   return {
     finish(ms) {
       isFinishing = true;
@@ -46,17 +55,18 @@ export function createReaders(handle: SlowHandler, log: Log): Readers {
       ports.get(name)?.close();
       ports.set(name, port);
       port.on("close", () => ports.get(name) === port && ports.delete(name));
-      serveReader(port, counted, ({ octets }, error) => {
+      serveReader(port, handleCounted, ({ octets }, error) => {
         log.error({ err: error }, "a request failed and gets SERVFAIL");
         return replyTo(octets, Rcode.SERVFAIL);
       });
       if (secondaries !== null) port.postMessage(secondaries);
     },
     wanted(changes) {
-      const texts = networksAfter(changes);
-      if (texts.join() === sent) return;
-      sent = texts.join();
-      const networks = texts.map(parsePrefix).filter((one) => typeof one !== "string");
+      const texts = updateNetworks(changes);
+      if (texts.join() === sentNetworks) return;
+
+      sentNetworks = texts.join();
+      const networks = texts.map(parsePrefix).filter((network) => typeof network !== "string");
       secondaries = { kind: "secondaries", networks: networks.filter(({ length }) => length > 0) };
       for (const port of ports.values()) port.postMessage(secondaries);
     },
@@ -67,25 +77,31 @@ export function createReaders(handle: SlowHandler, log: Log): Readers {
   };
 }
 
-/** A rule without an address names nobody: before the first query any client may be meant. */
-function createNetworks(): (changes: ListChanges<WantedZone>) => string[] {
-  const lists = new Map<string, readonly AccessRule[]>();
+/**
+ * Returns a function that applies changes of zones, and lists the networks in all their
+ * `allowTransfer` rules. Rules without an address are skipped, because no client can be recognized
+ * by them before its first query.
+ */
+function createNetworkTracker(): (changes: ListChanges<WantedZone>) => string[] {
+  const rulesByApex = new Map<string, readonly AccessRule[]>();
   /** By network: the number of rules that name it. */
   const counts = new Map<string, number>();
-  const count = (rules: readonly AccessRule[], by: number): void => {
+  const countRules = (rules: readonly AccessRule[], delta: number): void => {
     for (const { prefix } of rules) {
       if (prefix === null) continue;
-      const left = (counts.get(prefix) ?? 0) + by;
-      if (left === 0) counts.delete(prefix);
-      else counts.set(prefix, left);
+      const ruleCount = (counts.get(prefix) ?? 0) + delta;
+      if (ruleCount === 0) counts.delete(prefix);
+      else counts.set(prefix, ruleCount);
     }
   };
+
   const replace = (apex: string, rules: readonly AccessRule[]): void => {
-    count(rules, 1);
-    count(lists.get(apex) ?? [], -1);
-    if (rules.length === 0) lists.delete(apex);
-    else lists.set(apex, rules);
+    countRules(rules, 1);
+    countRules(rulesByApex.get(apex) ?? [], -1);
+    if (rules.length === 0) rulesByApex.delete(apex);
+    else rulesByApex.set(apex, rules);
   };
+
   return ({ removed, put }) => {
     for (const { apex, transfer } of put) replace(apex, transfer.allowTransfer);
     for (const apex of removed) replace(apex, []);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Receives all slow requests, checks their signatures, passes them to the handler of their kind,
- * and signs the replies.
+ * Dispatches the requests that the table cannot answer (the slow requests): it checks their TSIG
+ * signatures, passes them to the handler for their kind, and signs the replies.
  *
  * Signatures are checked before anything else, so no handler can forget it. A handler gets only the
  * key that signed the request (RFC 8945 §5.2).
@@ -40,19 +40,25 @@ export interface Asked {
   readonly message: Message;
   /** Null if it was not signed. */
   readonly key: TsigKey | null;
-  /** Octets that one reply may have, without what signs it. */
+  /** The most octets of one reply, excluding its signature. */
   readonly room: number;
-  /** That of its first reply; null if the request has none. */
+  /** The EDNS for the first reply; null if the request has none. */
   edns(): Edns | null;
   /** Sends one reply; the last one ends the request. False if the client is gone. */
   reply(octets: Uint8Array, last?: boolean): Promise<boolean>;
-  /** Ends it with an RCODE, and why (RFC 8914) if EDNS was spoken. `text` is left out if it does not fit. */
+  /**
+   * Ends the request with an RCODE, and with an extended error (RFC 8914) if it has EDNS. `text` is
+   * left out if it does not fit.
+   */
   refuse(rcode: number, extended?: number | null, text?: string): Promise<boolean>;
 }
 
 export type Handler = (asked: Asked) => Promise<void>;
 
-/** Gets a request that cannot be checked here, and must not act on it. True if it has answered. */
+/**
+ * Gets a request signed with a key that this server lacks, and must not act on it itself. Resolves
+ * to true if it has replied.
+ */
 export type UnknownKeyHandler = (job: SlowJob, keyName: Uint8Array) => Promise<boolean>;
 
 export interface Handlers {
@@ -60,7 +66,7 @@ export interface Handlers {
   readonly transfer: Handler;
   readonly notify: Handler;
   readonly update: Handler;
-  /** Whatever else was signed: the kernel answers it. */
+  /** All other requests, such as signed queries, which the kernel answers. */
   readonly query: Handler;
 }
 
@@ -70,7 +76,7 @@ export interface RequestHandlerOptions {
   readonly ednsOf: ReplyEdns;
   keyOf(name: Uint8Array): TsigKey | null;
   nowSecs(): number;
-  /** Largest datagram that we send. */
+  /** The largest datagram that this server sends. */
   readonly udpSizeMax: number;
   /** Called for bad signatures; the error of RFC 8945, or 0 for a malformed record. */
   onBadSignature(error: number): void;
@@ -95,36 +101,42 @@ export function createRequestHandler(options: RequestHandlerOptions): SlowHandle
       await job.send(signError(reply, check, now, tsigCrypto), true);
       return;
     }
-    const asked = read(options, job, check);
+
+    const asked = parseRequest(options, job, check);
     if (asked === null) await job.send(replyTo(octets, Rcode.FORMERR), true);
     else if ((asked.message.edns?.version ?? 0) > 0) await asked.refuse(Rcode.BADVERS);
-    else await handlerOf(options.handlers, asked.message)(asked);
+    else await chooseHandler(options.handlers, asked.message)(asked);
   };
 }
 
-function read(
+function parseRequest(
   options: RequestHandlerOptions,
   job: SlowJob,
   check: TsigCheck & { status: "none" | "good" },
 ): Asked | null {
-  const octets = check.status === "good" ? unsigned(job.request.octets, check) : job.request.octets;
+  const octets =
+    check.status === "good" ? stripSignature(job.request.octets, check) : job.request.octets;
   const message = readMessage(octets);
   if (!isMessage(message)) return null;
+
   const key = check.status === "good" ? check.key : null;
   const limit = job.request.transport === TRANSPORT_UDP ? udpLimit(message, options) : TCP_SIZE_MAX;
-  const signer = check.status === "good" ? signerOf(check) : null;
-  let known: Edns | null = null;
+  const signer = check.status === "good" ? createReplySigner(check) : null;
+
+  let replyEdns: Edns | null = null;
   const edns = (): Edns | null => {
-    if (message.edns !== null) known ??= options.ednsOf(job.request, octets);
-    return known;
+    if (message.edns !== null) replyEdns ??= options.ednsOf(job.request, octets);
+    return replyEdns;
   };
+
   const room = limit - (key === null ? 0 : tsigSize(key));
-  let pads = wantsPadding(message, job.request.transport);
-  const reply: Asked["reply"] = (given, last = true) => {
-    const whole = pads ? padded(given, room) : given;
-    pads = false;
-    return job.send(signer === null ? whole : signer.sign(whole, options.nowSecs()), last);
+  let padsNextReply = wantsPadding(message, job.request.transport);
+  const reply: Asked["reply"] = (unpadded, last = true) => {
+    const outgoing = padsNextReply ? padded(unpadded, room) : unpadded;
+    padsNextReply = false;
+    return job.send(signer === null ? outgoing : signer.sign(outgoing, options.nowSecs()), last);
   };
+
   return {
     job,
     octets,
@@ -134,27 +146,32 @@ function read(
     reply,
     room,
     refuse(rcode, extended = null, text = "") {
-      const whole = refusal(message, edns(), rcode, extended, text);
-      return reply(whole.length <= room ? whole : refusal(message, edns(), rcode, extended));
+      const withText = refusal(message, edns(), rcode, extended, text);
+      return reply(withText.length <= room ? withText : refusal(message, edns(), rcode, extended));
     },
   };
 }
 
-function signerOf({
+function createReplySigner({
   key,
   record,
 }: TsigCheck & { status: "good" }): ReturnType<typeof createSigner> {
   return createSigner(key, record.mac, tsigCrypto);
 }
 
-/** RFC 6891 §6.2.3: what the client offers, but no more than we send; 512 without EDNS. */
+/**
+ * The size that the client offers, up to this server's limit; 512 without EDNS (RFC 6891 §6.2.3).
+ */
 function udpLimit({ edns }: Message, { udpSizeMax }: RequestHandlerOptions): number {
   if (edns === null) return UDP_PLAIN_SIZE_MAX;
   return Math.min(Math.max(edns.payload, UDP_PLAIN_SIZE_MAX), udpSizeMax);
 }
 
-/** The request as it was before it was signed: without the record, one additional less. */
-function unsigned(octets: Uint8Array, { record }: TsigCheck & { status: "good" }): Uint8Array {
+/** Removes the TSIG record from a request, and decrements ARCOUNT. */
+function stripSignature(
+  octets: Uint8Array,
+  { record }: TsigCheck & { status: "good" },
+): Uint8Array {
   const out = octets.slice(0, record.at);
   const count = get16(octets, 10) - 1;
   out[10] = count >> 8;
@@ -162,14 +179,17 @@ function unsigned(octets: Uint8Array, { record }: TsigCheck & { status: "good" }
   return out;
 }
 
-function handlerOf(handlers: Handlers, { opcode, questions }: Message): Handler {
+function chooseHandler(handlers: Handlers, { opcode, questions }: Message): Handler {
   if (opcode === Opcode.NOTIFY) return handlers.notify;
   if (opcode === Opcode.UPDATE) return handlers.update;
   const type = questions[0]?.type;
   return type === Type.AXFR || type === Type.IXFR ? handlers.transfer : handlers.query;
 }
 
-/** An answer to `message` that says nothing but an RCODE, with this EDNS and why (RFC 8914). */
+/**
+ * Composes a reply to `message` that has only an RCODE, and optionally an extended error (RFC
+ * 8914).
+ */
 export function refusal(
   message: Message,
   edns: Edns | null,
@@ -178,7 +198,7 @@ export function refusal(
   text = "",
 ): Uint8Array {
   const data = new Uint8Array([0, extended ?? 0, ...Buffer.from(text)]);
-  const why = extended === null ? [] : [{ code: EdnsOption.EDE, data }];
+  const errorOptions = extended === null ? [] : [{ code: EdnsOption.EDE, data }];
   return composeMessage({
     ...message,
     qr: true,
@@ -190,31 +210,33 @@ export function refusal(
     answers: [],
     authorities: [],
     additionals: [],
-    edns: edns === null ? null : { ...edns, options: [...edns.options, ...why] },
+    edns: edns === null ? null : { ...edns, options: [...edns.options, ...errorOptions] },
   });
 }
 
 /**
- * The same to octets that cannot be read, or whose signature is not good: header, and the question
- * if it can be read.
+ * Builds an error reply to a request that cannot be parsed, or whose signature is bad. It has the
+ * header, and the question if that is readable.
  */
 export function replyTo(octets: Uint8Array, rcode: number): Uint8Array {
-  const question = questionEnd(octets);
-  const out = octets.slice(0, question < 0 ? HEADER_SIZE : question);
-  // QR; opcode and RD as they were.
+  const questionEndOffset = findQuestionEnd(octets);
+  const out = octets.slice(0, questionEndOffset < 0 ? HEADER_SIZE : questionEndOffset);
+  // Set QR, and keep opcode and RD.
   out[2] = 0x80 | (octets[2]! & 0x79);
   out[3] = rcode & 15;
   out.fill(0, 4, HEADER_SIZE);
-  if (question >= 0) out[5] = 1;
+  if (questionEndOffset >= 0) out[5] = 1;
   return out;
 }
 
-/** Where the one question of a message ends; −1 if there is another number, or it is malformed. */
-function questionEnd(octets: Uint8Array): number {
+/**
+ * Returns the end of a message's only question, or -1 if it has none, several or a malformed one.
+ */
+function findQuestionEnd(octets: Uint8Array): number {
   if (octets.length < HEADER_SIZE || get16(octets, 4) !== 1) return -1;
-  for (let at = HEADER_SIZE; at < octets.length; at += 1 + octets[at]!) {
-    if (octets[at] === 0) return at + 5 <= octets.length ? at + 5 : -1;
-    if (octets[at]! > 63) return -1;
+  for (let offset = HEADER_SIZE; offset < octets.length; offset += 1 + octets[offset]!) {
+    if (octets[offset] === 0) return offset + 5 <= octets.length ? offset + 5 : -1;
+    if (octets[offset]! > 63) return -1;
   }
   return -1;
 }

@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The SOA of the version in force, as a record of transfers. */
+/**
+ * Reads the current SOA record of a zone from the table, in the record format that zone transfers
+ * use.
+ */
 
 import type { RRset } from "../../../dns/zone/records.ts";
 import { type servedZone, zoneSoa } from "../../../serving/table/zone-records.ts";
 import type { TransferRecord } from "../../../serving/transfer/receive.ts";
 import type { TransferContext } from "./context.ts";
 
-/** Null if there is no such zone in the table, or it has no data. `find`: as served, or as received. */
+/**
+ * Returns null if the table has no such zone, or no data for it. `find` selects the zone as served
+ * or as received.
+ */
 export function soaInForce(
   { watch, memory }: Pick<TransferContext, "watch" | "memory">,
   apex: Uint8Array,
@@ -18,7 +24,7 @@ export function soaInForce(
   });
 }
 
-/** An RRset of one record. */
+/** Converts an RRset of one record. */
 export function recordOf({ owner, type, ttl, rdatas }: RRset): TransferRecord {
   return { owner, type, ttl, rdata: rdatas[0]! };
 }

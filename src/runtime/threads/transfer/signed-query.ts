@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Handles three kinds of ordinary queries: signed ones, those that ask for the remaining lifetime
- * of a secondary zone, and those of browsers for a name below the agent domain. The kernel answers
- * them as usual, the remaining time is inserted, and requests.ts signs the reply.
+ * Answers the ordinary queries that need the transfer thread: signed ones, those that ask when a
+ * secondary zone expires (EDNS EXPIRE), and those of browsers for a name below the agent domain.
+ * The kernel answers them as usual, the remaining time is inserted, and requests.ts signs the
+ * reply.
  *
  * Secondaries send signed queries for the SOA before a transfer. The answer must leave space for
  * the signature. If it does not fit then, it is sent empty with TC, as the kernel would do.
@@ -48,14 +49,17 @@ export function createQueryHandler(
     counters,
     planRows: planRowsOf(plans.buffer),
   };
+
   /** The request that the kernel is answering. */
   let current: Asked;
   const admitsToZone = (zone: number): boolean =>
     maySendSignedQuery(context, nameToText(apexAt(table, zone)), current);
   const answerer = createAnswerer("ts", kernel, { udpSizeMax, admitsToZone });
-  const room = Math.ceil((slot.PACKET_SLOT_SIZE + TCP_SIZE_MAX) / 4) * 4;
-  const slab = tableViews(new ArrayBuffer(room));
-  let chance = Date.now() | 0;
+
+  const slabSize = Math.ceil((slot.PACKET_SLOT_SIZE + TCP_SIZE_MAX) / 4) * 4;
+  const slab = tableViews(new ArrayBuffer(slabSize));
+  let randomState = Date.now() | 0;
+
   return async (asked) => {
     const { job, octets, key, room: limit, reply } = asked;
     current = asked;
@@ -64,21 +68,25 @@ export function createQueryHandler(
     const isExempt = key !== null;
     mirror.followWithout(settingsFlags.SLOW_EXPIRE | settingsFlags.FORWARD, isExempt);
 
-    chance = putQuestion(slab, { ...job.request, octets }, TCP_SIZE_MAX, chance);
+    randomState = putQuestion(slab, { ...job.request, octets }, TCP_SIZE_MAX, randomState);
     slab.u32[slot.PACKET_SLOT_UNIX_SECS >> 2] = Math.floor(Date.now() / 1000);
     slab.u32[slot.PACKET_SLOT_NOW_MS >> 2] = monotonicMs();
     const size = watch.read((root) => {
       answerer.root = root;
       return answerer.answer(slab, 0);
     });
+
     const answer = slab.u8.slice(slot.PACKET_SLOT_SIZE, slot.PACKET_SLOT_SIZE + size);
     putExpire(answer, expireOf);
     if (size === 0) await job.send(new Uint8Array(0), true);
-    else await reply(size <= limit ? answer : truncated(answer));
+    else await reply(size <= limit ? answer : truncateAnswer(answer));
   };
 }
 
-/** The table has only those rules of a private zone that need no key. */
+/**
+ * Checks a signed query against `allowQuery`. The table holds only the rules of a private zone that
+ * need no key.
+ */
 function maySendSignedQuery(context: TransferContext, apex: string, asked: Asked): boolean {
   const rules = context.zoneOf(apex)?.transfer.allowQuery;
   if (rules === undefined || asked.key === null) return false;
@@ -89,26 +97,28 @@ function maySendSignedQuery(context: TransferContext, apex: string, asked: Asked
 }
 
 /**
- * RFC 7314 §3.2: the kernel told what the SOA says, which is right for a primary; of a secondary it is
- * the time that is left. OPT is the last record.
+ * Overwrites the EXPIRE option for a secondary zone with its remaining time. The kernel has written
+ * the SOA's value, which is right only for a primary (RFC 7314 §3.2). OPT is the last record.
  */
 function putExpire(answer: Uint8Array, expireOf: (apex: string) => number | null): void {
   const message = readMessage(answer);
   if (!isMessage(message) || message.edns === null) return;
   const soa = message.answers.find(({ type }) => type === Type.SOA);
-  const left = soa === undefined ? null : expireOf(nameToText(lowerName(soa.owner)));
-  if (left === null) return;
+  const secsLeft = soa === undefined ? null : expireOf(nameToText(lowerName(soa.owner)));
+  if (secsLeft === null) return;
+
   const { options } = message.edns;
   const view = new DataView(answer.buffer, answer.byteOffset);
-  let at = answer.length - optionsSize(options);
+  let offset = answer.length - optionsSize(options);
   for (const { code, data } of options) {
     if (code === EdnsOption.EXPIRE && data.length === 4)
-      view.setUint32(at + OPTION_HEAD_SIZE, left);
-    at += OPTION_HEAD_SIZE + data.length;
+      view.setUint32(offset + OPTION_HEAD_SIZE, secsLeft);
+    offset += OPTION_HEAD_SIZE + data.length;
   }
 }
 
-function truncated(answer: Uint8Array): Uint8Array {
+/** Returns only header and question, with TC set. */
+function truncateAnswer(answer: Uint8Array): Uint8Array {
   const out = replyTo(answer, answer[3]! & 15);
   out.set(answer.subarray(0, HEADER_SIZE - 8));
   out[2]! |= 0x02;

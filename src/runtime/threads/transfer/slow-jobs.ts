@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The transfer thread's ends of the channels to the readers (src/runtime/dataplane/slow.ts): each request becomes
- * a job for a handler, which works as fast as its client reads.
+ * Receives requests from a reader (a data-plane thread) in the transfer thread, by the protocol of
+ * src/runtime/dataplane/slow.ts. Each request becomes a job for a handler, which can send replies
+ * only as fast as its client reads them.
  *
  * Invariants
  *   J1  Every job ends with one last reply, or when its client disconnects. If a handler throws or
@@ -12,14 +13,17 @@
 import type { MessagePort } from "node:worker_threads";
 import type { SlowAsk, SlowReply, SlowRequest } from "../../dataplane/slow.ts";
 
-/** Replies of one request that may be on their way: a client's window is filled, no memory is. */
+/**
+ * Replies of one request that may be in transit: enough to fill a client's TCP window without
+ * piling up in memory.
+ */
 const REPLIES_MAX = 4;
 
 export interface SlowJob {
   readonly request: SlowRequest;
   /** The follower that has passed an UPDATE on, as its certificate names it. */
   readonly follower?: string;
-  /** The client is gone, or the thread of its socket. */
+  /** Whether the client has disconnected, or the thread of its socket has ended. */
   isGone(): boolean;
   /** Sends one message; resolves with false if the client is gone. */
   send(octets: Uint8Array, last: boolean): Promise<boolean>;
@@ -27,25 +31,30 @@ export interface SlowJob {
 
 export type SlowHandler = (job: SlowJob) => Promise<void>;
 
-interface Running {
+interface RunningJob {
   readonly job: SlowJob;
   gone: boolean;
+  /** The last reply has been sent. */
   ended: boolean;
+  /** Replies that were sent to the reader and not yet written to the socket. */
   onTheWay: number;
   /** Wakes the handler that waits in `send`. */
   wake: (() => void) | null;
 }
 
-/** Serves one reader until its port closes. `onFailure` gives the last word of a job that failed. */
+/**
+ * Serves one reader until its port closes. `onFailure` provides the final reply of a job that has
+ * failed.
+ */
 export function serveReader(
   port: MessagePort,
   handle: SlowHandler,
   onFailure: (request: SlowRequest, error: unknown) => Uint8Array,
 ): void {
-  const jobs = new Map<number, Running>();
+  const jobs = new Map<number, RunningJob>();
 
-  const begin = (request: SlowRequest): void => {
-    const running = createRunning(port, request);
+  const startJob = (request: SlowRequest): void => {
+    const running = createRunningJob(port, request);
     const { job } = running;
     jobs.set(request.id, running);
     const end = (error: unknown): void => {
@@ -56,33 +65,36 @@ export function serveReader(
     handle(job).then(() => end(new Error("the handler ended without a final reply")), end);
   };
 
-  const leave = (running: Running | undefined): void => {
+  const markGone = (running: RunningJob | undefined): void => {
     if (running === undefined) return;
     running.gone = true;
     running.wake?.();
   };
 
-  port.on("message", (ask: SlowAsk) => {
-    if (ask.kind === "request") return begin(ask);
-    const running = jobs.get(ask.id);
-    if (ask.kind === "gone") return leave(running);
+  port.on("message", (message: SlowAsk) => {
+    if (message.kind === "request") return startJob(message);
+    const running = jobs.get(message.id);
+    if (message.kind === "gone") return markGone(running);
     if (running === undefined) return;
     running.onTheWay -= 1;
     running.wake?.();
   });
   port.on("close", () => {
-    for (const running of jobs.values()) leave(running);
+    for (const running of jobs.values()) markGone(running);
   });
 }
 
-/** Ends a job without an answer, so that its client asks again: another program, or another server. */
+/**
+ * Ends a job without an answer, so that its client retries and reaches the next process or another
+ * server.
+ */
 export async function dropJob(job: SlowJob): Promise<void> {
   await job.send(new Uint8Array(0), true);
 }
 
-function createRunning(port: MessagePort, request: SlowRequest): Running {
-  const room = (): boolean => running.gone || running.onTheWay < REPLIES_MAX;
-  const running: Running = {
+function createRunningJob(port: MessagePort, request: SlowRequest): RunningJob {
+  const maySend = (): boolean => running.gone || running.onTheWay < REPLIES_MAX;
+  const running: RunningJob = {
     gone: false,
     ended: false,
     onTheWay: 0,
@@ -92,11 +104,13 @@ function createRunning(port: MessagePort, request: SlowRequest): Running {
       isGone: () => running.gone,
       async send(octets, last) {
         if (running.gone || running.ended) return false;
+
         const reply: SlowReply = { kind: "reply", id: request.id, octets, last };
         running.ended = last;
         running.onTheWay += 1;
         port.postMessage(reply, octets.length > 0 ? [octets.buffer as ArrayBuffer] : []);
-        while (!last && !room()) {
+
+        while (!last && !maySend()) {
           await new Promise<void>((resolve) => {
             running.wake = resolve;
           });

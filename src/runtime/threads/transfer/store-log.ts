@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The one way into the store. A single server writes the file here. In a cluster the transactions go
- * to the cluster thread, which has them agreed on and writes the file.
+ * Submits transactions to the store, which holds the changes made at run time, and waits until they
+ * are served. All writes go through here. A single server writes the store's file itself. In a
+ * cluster the transactions go to the cluster thread, which gets them agreed and writes the file.
  *
- * Transactions that arrive while others are written go together, so they share one write to disk.
+ * Transactions that arrive while others are being written are batched, so they share one write to
+ * disk.
  */
 import { setImmediate as turn } from "node:timers/promises";
 import {
@@ -17,41 +19,44 @@ import {
 import type { Result, Transaction } from "../../../state/store/transaction.ts";
 import { openStoreWriter } from "../../../state/store/writer.ts";
 
-/** Where transactions get their order. Each method rejects with a reason for people. */
+/** Orders and stores transactions. Each method rejects with a reason for people. */
 export interface StoreBackend {
   /** Resolves when the results are durable, and in the file of this server. */
   apply(transactions: readonly Transaction[]): Promise<readonly Result[]>;
   /** Resolves when the file has every change that was acknowledged before, by any server. */
   confirm(): Promise<void>;
-  /** Waits for the other servers and the followers. */
+  /**
+   * Waits until the other servers and the followers serve a change, and lists those that do not.
+   */
   served(change: Made): Promise<readonly Unserved[]>;
   close(): void;
 }
 
 export interface StoreLog extends Omit<StoreBackend, "apply"> {
-  /** Of this server. */
+  /** The name of this server. */
   readonly name: string;
   submit(transaction: Transaction): Promise<Result>;
   /** Waits for this server too. */
   served(change: Made): Promise<readonly Unserved[]>;
-  /** What this server serves, as the control thread has reported it last. */
+  /** How much of the store this server serves, as last reported by the control thread. */
   progress(): Progress;
+  /** Records a new report of that progress. */
   progressed(progress: Progress): void;
 }
 
-/** Writes of one batch, unless a single transaction has more. */
+/** The most writes in one batch, unless a single transaction has more. */
 const BATCH_WRITES_MAX = 5000;
-/** The same for its bytes, about. */
+/** The same limit in bytes, as `estimateSize` counts them. */
 const BATCH_SIZE_MAX = 1024 * 1024;
 
-/** The backend refuses this transaction, and takes others. */
+/** The backend refuses this transaction for its size, but accepts others. */
 export class TooLarge extends Error {}
 
 export function createLocalBackend(stateFolder: string, onChange: () => void): StoreBackend {
   const writer = openStoreWriter(stateFolder, true);
   return {
     async apply(transactions) {
-      // Without a position a cluster that this server joins knows that it lacks these changes.
+      // Position 0 lets a cluster that this server joins later see that it lacks these changes.
       const results = writer.apply(transactions, 0);
       onChange();
       return results;
@@ -65,7 +70,8 @@ export function createLocalBackend(stateFolder: string, onChange: () => void): S
 export function createStoreLog(name: string, backend: StoreBackend): StoreLog {
   let progress = NO_PROGRESS;
   const waiters = new Set<() => void>();
-  const servedHere = (change: Made): Promise<readonly Unserved[]> =>
+
+  const waitUntilServedHere = (change: Made): Promise<readonly Unserved[]> =>
     new Promise((resolve) => {
       const end = (reason: string | null): void => {
         clearTimeout(timer);
@@ -76,16 +82,18 @@ export function createStoreLog(name: string, backend: StoreBackend): StoreLog {
         const serving = servingOf(progress, change);
         if (serving !== false) end(serving === true ? null : serving);
       };
+
       const timer = setTimeout(end, compileMsOf(change), "it is still being compiled");
       waiters.add(check);
       check();
     });
+
   return {
     name,
     submit: createBatcher(backend),
     confirm: backend.confirm,
     served: async (change) =>
-      (await Promise.all([servedHere(change), backend.served(change)])).flat(),
+      (await Promise.all([waitUntilServedHere(change), backend.served(change)])).flat(),
     progress: () => progress,
     progressed(next) {
       progress = next;
@@ -95,31 +103,39 @@ export function createStoreLog(name: string, backend: StoreBackend): StoreLog {
   };
 }
 
-function sizeOf({ reads, writes }: Transaction): number {
+function estimateSize({ reads, writes }: Transaction): number {
   const keySize = 100;
-  const values = writes.reduce((sum, one) => sum + (("value" in one && one.value?.length) || 0), 0);
-  return values + keySize * (reads.length + writes.length);
+  const valuesSize = writes.reduce(
+    (sum, write) => sum + (("value" in write && write.value?.length) || 0),
+    0,
+  );
+  return valuesSize + keySize * (reads.length + writes.length);
 }
 
 function createBatcher({ apply }: StoreBackend): StoreLog["submit"] {
   const queue: (PromiseWithResolvers<Result> & { readonly transaction: Transaction })[] = [];
   let isRunning = false;
-  const run = async (): Promise<void> => {
+
+  const drainQueue = async (): Promise<void> => {
     isRunning = true;
     await turn();
     while (queue.length > 0) {
       let [writes, size] = [0, 0];
-      const over = queue.findIndex(({ transaction }) => {
+      const firstOverLimit = queue.findIndex(({ transaction }) => {
         writes += transaction.writes.length;
-        size += sizeOf(transaction);
+        size += estimateSize(transaction);
         return writes > BATCH_WRITES_MAX || size > BATCH_SIZE_MAX;
       });
-      const batch = queue.splice(0, over < 0 ? queue.length : Math.max(1, over));
+      const batch = queue.splice(
+        0,
+        firstOverLimit < 0 ? queue.length : Math.max(1, firstOverLimit),
+      );
+
       try {
         const results = await apply(batch.map(({ transaction }) => transaction));
         for (const [i, { resolve }] of batch.entries()) resolve(results[i]!);
       } catch (error) {
-        // Those that wait would meet the same trouble, each after its own delay.
+        // The queued transactions would fail in the same way, each after its own delay.
         const others = error instanceof TooLarge ? [] : queue.splice(0);
         for (const { reject } of [...batch, ...others]) reject(error);
       }
@@ -127,10 +143,11 @@ function createBatcher({ apply }: StoreBackend): StoreLog["submit"] {
     }
     isRunning = false;
   };
+
   return (transaction) => {
     const waiting = { ...Promise.withResolvers<Result>(), transaction };
     queue.push(waiting);
-    if (!isRunning) void run();
+    if (!isRunning) void drainQueue();
     return waiting.promise;
   };
 }

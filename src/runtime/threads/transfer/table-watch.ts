@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The transfer thread as a reader of the table: it may stay in an epoch for longer than a batch, so
- * that it can compare a publication with the previous one.
+ * Lets the transfer thread read the shared table safely, and compare each published version with
+ * the previous one. Every publication begins an epoch, and memory is reused only after all readers
+ * have left the epoch that used it. Unlike other readers, this one may stay in an epoch between
+ * calls.
  *
  * Invariants
  *   W1  While it holds an epoch, every root of this epoch or a later one may be read: their data is
@@ -18,22 +20,26 @@ import {
 } from "../../../serving/table/publish.ts";
 
 export interface TableWatch {
-  /** Reads the root in force, without an end of the turn in between. 0 is none. */
+  /**
+   * Calls `visit` with the root in force, or 0 if there is none. The root is valid only during the
+   * call.
+   */
   read<T>(visit: (root: number) => T): T;
   /**
-   * Compares the root that is held with the one in force, and holds that one from now on. `visit`
-   * gets 0 for the old root the first time.
+   * If the root has changed, calls `visit` with the held root and the one in force, and then holds
+   * the new one. The old root is 0 the first time.
    */
   advance(visit: (before: number, now: number) => void): void;
-  /** Holds nothing any more: what is published is not compared until `advance` begins anew. */
+  /** Releases the held root. Publications are not compared until the next `advance`. */
   release(): void;
 }
 
 export function createTableWatch(control: Int32Array, reader: number): TableWatch {
-  let held = 0;
+  let heldRoot = 0;
   return {
     read(visit) {
-      if (held !== 0) return visit(currentRoot(control));
+      if (heldRoot !== 0) return visit(currentRoot(control));
+
       const root = observeRoot(control, reader);
       try {
         return visit(root);
@@ -42,21 +48,22 @@ export function createTableWatch(control: Int32Array, reader: number): TableWatc
       }
     },
     advance(visit) {
-      if (held === 0) {
+      if (heldRoot === 0) {
         const root = observeRoot(control, reader);
         if (root === 0) goOffline(control, reader);
-        held = root;
+        heldRoot = root;
         if (root !== 0) visit(0, root);
         return;
       }
+
       const epoch = currentEpoch(control);
       const root = currentRoot(control);
-      if (root !== held) visit(held, root);
-      held = root;
+      if (root !== heldRoot) visit(heldRoot, root);
+      heldRoot = root;
       observeEpoch(control, reader, epoch);
     },
     release() {
-      held = 0;
+      heldRoot = 0;
       goOffline(control, reader);
     },
   };

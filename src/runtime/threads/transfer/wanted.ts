@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The keys, remotes and zones that the control thread has sent to the transfer thread. */
+/**
+ * Holds the transfer thread's copy of its configuration ("wanted"): the keys, remotes and zones
+ * that the control thread sends, whole or as changes. Handlers look them up here.
+ */
 import { restoreKnownPages } from "../../../base/common/packed-map.ts";
 import { changesOf, findRow, withChanges } from "../../../base/common/sorted-list.ts";
 import { nameFromText, nameToText } from "../../../dns/protocol/names.ts";
@@ -28,6 +31,7 @@ export function createWantedState(): WantedState {
   let keys = new Map<string, TsigKey>();
   let remotes = new Map<string, Remote>();
   const zones = new Map<string, WantedZone>();
+
   return {
     lookups: {
       wanted: () => wanted,
@@ -37,11 +41,11 @@ export function createWantedState(): WantedState {
     },
     isConfigured: () => wanted !== NOTHING,
     keyOfId(id) {
-      const name = wanted.keys.find((one) => one.id === id)?.name;
+      const name = wanted.keys.find((key) => key.id === id)?.name;
       return name === undefined ? null : (keys.get(name) ?? null);
     },
     apply(order) {
-      const changes = zoneChangesOf(order, wanted);
+      const changes = computeZoneChanges(order, wanted);
       wanted =
         order.kind === "wanted"
           ? order.wanted
@@ -50,7 +54,8 @@ export function createWantedState(): WantedState {
               zones: withChanges(wanted.zones, changes, apexOf),
               ...(order.aliases && { aliases: order.aliases }),
             };
-      keys = keysOf(wanted);
+
+      keys = indexKeysByName(wanted);
       for (const apex of changes.removed) zones.delete(apex);
       for (const zone of changes.put) zones.set(zone.apex, zone);
       remotes = new Map(wanted.remotes.map((remote) => [remote.id, remote]));
@@ -59,7 +64,7 @@ export function createWantedState(): WantedState {
   };
 }
 
-function keysOf({ keys }: TransferWanted): Map<string, TsigKey> {
+function indexKeysByName({ keys }: TransferWanted): Map<string, TsigKey> {
   return new Map(
     keys.map(({ name, algorithm, secret }) => [
       name,
@@ -68,7 +73,7 @@ function keysOf({ keys }: TransferWanted): Map<string, TsigKey> {
   );
 }
 
-function zoneChangesOf(order: WantedOrder, before: TransferWanted): WantedChanges {
+function computeZoneChanges(order: WantedOrder, before: TransferWanted): WantedChanges {
   if (order.kind === "wanted-zones") {
     const put = order.changes.put.map((zone) => {
       const pages = order.names.get(zone.apex);

@@ -6,44 +6,50 @@ const FINISH_POLL_MS = 10;
 
 type Run<T> = (request: T) => Promise<void>;
 
-/** Requests under way, without those that are forwarded: these write nothing. */
+/** Tracks running requests, except forwarded queries, which write nothing. */
 export interface Work {
-  /** The same function; each call counts until it is settled. After `finish` it calls `drop` instead. */
+  /**
+   * Wraps `run` so that each call counts until it settles. After `finish`, the wrapper calls `drop`
+   * instead.
+   */
   counted<T>(run: Run<T>, drop?: Run<T>): Run<T>;
-  /** The same for a function that writes nothing after its start, so that it may outlast `finish`. */
+  /**
+   * Like `counted`, for a function that writes nothing after its start, and so may outlast
+   * `finish`.
+   */
   reading<T>(run: Run<T>, drop: Run<T>): Run<T>;
-  /** Resolves when none is left, or after that time. */
+  /** Resolves when no request is running, or after `ms`. */
   finish(ms: number): Promise<void>;
-  /** Some are left, and none of them writes. */
+  /** Whether requests are running, and none of them writes. */
   isOnlyReading(): boolean;
 }
 
 export function createWork(): Work {
   const running = { writing: 0, reading: 0 };
-  let isOver = false;
-  const counting =
+  let isFinished = false;
+  const createWrapper =
     (kind: keyof typeof running) =>
     <T>(run: Run<T>, drop?: Run<T>): Run<T> =>
     async (request) => {
-      // Another program has the state folder by now.
-      if (isOver) return drop?.(request);
+      // The next process owns the state folder by now.
+      if (isFinished) return drop?.(request);
       running[kind] += 1;
       await run(request).finally(() => {
         running[kind] -= 1;
       });
     };
   return {
-    counted: counting("writing"),
-    reading: counting("reading"),
+    counted: createWrapper("writing"),
+    reading: createWrapper("reading"),
     async finish(ms) {
       await waitUntil(() => running.writing + running.reading === 0, ms);
-      isOver = true;
+      isFinished = true;
     },
     isOnlyReading: () => running.reading > 0 && running.writing === 0,
   };
 }
 
-/** Resolves when the condition holds, or after that time. */
+/** Resolves when the condition holds, or after `ms`. */
 export async function waitUntil(condition: () => boolean, ms: number): Promise<void> {
   for (const until = performance.now() + ms; !condition() && performance.now() < until; ) {
     await sleep(FINISH_POLL_MS);
