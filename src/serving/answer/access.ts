@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks the client of a query against the list of a private zone. Only the source address and the transport count:
- * the sender of a query can write any client subnet into it.
+ * Checks the client of a query against the access list of a private zone. Only the source address
+ * and the transport count. The client subnet option is ignored, because the sender can forge it.
  *
- * Twin: native/src/kernel/access.cc. The program at XDP leaves private zones to the sockets.
+ * Twin: native/src/kernel/access.cc. The XDP program leaves private zones to the sockets.
  */
 import { TRANSPORT_HTTPS, TRANSPORT_TLS } from "../../base/layout/gen/enums.ts";
 import {

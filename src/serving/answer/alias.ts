@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes one link of a chain: a CNAME, static or steered, or a DNAME with its synthesized CNAME.
+ * Writes one link of an alias chain: a CNAME, static or steered, or a DNAME with its synthesized
+ * CNAME. resolve.ts calls it for each alias that a lookup finds.
  *
  * RFC 1034 §4.3.2, step 3a; RFC 6672 §3.2. Twin: part of native/src/kernel/answer.cc.
  */
@@ -30,16 +31,17 @@ import type { Kernel } from "./scratch.ts";
 import { VARIANT_MISSING, VARIANT_WRITTEN } from "./variants.ts";
 import { RR_HEAD_SIZE } from "./writer.ts";
 
-/** The chain ends with what was written. */
+/** The chain ends here, and the records written so far are the answer. */
 export const ENDED = -1;
 
-/** The chain came to another end than data, which is counted. */
+/** The chain has ended in a negative answer or an error, which is already counted. */
 export const CONCLUDED = -2;
 
 /**
- * Writes the alias and returns the message offset of the name to go on with, or how the answer ends.
- * A name that was met before is a loop: what was written so far is the answer, without SERVFAIL.
- * The node alone is not enough: one wildcard or DNAME may match several names.
+ * Writes the alias. Returns the message offset of the next name to look up, or ENDED or CONCLUDED.
+ * A name that was visited before is a loop: the records written so far are the answer, without
+ * SERVFAIL. Names are compared by node and hash, because one wildcard or DNAME may match several
+ * names.
  */
 export function followAlias(
   k: Kernel,
@@ -50,53 +52,62 @@ export function followAlias(
 ): number {
   const { out, found, question: q, counters: c } = k;
   const steered = result === ALIAS && isSteered(k, found.rrset);
-  // As in concludeHit: a tailored alias is left to a query of its own.
+  // As in concludeHit: with a client subnet, the resolver must query a steered alias separately.
   if (steered && depth > 0 && q.ecsFamily !== 0) return ENDED;
+
   const hash = k.name.hash[0]!;
   for (let i = 0; i < depth; i += 1) {
     if (k.visitedNodes[i] === found.node && k.visitedHashes[i] === hash) return ENDED;
   }
   k.visitedNodes[depth] = found.node;
   k.visitedHashes[depth] = hash;
+
   c[COUNTER_ALIAS] = c[COUNTER_ALIAS]! + 1;
   if (found.synthesized !== 0) c[COUNTER_SYNTHESIZED] = c[COUNTER_SYNTHESIZED]! + 1;
-  const at = out.at;
+
+  const recordAt = out.at;
   if (result === SUBTREE_ALIAS) return followSubtree(k, depth);
   if (steered) return followSteered(k, slab, slot);
   if (answerStatic(k)) {
     noteExpansion(k);
-    return at + RR_HEAD_SIZE;
+    return recordAt + RR_HEAD_SIZE;
   }
   truncate(k);
   return ENDED;
 }
 
 function followSteered(k: Kernel, slab: TableViews, slot: number): number {
-  const at = k.out.at;
+  const recordAt = k.out.at;
   const outcome = steer(k, slab, slot, TYPE_CNAME);
   if (outcome === PICK_NONE) negativeSteered(k);
   if (outcome !== PICK_OK) return CONCLUDED;
+
   if (!answerSteered(k, TYPE_CNAME)) {
     truncate(k);
     return ENDED;
   }
-  const signed = signTailored(k, at);
-  if (signed === VARIANT_MISSING) return CONCLUDED;
-  // RFC 7871 §7.2.1: with a client subnet only the first CNAME of a tailored chain.
-  return signed === VARIANT_WRITTEN && k.question.ecsFamily === 0 ? at + RR_HEAD_SIZE : ENDED;
+
+  const signOutcome = signTailored(k, recordAt);
+  if (signOutcome === VARIANT_MISSING) return CONCLUDED;
+  // With a client subnet, the answer stops at the first steered CNAME (RFC 7871 §7.2.1).
+  return signOutcome === VARIANT_WRITTEN && k.question.ecsFamily === 0
+    ? recordAt + RR_HEAD_SIZE
+    : ENDED;
 }
 
+/** Writes a DNAME, unless the answer already has it, and the CNAME synthesized from it. */
 function followSubtree(k: Kernel, depth: number): number {
   const { out, question: q } = k;
-  const passed = passedAt(k, depth);
-  k.visitedAt[depth] = passed < 0 ? out.at : k.visitedAt[passed]!;
+  const earlierDepth = passedAt(k, depth);
+  k.visitedAt[depth] = earlierDepth < 0 ? out.at : k.visitedAt[earlierDepth]!;
   const outcome = answerSubtree(k, k.visitedAt[depth]!);
+
   if (outcome === SYNTHESIS_LONG) {
     out.rcode = RCODE_YXDOMAIN;
     return CONCLUDED;
   }
   if (outcome === SYNTHESIS_FULL) truncate(k);
-  // The synthesised CNAME is itself what was asked for.
+  // If the query is for CNAME or ANY, the synthesized CNAME is the final answer.
   else if (q.type !== TYPE_CNAME && q.type !== TYPE_ANY) return out.at - cnameDataSize(k);
   return ENDED;
 }

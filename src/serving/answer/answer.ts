@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Read this first: how a request in a slot becomes an answer in the same slot.
+ * Read this first: how a DNS request becomes an answer. A slot is the buffer of one packet with its
+ * metadata, and a slab is an array of slots. The answer overwrites the request in its slot. The
+ * verdict is the outcome of a request. SLOW, the slow path, passes it on to the transfer thread.
  *
  * `answer` is the whole path. Its middle step is resolve.ts, which follows aliases (alias.ts) and
  * writes the end of the chain (conclude.ts). These four files hold the control flow. Parse, lookup,
@@ -52,7 +54,8 @@ import { begin, finish, writeOpt } from "./writer.ts";
 /** Answers the request in the slot at `slot` of `slab`. Returns the size of the answer, 0 for none. */
 export function answer(k: Kernel, slab: TableViews, slot: number): number {
   let verdict = accept(k, slab, slot);
-  if (verdict === VERDICT_DROP || verdict === VERDICT_SLOW) return leave(k, slab, slot, verdict);
+  if (verdict === VERDICT_DROP || verdict === VERDICT_SLOW)
+    return leaveUnanswered(k, slab, slot, verdict);
 
   const udp = slab.u8[slot + PACKET_SLOT_TRANSPORT] === TRANSPORT_UDP;
   verdict = beginAnswer(k, slab, slot, verdict, udp);
@@ -76,6 +79,7 @@ function accept(k: Kernel, slab: TableViews, slot: number): number {
   countRequest(k, transport, size);
   const parsed = parse(packet, slot + PACKET_SLOT_SIZE, size, k.name, k.question);
   countType(k);
+
   const verdict = judge(k, parsed, transport);
   packet[slot + PACKET_SLOT_VERDICT] = verdict;
   packet[slot + PACKET_SLOT_FLAGS] = 0;
@@ -98,7 +102,7 @@ function beginAnswer(
   return verdict;
 }
 
-/** The request gets no lookup: the verdict alone decides the RCODE. */
+/** Sets the RCODE from the verdict, for a request that gets no lookup. */
 function reject(k: Kernel, slab: TableViews, slot: number, verdict: number): void {
   slab.u8[slot + PACKET_SLOT_VERDICT] = verdict;
   if (verdict !== VERDICT_SLOW) k.out.rcode = rcodeOf(verdict);
@@ -113,21 +117,25 @@ function finishAnswer(k: Kernel, slab: TableViews, slot: number, verdict: number
     writeOpt(out, q, extended, k.udpSizeMax, k.picked.scope);
     appendOptions(k);
   }
+
   const sizeOut = finish(out, q);
   countAnswer(k, verdict, sizeOut);
   slab.u32[(slot + PACKET_SLOT_SIZE_OUT) >> 2] = sizeOut;
   return sizeOut;
 }
 
-/** A request that was accepted is slow only if its zone may be forwarded: the cache is tried first. */
+/**
+ * Leaves the request to the slow path. If its verdict was OK, its zone may be a forwarded one, so
+ * the forwarding cache is tried first.
+ */
 function passOn(k: Kernel, slab: TableViews, slot: number, verdict: number): number {
   const isCached = verdict === VERDICT_OK && answerCached(k, slab, slot);
-  if (!isCached) return leave(k, slab, slot, VERDICT_SLOW);
+  if (!isCached) return leaveUnanswered(k, slab, slot, VERDICT_SLOW);
   return slab.u32[(slot + PACKET_SLOT_SIZE_OUT) >> 2]!;
 }
 
 /** The kernel sends no answer, and the octets of the request stay unchanged. */
-function leave(k: Kernel, slab: TableViews, slot: number, verdict: number): number {
+function leaveUnanswered(k: Kernel, slab: TableViews, slot: number, verdict: number): number {
   countUnanswered(k, verdict, slab.u32[(slot + PACKET_SLOT_SIZE_IN) >> 2]!);
   slab.u32[(slot + PACKET_SLOT_SIZE_OUT) >> 2] = 0;
   return 0;
@@ -146,7 +154,10 @@ function rcodeOf(verdict: number): number {
   return verdict === VERDICT_BADVERS || verdict === VERDICT_PROBE ? RCODE_NOERROR : RCODE_FORMERR;
 }
 
-/** RFC 6891 §6.2.3: the client's offer, but no more than we send; 512 without EDNS. */
+/**
+ * Sets the size limit of the answer. For UDP it is the client's payload size, capped by ours, or
+ * 512 without EDNS (RFC 6891 §6.2.3).
+ */
 function setLimit(k: Kernel, udp: boolean, room: number): void {
   const { question: q, out } = k;
   let limit = room;
@@ -155,6 +166,7 @@ function setLimit(k: Kernel, udp: boolean, room: number): void {
     if (limit > k.udpSizeMax && q.edns !== 0) limit = k.udpSizeMax;
     if (limit > room) limit = room;
   }
+
   out.limit = limit;
   out.reserve = q.edns === 0 ? 0 : reserveOpt(k);
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Answers a query for a forwarded zone from the cache (src/serving/table/cache-entries.ts), as `writeAnswer`
- * of src/serving/forward/reply.ts would. Only fresh answers for allowed clients are given here. The transfer
- * thread decides everything else. Like its answers, these are counted only as forwarded, and the rate
- * limit of answers does not apply.
+ * Answers a query for a forwarded zone from the cache (src/serving/table/cache-entries.ts), as
+ * `writeAnswer` of src/serving/forward/reply.ts would. Only fresh answers for allowed clients are
+ * sent from here. The transfer thread handles everything else. Like its answers, these are counted
+ * only as forwarded, and the rate limit of answers does not apply.
  *
- * The records are first copied behind the request, because the entry may turn out to be overwritten.
- * Then the request must still be whole for the slow path.
+ * The records are first copied to the space after the request, because the entry may be overwritten
+ * during the copy. In that case the request must still be intact for the slow path.
  *
  * Twin: native/src/kernel/cached.cc.
  */
@@ -48,22 +48,27 @@ import { skipName } from "./parse.ts";
 import type { Kernel, Writer } from "./scratch.ts";
 import { clear, finish, fits, put16, writeOpt } from "./writer.ts";
 
-/** In the fourth octet of a message. */
+/** Header flags in the fourth octet of a message. */
 const FLAG_RA = 0x80;
 const FLAG_CD = 0x10;
 
-/** For a name whose zone has no data. False leaves the request as it came. */
+/**
+ * Tries the cache for a name whose zone has no data. If it returns false, the request is unchanged.
+ */
 export function answerCached(k: Kernel, slab: TableViews, slot: number): boolean {
   const { forwarded: cache, question: q, out } = k;
   if (cache === null || !isAllowed(k, cache, slab, slot)) return false;
+
   const cd = out.packet[out.start + 3]! & FLAG_CD;
   const place = findAnswer(k, cache, cd);
   if (place === 0 || !copyAnswer(k, cache, place, slab, slot)) return false;
+
   if (q.edns !== 0) {
     k.opt.error = 0;
     writeOpt(out, q, 0, k.udpSizeMax, 0);
     appendOptions(k);
   }
+
   slab.u32[(slot + PACKET_SLOT_SIZE_OUT) >> 2] = finish(out, q);
   out.packet[out.start + 3] = FLAG_RA | cd | out.rcode;
   slab.u8[slot + PACKET_SLOT_VERDICT] = VERDICT_OK;
@@ -71,6 +76,9 @@ export function answerCached(k: Kernel, slab: TableViews, slot: number): boolean
   return true;
 }
 
+/**
+ * Whether the client matches an access rule of the forwarded zone. The rules are a cache entry too.
+ */
 function isAllowed(k: Kernel, cache: TableViews, slab: TableViews, slot: number): boolean {
   const { name, cacheKey: key } = k;
   key.from = name.labelAt[name.labelCount - k.found.apexLabels]!;
@@ -79,27 +87,30 @@ function isAllowed(k: Kernel, cache: TableViews, slab: TableViews, slot: number)
   key.variant = FORWARD_FLAG_RULES;
   const place = findEntry(cache, key);
   if (place === 0) return false;
+
   const first = dataAt(cache, entryAt(place));
   const last = first + dataSizeOf(cache, entryAt(place)) - FORWARD_RULE_SIZE;
   for (let rule = first; rule <= last; rule += FORWARD_RULE_SIZE) {
-    if (matches(cache.u8, rule, slab.u8, slot)) return isIntact(cache, place);
+    if (matchesRule(cache.u8, rule, slab.u8, slot)) return isIntact(cache, place);
   }
   return false;
 }
 
-function matches(cache: Uint8Array, rule: number, slab: Uint8Array, slot: number): boolean {
+function matchesRule(cache: Uint8Array, rule: number, slab: Uint8Array, slot: number): boolean {
   const family = cache[rule + FORWARD_RULE_FAMILY]!;
   if (family !== 0 && family !== slab[slot + PACKET_SLOT_FAMILY]) return false;
   const isTls = slab[slot + PACKET_SLOT_TRANSPORT] === TRANSPORT_TLS;
   if (cache[rule + FORWARD_RULE_TLS] !== 0 && !isTls) return false;
   const bits = Math.min(cache[rule + FORWARD_RULE_BITS]!, 128);
   for (let i = 0; i * 8 < bits; i += 1) {
-    const other = cache[rule + FORWARD_RULE_ADDRESS + i]! ^ slab[slot + PACKET_SLOT_CLIENT + i]!;
-    if (other >> Math.max(i * 8 + 8 - bits, 0) !== 0) return false;
+    const difference =
+      cache[rule + FORWARD_RULE_ADDRESS + i]! ^ slab[slot + PACKET_SLOT_CLIENT + i]!;
+    if (difference >> Math.max(i * 8 + 8 - bits, 0) !== 0) return false;
   }
   return true;
 }
 
+/** Returns the place of the cached answer, or 0. `cd` is the CD flag of the query. */
 function findAnswer(k: Kernel, cache: TableViews, cd: number): number {
   const { question: q, cacheKey: key } = k;
   key.from = 0;
@@ -111,7 +122,10 @@ function findAnswer(k: Kernel, cache: TableViews, cd: number): number {
   return findEntry(cache, key);
 }
 
-/** Writes the records of a fresh entry behind the question, or truncates. */
+/**
+ * Writes the records of a fresh entry after the question, or sets TC if they do not fit. Returns
+ * false if the entry cannot be used.
+ */
 function copyAnswer(
   k: Kernel,
   cache: TableViews,
@@ -127,18 +141,21 @@ function copyAnswer(
   const ageSecs = Math.floor(ageMs / 1000);
   const size = dataSizeOf(cache, entry) - q.end;
   if (size < 0 || ageSecs >= cache.u32[(entry + FORWARD_ENTRY_TTL_SECS) >> 2]!) return false;
+
   const message = dataAt(cache, entry);
   out.rcode = cache.u8[message + 3]! & 15;
   if (q.edns !== 0) {
-    // Only our own zones have these options, so they need no room.
+    // Only our own zones have these options, so no space is reserved for them.
     q.options &= ~(HAS_ZONEVERSION | HAS_EXPIRE);
     out.reserve = reserveOpt(k);
   }
+
   if (!fits(out, size)) {
     clear(out, q.end);
     out.truncated = 1;
     return isIntact(cache, place);
   }
+
   const sizeIn = slab.u32[(slot + PACKET_SLOT_SIZE_IN) >> 2]!;
   if (sizeIn + size > slab.u32[(slot + PACKET_SLOT_ROOM) >> 2]!) return false;
   const draft = start + sizeIn;
@@ -146,23 +163,27 @@ function copyAnswer(
   out.answers = get16(cache.u8, message + 6);
   out.authorities = get16(cache.u8, message + 8);
   out.additionals = get16(cache.u8, message + 10);
+
   if (!isIntact(cache, place) || !lowerTtls(out, draft, draft + size, ageSecs)) return false;
   packet.copyWithin(start + q.end, draft, draft + size);
   out.at = q.end + size;
   return true;
 }
 
-/** Of the records in `packet[from, end)`; false if they are not as many as `out` has counted. */
+/**
+ * Subtracts `ageSecs` from the TTLs of the records in `packet[from, end)`. Returns false if their
+ * number differs from the counts in `out`.
+ */
 function lowerTtls(out: Writer, from: number, end: number, ageSecs: number): boolean {
   const { packet } = out;
-  let at = from;
+  let offset = from;
   for (let left = out.answers + out.authorities + out.additionals; left > 0; left -= 1) {
-    at = skipName(packet, at, end);
-    if (at === 0 || at + 10 > end) return false;
-    const ttl = Math.max(get32(packet, at + 4) - ageSecs, 0);
-    put16(packet, at + 4, ttl >>> 16);
-    put16(packet, at + 6, ttl & 0xffff);
-    at += 10 + get16(packet, at + 8);
+    offset = skipName(packet, offset, end);
+    if (offset === 0 || offset + 10 > end) return false;
+    const ttl = Math.max(get32(packet, offset + 4) - ageSecs, 0);
+    put16(packet, offset + 4, ttl >>> 16);
+    put16(packet, offset + 6, ttl & 0xffff);
+    offset += 10 + get16(packet, offset + 8);
   }
-  return at === end;
+  return offset === end;
 }

@@ -18,12 +18,12 @@ import { identitySize, putIdentity } from "./identity.ts";
 import type { Kernel, NameScratch } from "./scratch.ts";
 import { beginRR, RR_HEAD_SIZE } from "./writer.ts";
 
-const ID_SERVER = wireOf(["id", "server"]);
-const HOSTNAME_BIND = wireOf(["hostname", "bind"]);
-const VERSION_SERVER = wireOf(["version", "server"]);
-const VERSION_BIND = wireOf(["version", "bind"]);
+const ID_SERVER = labelsToWire(["id", "server"]);
+const HOSTNAME_BIND = labelsToWire(["hostname", "bind"]);
+const VERSION_SERVER = labelsToWire(["version", "server"]);
+const VERSION_BIND = labelsToWire(["version", "bind"]);
 
-function wireOf(labels: readonly string[]): Uint8Array {
+function labelsToWire(labels: readonly string[]): Uint8Array {
   const octets = labels.flatMap((label) => [
     label.length,
     ...Array.from(label, (letter) => letter.charCodeAt(0)),
@@ -37,15 +37,18 @@ export function answerChaos(k: Kernel): boolean {
   if (q.type !== TYPE_TXT && q.type !== TYPE_ANY) return false;
   const isId = isName(name, ID_SERVER) || isName(name, HOSTNAME_BIND);
   if (!isId && !isName(name, VERSION_SERVER) && !isName(name, VERSION_BIND)) return false;
+
   const sizeAt = isId ? SETTINGS_SERVER_ID_SIZE : SETTINGS_VERSION_SIZE;
   const from = isId ? SETTINGS_SERVER_ID : SETTINGS_VERSION;
   if (settings.u8[sizeAt] === 0) return false;
+
   const size = identitySize(k, sizeAt, from);
   const data = beginRR(out, name.labelPos[0]!, TYPE_TXT, 0, 1 + size);
   if (data < 0) return false;
   out.packet[data - RR_HEAD_SIZE + 5] = CLASS_CHAOS;
   out.packet[data] = size;
   putIdentity(k, from, data + 1, size);
+
   out.answers += 1;
   out.aa = 1;
   c[COUNTER_CHAOS] = c[COUNTER_CHAOS]! + 1;

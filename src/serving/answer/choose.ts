@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The pickers: they select n working endpoints from the groups of a plan, in the order of the
- * answer.
+ * The pickers: algorithms that select n working endpoints from the groups of a plan, in the order
+ * of the answer. They are rendezvous hashing, weighted round robin (wrr), random, independent and
+ * all. pick.ts has already put the groups that serve the client into `k.groups`.
  *
  * The set of pickers is fixed, because each needs a twin in C++ that gives the same octets. So they
  * use integers only, get the random number and the cursor as arguments, and share a table of
@@ -39,7 +40,10 @@ import { draw, isDrawn, pickGroup } from "./draw.ts";
 import { costAt, GOLDEN, gather, gatherBundle, nextStep, take } from "./members.ts";
 import type { Client, Kernel } from "./scratch.ts";
 
-/** The sticky key: the client cut to `bits`, spread by the policy's seed. Signed (R4). */
+/**
+ * The hash that keeps a client on the same endpoints: its address cut to `bits`, mixed with the
+ * policy's seed. It is a signed word, to avoid boxing (R4).
+ */
 export function clientKey(client: Client, bits: number, seed: number): number {
   const high = bits >= 32 ? client.high : bits === 0 ? 0 : client.high & (-1 << (32 - bits));
   const low = bits >= 64 ? client.low : bits <= 32 ? 0 : client.low & (-1 << (64 - bits));
@@ -52,9 +56,9 @@ export function clientKey(client: Client, bits: number, seed: number): number {
 }
 
 /**
- * Picks `answers` endpoints of the groups in `k.groups` by `picker` into `k.picked`, and says in
- * `choices` how many there were to choose from. `key` is the client's key for rendezvous, else this
- * packet's chance.
+ * Picks `answers` endpoints of the groups in `k.groups` into `k.picked`, and sets `picked.choices`
+ * to the number of candidates. `endpoints` is the table offset of the endpoint array. `key` is the
+ * client's hash for rendezvous, and otherwise the packet's random number.
  */
 export function choose(
   k: Kernel,
@@ -64,12 +68,14 @@ export function choose(
   key: number,
 ): void {
   const { picked } = k;
-  const all = picker === PICKER_ALL || picker === PICKER_INDEPENDENT;
-  const wanted = all ? ANSWERS_MAX : Math.min(answers, ANSWERS_MAX);
+  const ignoresAnswerCount = picker === PICKER_ALL || picker === PICKER_INDEPENDENT;
+  const wanted = ignoresAnswerCount ? ANSWERS_MAX : Math.min(answers, ANSWERS_MAX);
   picked.count = 0;
+
   const isLarge = isDrawn(k, picker);
   if (isLarge) {
-    // As good as certain: the scope must not depend on who of thousands lives.
+    // Assume many candidates: the ECS scope must not depend on the health of thousands of
+    // endpoints.
     picked.choices = CHOICES_MANY;
     if (picked.groups > 1) pickGroup(k, key);
     if (isDrawn(k, picker)) {
@@ -78,11 +84,13 @@ export function choose(
       return;
     }
   }
-  // Between a change of the group and that of the plan, the last one may have been forced down: then
-  // it answers as it did a moment before.
+
+  // A group is updated before its plan, so its last member may just have been forced down. Then
+  // pick among the members that are down, as a moment before.
   let count = gather(k, 0);
   if (count === 0) count = gather(k, 1);
   if (!isLarge) picked.choices = count;
+
   if (count === 1) take(k, endpoints, k.members[0]!);
   else if (picker === PICKER_RENDEZVOUS) rendezvous(k, wanted, count, endpoints, key);
   else if (picker === PICKER_WRR) {
@@ -92,7 +100,10 @@ export function choose(
   else byShare(k, wanted, count, endpoints, key);
 }
 
-/** As `choose`, for R5. */
+/**
+ * Like `choose`, but all endpoints come from one bundle, a set whose answers are signed in advance
+ * (R5).
+ */
 export function chooseBundled(
   k: Kernel,
   picker: number,
@@ -101,19 +112,20 @@ export function chooseBundled(
   key: number,
 ): void {
   const { picked } = k;
-  const all = picker === PICKER_ALL || picker === PICKER_INDEPENDENT;
-  choose(k, all ? PICKER_RANDOM : picker, 1, endpoints, key);
+  const ignoresAnswerCount = picker === PICKER_ALL || picker === PICKER_INDEPENDENT;
+  choose(k, ignoresAnswerCount ? PICKER_RANDOM : picker, 1, endpoints, key);
   if (picked.count === 0) return;
-  const count = gatherBundle(k, all ? 1 : 0);
+
+  const count = gatherBundle(k, ignoresAnswerCount ? 1 : 0);
   if (count === 0) return;
-  if (all) {
-    // These two have no first endpoint: it has only chosen the bundle.
+  if (ignoresAnswerCount) {
+    // These two pickers have no first endpoint. The pick above has only selected the bundle.
     picked.count = 0;
     if (picker === PICKER_ALL) takeAll(k, count, endpoints);
     else independent(k, count, endpoints, key);
   } else if (answers > 1) {
     if (picker === PICKER_RENDEZVOUS) rendezvous(k, answers - 1, count, endpoints, key);
-    // No further step of wrr: the first endpoints keep their exact shares.
+    // Do not advance wrr again, so that the first endpoints keep their exact shares.
     else byShare(k, answers - 1, count, endpoints, mixHash(key ^ GOLDEN) | 0);
   }
 }
@@ -122,6 +134,7 @@ function takeAll(k: Kernel, count: number, endpoints: number): void {
   for (let i = 0; i < count; i += 1) take(k, endpoints, k.members[i]!);
 }
 
+/** Takes the `answers` members with the lowest cost per weight, best first (R1). */
 function rendezvous(
   k: Kernel,
   answers: number,
@@ -137,6 +150,7 @@ function rendezvous(
     if (cost[i]! * weight[best]! < cost[best]! * weight[i]!) best = i;
   }
   take(k, endpoints, members[best]!);
+
   for (let n = 1; n < answers && n < count; n += 1) {
     weight[best] = 0;
     best = -1;
@@ -149,13 +163,15 @@ function rendezvous(
 }
 
 /**
- * Each for itself with P = weight / greatest weight, so that the heaviest is always in. Of more than
- * an answer holds it begins anywhere, so that none is left out for its place.
+ * Takes each member independently with probability weight / greatest weight, so the heaviest is
+ * always taken. If there are more members than an answer holds, the scan starts at a random one, so
+ * that position gives no advantage.
  */
 function independent(k: Kernel, count: number, endpoints: number, key: number): void {
   const { weight, picked } = k;
   let heaviest = 1;
   for (let i = 0; i < count; i += 1) if (weight[i]! > heaviest) heaviest = weight[i]!;
+
   const first = count <= ANSWERS_MAX ? 0 : (mixHash(key) >>> 8) % count;
   for (let n = 0; n < count && picked.count < ANSWERS_MAX; n += 1) {
     const i = first + n < count ? first + n : first + n - count;
@@ -164,7 +180,10 @@ function independent(k: Kernel, count: number, endpoints: number, key: number): 
   }
 }
 
-/** In proportion to the weights, without replacement; `point` is a position on a line of 2^32. */
+/**
+ * Takes members in proportion to their weights, without replacement. `point`, in [0, 2^32), selects
+ * the first.
+ */
 function byShare(
   k: Kernel,
   answers: number,
@@ -177,13 +196,14 @@ function byShare(
   for (let n = 0; n < answers && n < count; n += 1) {
     let sum = 0;
     for (let i = 0; i < count; i += 1) sum += weight[i]!;
-    // 23 bits of chance and 30 of weight are exact in a double (R3).
-    let at = Math.floor(((next >>> 9) * sum) / 0x800000);
+    // The product of 23 random bits and 30 bits of weight is exact in a double (R3).
+    let remainder = Math.floor(((next >>> 9) * sum) / 0x800000);
     let chosen = 0;
-    while (at >= weight[chosen]!) {
-      at -= weight[chosen]!;
+    while (remainder >= weight[chosen]!) {
+      remainder -= weight[chosen]!;
       chosen += 1;
     }
+
     take(k, endpoints, k.members[chosen]!);
     weight[chosen] = 0;
     next = mixHash(next ^ GOLDEN) | 0;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Numbers of the protocol that the kernel branches on, as constants that the compiler folds; their
- * names and sources are in src/dns/protocol/iana.ts. Twin: native/src/codes.hh.
+ * The DNS protocol numbers that the kernel uses, as plain constants that the compiler can fold.
+ * Their names and sources are in src/dns/protocol/iana.ts. Twin: native/src/codes.hh.
  */
 
 export const RCODE_NOERROR = 0;
@@ -16,7 +16,7 @@ export const RCODE_BADCOOKIE = 7;
 
 export const CLASS_IN = 1;
 export const CLASS_CHAOS = 3;
-/** QCLASS `*`: we have one class, so it is that; but not "authoritative" (RFC 1035 §6.2). */
+/** QCLASS `*` is answered like IN, our only class, but without the AA flag (RFC 1035 §6.2). */
 export const CLASS_ANY = 255;
 
 export const TYPE_A = 1;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes the end of a chain: static or steered data, a negative answer or a referral, with their
- * proofs. An answer that does not fit is truncated.
+ * Writes the result of the last lookup of an alias chain: static or steered data, a negative answer
+ * or a referral, with the DNSSEC proofs. An answer that does not fit is truncated. An RRset is
+ * "tailored" if it may depend on the client: it is steered, or it has address hints (hints.ts).
  *
  * RFC 1034 §4.3.2, step 3. Twin: part of native/src/kernel/answer.cc.
  */
@@ -64,7 +65,10 @@ import {
 } from "./variants.ts";
 import { clear, lowerTtls } from "./writer.ts";
 
-/** The end of the chain: data, NODATA, NXDOMAIN or a referral. */
+/**
+ * Writes data, NODATA, NXDOMAIN or a referral. `result` comes from `lookup`, and `depth` is the
+ * number of aliases followed.
+ */
 export function conclude(
   k: Kernel,
   slab: TableViews,
@@ -74,34 +78,44 @@ export function conclude(
 ): void {
   const { out, found, counters: c } = k;
   if (found.synthesized !== 0) c[COUNTER_SYNTHESIZED] = c[COUNTER_SYNTHESIZED]! + 1;
+
   if (result === HIT) {
     concludeHit(k, slab, slot, depth);
     return;
   }
+
   if (result === REFERRAL) {
     c[COUNTER_REFERRAL] = c[COUNTER_REFERRAL]! + 1;
-    // Before the first record of the additional section.
+    // The proofs must be written before the first record of the additional section.
     if (proveExpansions(k) && !authorityReferral(k)) truncate(k);
     return;
   }
+
   if (result === NXDOMAIN) out.rcode = RCODE_NXDOMAIN;
   if (result === NODATA && findReflect(k)) concludeReflected(k, slab, slot, depth);
-  else negative(k, result);
+  else concludeNegative(k, result);
 }
 
-/** The addresses of the query, or NODATA if they are of the other family. */
+/**
+ * Answers with the addresses of the query itself (reflect.ts), or NODATA if they are of the other
+ * family.
+ */
 function concludeReflected(k: Kernel, slab: TableViews, slot: number, depth: number): void {
   const { out } = k;
   const from = out.at;
-  // As in concludeHit: a tailored end of a chain is left to a query of its own.
-  const isLeft = depth > 0 && k.question.ecsFamily !== 0;
-  if (!isLeft && !answerReflected(k, slab, slot)) truncate(k);
+  // As in concludeHit: with a client subnet, the resolver must query a tailored target separately.
+  const isOmitted = depth > 0 && k.question.ecsFamily !== 0;
+  if (!isOmitted && !answerReflected(k, slab, slot)) truncate(k);
   // The next query may come in the other family, so a denial lasts no longer than an answer.
-  if (!isLeft && out.truncated === 0 && out.at === from) negativeCapped(k, readReflectTtlSecs(k));
+  if (!isOmitted && out.truncated === 0 && out.at === from)
+    negativeCapped(k, readReflectTtlSecs(k));
   else countHit(k);
 }
 
-/** What was asked for, unless it is a DNAME that led here: an RRset stands once (RFC 2181 §5). */
+/**
+ * Writes the RRset that was found. A DNAME that the chain has already written is not repeated (RFC
+ * 2181 §5).
+ */
 function concludeHit(k: Kernel, slab: TableViews, slot: number, depth: number): void {
   const { out, found, question: q } = k;
   // ANY: a synthesized record cannot be signed, so a signed RRset is returned (RFC 8482 §4.1).
@@ -109,8 +123,8 @@ function concludeHit(k: Kernel, slab: TableViews, slot: number, depth: number): 
   if (found.rrset === 0) {
     if (!answerAny(k)) truncate(k);
   } else if (isTailored(k, found.rrset) && depth > 0 && q.ecsFamily !== 0) {
-    // One scope cannot hold for a chain, so a tailored end is left to a query of its own
-    // (RFC 7871 §7.2.1).
+    // Write nothing. One ECS scope cannot hold for a whole chain, so the resolver must query a
+    // tailored target separately (RFC 7871 §7.2.1).
   } else if (isSteered(k, found.rrset) && concludeSteered(k, slab, slot)) {
     return;
   } else if (isTailored(k, found.rrset)) {
@@ -123,10 +137,11 @@ function concludeHit(k: Kernel, slab: TableViews, slot: number, depth: number): 
       if (proveExpansions(k)) additionalOf(k, from);
     }
   }
+
   countHit(k);
 }
 
-/** An RRset whose hints are filled in; false if the answer is SERVFAIL. */
+/** Writes an SVCB or HTTPS RRset with its hints. Returns false if the answer is SERVFAIL. */
 function concludeHinted(k: Kernel, slab: TableViews, slot: number): boolean {
   const from = k.out.at;
   if (answerHinted(k, slab, slot)) return concludeTailored(k, from, SERVICE_TARGET_AT);
@@ -135,8 +150,9 @@ function concludeHinted(k: Kernel, slab: TableViews, slot: number): boolean {
 }
 
 /**
- * ANY and RRSIG take any RRset that has signatures, so they pass over steered types that have nothing
- * for this client. False if that has led to a static RRset, which is then the one found.
+ * Picks endpoints for a steered RRset and writes the answer. Queries for ANY and RRSIG accept any
+ * signed RRset, so they skip steered types that have no endpoint for this client. Returns false if
+ * that leads to an RRset that is not steered, which is then in `found.rrset`.
  */
 function concludeSteered(k: Kernel, slab: TableViews, slot: number): boolean {
   const { found, table, question: q } = k;
@@ -145,6 +161,7 @@ function concludeSteered(k: Kernel, slab: TableViews, slot: number): boolean {
     const outcome = steer(k, slab, slot, type);
     if (outcome === PICK_OK && concludePicked(k, type)) countHit(k);
     if (outcome !== PICK_NONE) return true;
+
     const takesAny = q.type === TYPE_RRSIG || (q.type === TYPE_ANY && q.dnssecOk !== 0);
     const next = takesAny ? findSigned(table, found.node, found.rrset) : 0;
     if (next === 0) {
@@ -156,7 +173,7 @@ function concludeSteered(k: Kernel, slab: TableViews, slot: number): boolean {
   return false;
 }
 
-/** The records of the picked endpoints; false if the answer is SERVFAIL. */
+/** Writes the records of the picked endpoints. Returns false if the answer is SERVFAIL. */
 function concludePicked(k: Kernel, type: number): boolean {
   const from = k.out.at;
   let targetAt = NO_TARGET;
@@ -168,11 +185,15 @@ function concludePicked(k: Kernel, type: number): boolean {
   return true;
 }
 
-/** All that follows the RRset written from message offset `from` on; false if the answer is SERVFAIL. */
+/**
+ * Adds signatures, proofs and additional addresses for the RRset written at message offset `from`.
+ * Returns false if the answer is SERVFAIL.
+ */
 function concludeTailored(k: Kernel, from: number, targetAt: number): boolean {
   const to = k.out.at;
   const outcome = signTailored(k, from);
   if (outcome !== VARIANT_WRITTEN) return outcome === VARIANT_FULL;
+
   if (targetAt === NO_TARGET || k.question.type === TYPE_RRSIG) return true;
   if (proveExpansions(k)) additionalIn(k, from, to, targetAt);
   return true;
@@ -198,7 +219,7 @@ function failUnsigned(k: Kernel): void {
   fail(k);
 }
 
-/** SERVFAIL, and nothing but the question. */
+/** Makes the answer SERVFAIL and removes all its records. */
 function fail(k: Kernel): void {
   clear(k.out, k.question.end);
   k.out.aa = 0;
@@ -207,18 +228,33 @@ function fail(k: Kernel): void {
   k.picked.scope = 0;
 }
 
-/** Picks for the steered RRset found. A denial has scope 0, unless it depends on the client (pick.ts D8). */
+/**
+ * Picks endpoints for the steered RRset that was found, and returns a PICK_ outcome. A denial has
+ * ECS scope 0, unless it depends on the client (pick.ts D8).
+ */
 export function steer(k: Kernel, slab: TableViews, slot: number, type: number): number {
   const c = k.counters;
   c[COUNTER_STEERED] = c[COUNTER_STEERED]! + 1;
+
   const family = slab.u8[slot + PACKET_SLOT_FAMILY]!;
   const random = slab.i32[(slot + PACKET_SLOT_RANDOM) >> 2]!;
-  const local = dataOf(k, k.found.rrset);
-  const outcome = pick(k, local, type, slab.u8, slot + PACKET_SLOT_CLIENT, family, random, false);
+  const localPolicy = dataOf(k, k.found.rrset);
+  const outcome = pick(
+    k,
+    localPolicy,
+    type,
+    slab.u8,
+    slot + PACKET_SLOT_CLIENT,
+    family,
+    random,
+    false,
+  );
   if (k.mark !== null) k.mark(STAGE_PICKED);
+
   if (k.picked.allDown !== 0) {
     c[COUNTER_STEERED_ALL_DOWN] = c[COUNTER_STEERED_ALL_DOWN]! + 1;
   }
+
   if (outcome === PICK_OK) {
     countPop(k);
     return outcome;
@@ -228,11 +264,11 @@ export function steer(k: Kernel, slab: TableViews, slot: number, type: number): 
   return outcome;
 }
 
-function negative(k: Kernel, result: number): void {
+function concludeNegative(k: Kernel, result: number): void {
   const c = k.counters;
   const counter = result === NXDOMAIN ? COUNTER_NXDOMAIN : COUNTER_NODATA;
   c[counter] = c[counter]! + 1;
-  if (!authoritySoa(k) || !proved(k, result)) truncate(k);
+  if (!authoritySoa(k) || !proveIfWanted(k, result)) truncate(k);
 }
 
 /**
@@ -250,24 +286,28 @@ export function negativeSteered(k: Kernel): void {
       return;
     }
   }
+
   negativeCapped(k, ttl);
 }
 
+/** Writes NODATA with a TTL of at most `ttlSecsMax`. */
 function negativeCapped(k: Kernel, ttlSecsMax: number): void {
   const { out, counters: c } = k;
   c[COUNTER_NODATA] = c[COUNTER_NODATA]! + 1;
   const from = out.at;
   const fitted = authoritySoa(k);
   lowerTtls(out, from, ttlSecsMax);
-  if (!fitted || !proved(k, NODATA)) truncate(k);
+  if (!fitted || !proveIfWanted(k, NODATA)) truncate(k);
 }
 
-/** The proof of a negative answer, if the client wants one; false if it does not fit. */
-function proved(k: Kernel, result: number): boolean {
+/**
+ * Writes the proof of a negative answer, if the client set DO. Returns false if it does not fit.
+ */
+function proveIfWanted(k: Kernel, result: number): boolean {
   return k.question.dnssecOk === 0 || proveNegative(k, result);
 }
 
-/** The depth at which the DNAME of the node found was followed before; −1 for the first time. */
+/** Returns the depth at which the chain has already followed the DNAME of `found.node`, or −1. */
 export function passedAt(k: Kernel, depth: number): number {
   for (let i = 0; i < depth; i += 1) if (k.visitedNodes[i] === k.found.node) return i;
   return -1;
@@ -289,7 +329,7 @@ function proveOrTruncate(k: Kernel): boolean {
   return false;
 }
 
-/** TC, and nothing but the question: the client retries over TCP (RFC 2181 §9). */
+/** Sets TC and removes all records, so that the client retries over TCP (RFC 2181 §9). */
 export function truncate(k: Kernel): void {
   clear(k.out, k.question.end);
   k.out.truncated = 1;

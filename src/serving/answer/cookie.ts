@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Server cookies: proof that a client has received an answer at this address before.
+ * Checks and creates DNS server cookies. A valid cookie proves that the client has received an
+ * answer at its address before.
  *
  *   server cookie := version 1 | reserved 3 | time 4 | SipHash-2-4 of
  *                    client cookie 8 | the 8 octets before | client address 4 or 16
@@ -53,34 +54,36 @@ const HASH_AT = 16;
 const VERSION = 1;
 
 /**
- * Looks at the cookie of the request in the slot and prepares that of the answer in `k.opt`. True if
- * its server cookie is ours, which the slot's flags say too.
+ * Checks the cookie of the request and prepares the cookie of the answer in `k.opt`. If the server
+ * cookie is valid, it flags the slot and returns true.
  */
 export function checkCookie(k: Kernel, slab: TableViews, slot: number): boolean {
   const { question: q, opt, counters: c } = k;
   const now = slab.i32[(slot + PACKET_SLOT_UNIX_SECS) >> 2]!;
-  const size = loadAddress(k, slab, slot);
+  const hashedSize = loadAddress(k, slab, slot);
   for (let i = 0; i < CLIENT_COOKIE_SIZE; i += 1) opt.cookieOut[i] = q.cookie[i]!;
   opt.cookie = 1;
-  const secret = q.cookieSize === COOKIE_SIZE ? secretOf(k, now, size) : -1;
+
+  const secret = q.cookieSize === COOKIE_SIZE ? findCookieSecret(k, now, hashedSize) : -1;
   if (secret < 0) {
     const counter =
       q.cookieSize === CLIENT_COOKIE_SIZE ? COUNTER_COOKIE_NONE : COUNTER_COOKIE_INVALID;
     c[counter] = c[counter]! + 1;
-    makeCookie(k, now, size);
+    makeCookie(k, now, hashedSize);
     return false;
   }
+
   c[COUNTER_COOKIE_VALID] = c[COUNTER_COOKIE_VALID]! + 1;
   slab.u8[slot + PACKET_SLOT_FLAGS] = SLOT_FLAG_VALID_COOKIE;
   if (secret === 0 && ageOf(q.cookie, now) <= COOKIE_RENEW_SECS) {
     for (let i = CLIENT_COOKIE_SIZE; i < COOKIE_SIZE; i += 1) opt.cookieOut[i] = q.cookie[i]!;
   } else {
-    makeCookie(k, now, size);
+    makeCookie(k, now, hashedSize);
   }
   return true;
 }
 
-/** Puts the client's address behind what is hashed; gives the octets of all. */
+/** Appends the client's address to the hash input. Returns the size of the whole input. */
 function loadAddress(k: Kernel, slab: TableViews, slot: number): number {
   const octets = slab.u8[slot + PACKET_SLOT_FAMILY] === 4 ? 4 : 16;
   const from = slot + PACKET_SLOT_CLIENT;
@@ -88,16 +91,20 @@ function loadAddress(k: Kernel, slab: TableViews, slot: number): number {
   return HASH_AT + octets;
 }
 
-/** Which secret made the cookie of the request; -1 if none did, or too long ago. */
-function secretOf(k: Kernel, now: number, size: number): number {
+/**
+ * Returns the index of the secret that made the request's cookie, or -1 if the cookie is invalid or
+ * expired.
+ */
+function findCookieSecret(k: Kernel, now: number, size: number): number {
   const { question: q, opt, settings } = k;
   const age = ageOf(q.cookie, now);
   if (q.cookie[VERSION_AT] !== VERSION) return -1;
   if (age > COOKIE_AGE_MAX_SECS || age < -COOKIE_AHEAD_MAX_SECS) return -1;
-  // The reserved octets are hashed as they came (RFC 9018 §4.4).
+
+  // The reserved octets are hashed as received (RFC 9018 §4.4).
   for (let i = 0; i < HASH_AT; i += 1) opt.hashed[i] = q.cookie[i]!;
-  const low = wordOf(q.cookie, HASH_AT);
-  const high = wordOf(q.cookie, HASH_AT + 4);
+  const low = readLittleEndian32(q.cookie, HASH_AT);
+  const high = readLittleEndian32(q.cookie, HASH_AT + 4);
   for (let i = 0; i < settings.u8[SETTINGS_COOKIE_SECRET_COUNT]!; i += 1) {
     sipHash(k, i, size);
     if (((opt.sip[0]! ^ low) | (opt.sip[1]! ^ high)) === 0) return i;
@@ -105,12 +112,12 @@ function secretOf(k: Kernel, now: number, size: number): number {
   return -1;
 }
 
-/** Seconds since a cookie was made: differences are what counts (RFC 1982). */
+/** Seconds since the cookie was made, in serial number arithmetic (RFC 1982). */
 function ageOf(cookie: Uint8Array, now: number): number {
   return (now - get32(cookie, TIME_AT)) | 0;
 }
 
-function wordOf(octets: Uint8Array, at: number): number {
+function readLittleEndian32(octets: Uint8Array, at: number): number {
   return octets[at]! | (octets[at + 1]! << 8) | (octets[at + 2]! << 16) | (octets[at + 3]! << 24);
 }
 
@@ -120,6 +127,7 @@ function makeCookie(k: Kernel, now: number, size: number): void {
   hashed[VERSION_AT] = VERSION;
   for (let i = VERSION_AT + 1; i < TIME_AT; i += 1) hashed[i] = 0;
   for (let i = 0; i < 4; i += 1) hashed[TIME_AT + i] = now >>> (24 - 8 * i);
+
   sipHash(k, 0, size);
   for (let i = VERSION_AT; i < HASH_AT; i += 1) cookieOut[i] = hashed[i]!;
   for (let i = 0; i < 4; i += 1) {
@@ -129,10 +137,11 @@ function makeCookie(k: Kernel, now: number, size: number): void {
 }
 
 /**
- * SipHash-2-4 of hashed[0, size) with a secret into sip[0] and sip[1]: 20 or 32 octets.
+ * Computes SipHash-2-4 of `hashed[0, size)` into `sip[0]` and `sip[1]`. `size` is 20 or 32, and
+ * `secret` is the index of the key.
  *
- * Words of 64 bits are two of 32, in variables, so that nothing is allocated. The turns of the loop
- * are the whole words, the last one with the length, and the end.
+ * Each 64-bit word is held in two 32-bit variables, so that nothing is allocated. The loop runs
+ * once for each whole word, once for the last word with the length, and once for the finalization.
  */
 function sipHash(k: Kernel, secret: number, size: number): void {
   const { hashedWords: words, sip } = k.opt;
@@ -146,12 +155,13 @@ function sipHash(k: Kernel, secret: number, size: number): void {
   let cHigh = key[at + 1]! ^ 0x6c796765;
   let d = key[at + 2]! ^ 0x79746573;
   let dHigh = key[at + 3]! ^ 0x74656462;
-  const whole = size >> 3;
-  for (let i = 0; i <= whole + 1; i += 1) {
-    const isEnd = i > whole;
-    const low = isEnd || (i === whole && (size & 4) === 0) ? 0 : words[2 * i]!;
+
+  const wholeWords = size >> 3;
+  for (let i = 0; i <= wholeWords + 1; i += 1) {
+    const isEnd = i > wholeWords;
+    const low = isEnd || (i === wholeWords && (size & 4) === 0) ? 0 : words[2 * i]!;
     let high = isEnd ? 0 : size << 24;
-    if (i < whole) high = words[2 * i + 1]!;
+    if (i < wholeWords) high = words[2 * i + 1]!;
     if (isEnd) c ^= 0xff;
     d ^= low;
     dHigh ^= high;
@@ -159,35 +169,36 @@ function sipHash(k: Kernel, secret: number, size: number): void {
       // a += b; b = rotate(b, 13) ^ a; a = rotate(a, 32)
       let sum = (a + b) | 0;
       aHigh = (aHigh + bHigh + (sum >>> 0 < b >>> 0 ? 1 : 0)) | 0;
-      let turned = (b << 13) | (bHigh >>> 19);
+      let rotated = (b << 13) | (bHigh >>> 19);
       bHigh = ((bHigh << 13) | (b >>> 19)) ^ aHigh;
-      b = turned ^ sum;
+      b = rotated ^ sum;
       a = aHigh;
       aHigh = sum;
       // c += d; d = rotate(d, 16) ^ c
       c = (c + d) | 0;
       cHigh = (cHigh + dHigh + (c >>> 0 < d >>> 0 ? 1 : 0)) | 0;
-      turned = (d << 16) | (dHigh >>> 16);
+      rotated = (d << 16) | (dHigh >>> 16);
       dHigh = ((dHigh << 16) | (d >>> 16)) ^ cHigh;
-      d = turned ^ c;
+      d = rotated ^ c;
       // a += d; d = rotate(d, 21) ^ a
       a = (a + d) | 0;
       aHigh = (aHigh + dHigh + (a >>> 0 < d >>> 0 ? 1 : 0)) | 0;
-      turned = (d << 21) | (dHigh >>> 11);
+      rotated = (d << 21) | (dHigh >>> 11);
       dHigh = ((dHigh << 21) | (d >>> 11)) ^ aHigh;
-      d = turned ^ a;
+      d = rotated ^ a;
       // c += b; b = rotate(b, 17) ^ c; c = rotate(c, 32)
       sum = (c + b) | 0;
       cHigh = (cHigh + bHigh + (sum >>> 0 < b >>> 0 ? 1 : 0)) | 0;
-      turned = (b << 17) | (bHigh >>> 15);
+      rotated = (b << 17) | (bHigh >>> 15);
       bHigh = ((bHigh << 17) | (b >>> 15)) ^ cHigh;
-      b = turned ^ sum;
+      b = rotated ^ sum;
       c = cHigh;
       cHigh = sum;
     }
     a ^= low;
     aHigh ^= high;
   }
+
   sip[0] = a ^ b ^ c ^ d;
   sip[1] = aHigh ^ bHigh ^ cHigh ^ dHigh;
 }

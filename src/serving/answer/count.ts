@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The counters that every request changes (answer.ts E1).
+ * Updates the statistics of a request: transport, type, zone, RCODE and sizes. Every request is
+ * counted with exactly one outcome (answer.ts E1).
  *
  * Twin: part of native/src/kernel/answer.cc.
  */
@@ -51,13 +52,13 @@ export function countRequest({ counters: c }: Kernel, transport: number, size: n
   c[COUNTER_OCTETS_IN] = c[COUNTER_OCTETS_IN]! + size;
 }
 
-/** After `parse`, which leaves type 0 if the request is no query or has no question. */
+/** Counts the query type. `parse` leaves type 0 if the request is no query or has no question. */
 export function countType({ question: { type }, counters: c }: Kernel): void {
   const counter = TYPE_WORDS[type < TYPE_WORDS.length ? type : 0]!;
   c[counter] = c[counter]! + 1;
 }
 
-/** A request of `size` octets that is dropped or takes the slow path. */
+/** Counts a request of `size` octets that is dropped or takes the slow path. */
 export function countUnanswered({ counters: c }: Kernel, verdict: number, size: number): void {
   const dropped = size < HEADER_SIZE ? COUNTER_DROPPED_SHORT : COUNTER_DROPPED_RESPONSE;
   const counter = verdict === VERDICT_SLOW ? COUNTER_SLOW : dropped;
@@ -66,10 +67,11 @@ export function countUnanswered({ counters: c }: Kernel, verdict: number, size: 
 
 export function countAnswer(k: Kernel, verdict: number, sizeOut: number): void {
   const { out, question: q, counters: c } = k;
-  let rcode = RCODE_COUNTERS[out.rcode]!;
-  if (verdict === VERDICT_BADVERS) rcode = COUNTER_BADVERS;
-  if (verdict === VERDICT_BADCOOKIE) rcode = COUNTER_BADCOOKIE;
-  c[rcode] = c[rcode]! + 1;
+  let rcodeCounter = RCODE_COUNTERS[out.rcode]!;
+  if (verdict === VERDICT_BADVERS) rcodeCounter = COUNTER_BADVERS;
+  if (verdict === VERDICT_BADCOOKIE) rcodeCounter = COUNTER_BADCOOKIE;
+  c[rcodeCounter] = c[rcodeCounter]! + 1;
+
   c[COUNTER_OCTETS_OUT] = c[COUNTER_OCTETS_OUT]! + sizeOut;
   if (q.edns !== 0) c[COUNTER_EDNS] = c[COUNTER_EDNS]! + 1;
   if (q.ecsFamily !== 0) {
@@ -81,8 +83,8 @@ export function countAnswer(k: Kernel, verdict: number, sizeOut: number): void {
 
 /** Counts the answer for the zone of the question. */
 export function countZone({ table, found, counters: c }: Kernel): void {
-  const at = COUNTER_BLOCK_WORDS + table.u16[(found.zone + SEGMENT_SIZE + ZONE_TALLY) >> 1]!;
-  if (at < c.length) c[at] = c[at]! + 1;
+  const counter = COUNTER_BLOCK_WORDS + table.u16[(found.zone + SEGMENT_SIZE + ZONE_TALLY) >> 1]!;
+  if (counter < c.length) c[counter] = c[counter]! + 1;
 }
 
 export function countHit(k: Kernel): void {

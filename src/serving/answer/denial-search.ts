@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the denial record that covers a name: first among the first keys of a zone's denial
- * segments, then inside one segment.
+ * Finds the NSEC or NSEC3 record that matches or covers a name. A zone's records are sorted by key
+ * and split into denial segments. The search first selects a segment by its first key, and then an
+ * entry in it.
  *
  * Why each entry has a prefix of its key: in a large zone these entries are not in the processor's
  * cache, and reading the whole key would add one more memory access to each step.
@@ -35,35 +36,42 @@ import type { Kernel } from "./scratch.ts";
 const ENTRIES = SEGMENT_SIZE + DENIAL_SIZE;
 
 /**
- * Finds the last entry whose key is not behind `key`; before the first it is the very last, since the
- * chain is a ring. Fills `proof.segment`, `proof.entry` and `proof.exact`.
+ * Finds the last entry whose key is at most `key`. If there is none, it takes the last entry of the
+ * zone, because the chain is a ring. Fills `proof.segment`, `proof.entry` and `proof.exact`.
  */
 export function search(k: Kernel, key: Uint8Array, size: number): void {
   const { proof: p, table } = k;
   const prefix = keyPrefix(key, 0, size);
-  const behind = searchSegments(k, prefix, key, size);
-  const before = behind === 0;
+  const segmentsUpToKey = searchSegments(k, prefix, key, size);
+  const wrapsAround = segmentsUpToKey === 0;
   const zone = p.found.zone + SEGMENT_SIZE;
-  const list = (p.found.zone + table.u32[(zone + ZONE_DENIALS) >> 2]!) >> 2;
+  const segmentList = (p.found.zone + table.u32[(zone + ZONE_DENIALS) >> 2]!) >> 2;
   p.segment =
-    table.u32[list + (before ? table.u32[(zone + ZONE_DENIAL_COUNT) >> 2]! : behind) - 1]!;
+    table.u32[
+      segmentList +
+        (wrapsAround ? table.u32[(zone + ZONE_DENIAL_COUNT) >> 2]! : segmentsUpToKey) -
+        1
+    ]!;
+
   const entries = table.u32[(p.segment + SEGMENT_SIZE + DENIAL_ENTRY_COUNT) >> 2]!;
-  let low = before ? entries : 1;
+  let low = wrapsAround ? entries : 1;
   let high = entries;
   for (let step = 0; step < DENIAL_SEARCH_STEPS_MAX && low < high; step += 1) {
     const middle = (low + high) >>> 1;
     if (compareEntry(k, middle, prefix, key, size) <= 0) low = middle + 1;
     else high = middle;
   }
+
   p.entry = entryAt(p.segment, low - 1);
   p.exact = compareEntry(k, low - 1, prefix, key, size) === 0 ? 1 : 0;
 }
 
-/** How many segments begin with a key that is not behind the sought one. */
+/** Returns the number of segments whose first key is at most `key`. */
 function searchSegments(k: Kernel, prefix: number, key: Uint8Array, size: number): number {
   const { proof: p, table } = k;
   const zone = p.found.zone + SEGMENT_SIZE;
-  const list = (p.found.zone + table.u32[(zone + ZONE_DENIALS) >> 2]!) >> 2;
+  const segmentList = (p.found.zone + table.u32[(zone + ZONE_DENIALS) >> 2]!) >> 2;
+
   let low = 0;
   let high = table.u32[(zone + ZONE_DENIAL_COUNT) >> 2]!;
   // No prefix before `low` is greater than `from`, none from `high` on is less than `to`.
@@ -75,28 +83,30 @@ function searchSegments(k: Kernel, prefix: number, key: Uint8Array, size: number
       const guess = low + Math.floor(((prefix - from) / (to - from)) * (high - low));
       middle = guess < high ? guess : high - 1;
     }
-    p.segment = table.u32[list + middle]!;
-    const found = table.u32[(entryAt(p.segment, 0) + DENIAL_ENTRY_PREFIX) >> 2]!;
+
+    p.segment = table.u32[segmentList + middle]!;
+    const firstPrefix = table.u32[(entryAt(p.segment, 0) + DENIAL_ENTRY_PREFIX) >> 2]!;
     if (compareEntry(k, 0, prefix, key, size) <= 0) {
       low = middle + 1;
-      from = found;
+      from = firstPrefix;
     } else {
       high = middle;
-      to = found;
+      to = firstPrefix;
     }
   }
   return low;
 }
 
-/** Compares the key of entry `i` of the segment with `key`: as a rule by their prefixes. */
+/** Compares the key of entry `i` of `proof.segment` with `key`. Usually their prefixes decide. */
 function compareEntry(k: Kernel, i: number, prefix: number, key: Uint8Array, size: number): number {
   const { table } = k;
   const { segment } = k.proof;
-  const at = entryAt(segment, i);
-  const found = table.u32[(at + DENIAL_ENTRY_PREFIX) >> 2]!;
-  if (found !== prefix) return found < prefix ? -1 : 1;
-  const keyAt = segment + table.u32[(at + DENIAL_ENTRY_KEY) >> 2]!;
-  const keySize = table.u16[(at + DENIAL_ENTRY_KEY_SIZE) >> 1]!;
+  const entry = entryAt(segment, i);
+  const entryPrefix = table.u32[(entry + DENIAL_ENTRY_PREFIX) >> 2]!;
+  if (entryPrefix !== prefix) return entryPrefix < prefix ? -1 : 1;
+
+  const keyAt = segment + table.u32[(entry + DENIAL_ENTRY_KEY) >> 2]!;
+  const keySize = table.u16[(entry + DENIAL_ENTRY_KEY_SIZE) >> 1]!;
   return compareOctets(table.u8, keyAt, keySize, key, 0, size);
 }
 

@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Proofs of absence for clients that set DO: selects the NSEC or NSEC3 records and finds them.
+ * Writes the DNSSEC proofs of non-existence for clients that set DO: it selects the NSEC or NSEC3
+ * records that an answer needs, and copies them into the authority section.
  *
  * The lookup has already found the closest encloser, so it need not be searched for again. An NSEC3
  * answer takes three hashes, unless opt-out has left names without a record (RFC 5155 §7.2.1).
  *
  * Invariants
- *   DE1  Missing records are left out: answers from a broken zone contain what exists.
+ *   DE1  Missing records are left out: answers from a broken zone contain only the records that
+ *        exist.
  *   DE2  No record is written twice into one answer.
  *   DE3  The TTL of a proof is at most that of the negative SOA (RFC 9077 §3).
- *   DE4  The chain lists every type that a steered name is configured for. If it has nothing of one
- *        for this client, a second version of its record, without that type, stands for the first
- *        everywhere in the answer: validators refuse an answer that has both.
+ *   DE4  The chain lists every type that a steered name is configured for. If the name has no
+ *        record of such a type for this client, a second version of its NSEC or NSEC3, without that
+ *        type, replaces the first everywhere in the answer. Validators refuse an answer that has
+ *        both.
  *
  * RFC 4035 §3.1.3, RFC 5155 §7.2. Twin: native/src/kernel/denial.cc.
  */
@@ -72,12 +75,14 @@ import {
 
 const STAR = 0x2a;
 
-/** A step of a proof: the record stands in the answer, is not in the zone, does not fit. */
+/**
+ * Outcomes of a step of a proof: the record is in the answer, is not in the zone, or does not fit.
+ */
 const WRITTEN = 1;
 const MISSING = 0;
 const FULL = -1;
 
-/** Keeps in mind that an expansion of a wildcard was answered, which wants a proof of its own. */
+/** Remembers that the answer has a wildcard expansion, which `proveWildcards` proves later. */
 export function noteWildcard(k: Kernel): void {
   const { proof: p, found } = k;
   if (p.wildcards === p.wildcardPos.length) return;
@@ -87,81 +92,97 @@ export function noteWildcard(k: Kernel): void {
   p.wildcards += 1;
 }
 
-/** That nothing closer than the wildcard exists, for each expansion (RFC 4035 §3.1.3.3). */
+/**
+ * Proves for each wildcard expansion that no closer name exists (RFC 4035 §3.1.3.3). Returns false
+ * if a proof does not fit.
+ */
 export function proveWildcards(k: Kernel): boolean {
   const { proof: p, target } = k;
   const count = p.wildcards;
   p.wildcards = 0;
   for (let i = 0; i < count; i += 1) {
-    if (!enter(k, p.wildcardZone[i]!)) continue;
+    if (!beginProof(k, p.wildcardZone[i]!)) continue;
     loadName(k.out, p.wildcardPos[i]!, target);
     const label = p.wildcardLabel[i]! - 1;
     if (label < 0) continue;
-    if (cover(k, target, label, 0) === FULL) return false;
+    if (writeCovering(k, target, label, 0) === FULL) return false;
   }
   return true;
 }
 
-/** What proves the NODATA or NXDOMAIN that was found; false if it does not fit. */
+/** Proves the NODATA or NXDOMAIN that was found. Returns false if the proof does not fit. */
 export function proveNegative(k: Kernel, result: number): boolean {
   const { found, name, proof: p } = k;
-  if (!enter(k, found.zone)) return true;
+  if (!beginProof(k, found.zone)) return true;
+
   if (p.hashed !== 0) {
     if (result !== NXDOMAIN && found.synthesized === 0) return proveNodataHashed(k);
     const closest = proveClosest(k, found.label);
     if (closest === FULL) return false;
     if (closest === MISSING) return true;
-    // Of a wildcard without data its own NSEC3, if opt-out has not left it out.
-    return cover(k, name, p.closest, 1) !== FULL;
+    // Add the NSEC3 that covers the wildcard, or, for NODATA from a wildcard, the one that matches
+    // it, unless opt-out has left that out.
+    return writeCovering(k, name, p.closest, 1) !== FULL;
   }
+
   if (result === NXDOMAIN) {
-    return cover(k, name, 0, 0) !== FULL && cover(k, name, found.label, 1) !== FULL;
+    return writeCovering(k, name, 0, 0) !== FULL && writeCovering(k, name, found.label, 1) !== FULL;
   }
+
   const pos = found.synthesized === 0 ? name.labelPos[0]! : -1;
-  const at = writeNsec(k, name, found.node, found.shard, pos);
-  if (at === FULL) return false;
-  // An empty non-terminal has none: what covers it does (RFC 4035 §3.1.3.1).
-  if (found.synthesized === 0) return at === WRITTEN || cover(k, name, 0, 0) !== FULL;
-  if (at === MISSING && cover(k, name, found.label, 1) === FULL) return false;
-  return cover(k, name, 0, 0) !== FULL;
+  const outcome = writeNsec(k, name, found.node, found.shard, pos);
+  if (outcome === FULL) return false;
+  // An empty non-terminal has no NSEC, so the covering NSEC is its proof (RFC 4035 §3.1.3.1).
+  if (found.synthesized === 0) return outcome === WRITTEN || writeCovering(k, name, 0, 0) !== FULL;
+  if (outcome === MISSING && writeCovering(k, name, found.label, 1) === FULL) return false;
+  return writeCovering(k, name, 0, 0) !== FULL;
 }
 
-/** That a delegation has no DS (RFC 4035 §3.1.4, RFC 5155 §7.2.7). */
+/**
+ * Proves that a delegation has no DS (RFC 4035 §3.1.4, RFC 5155 §7.2.7). Returns false if the proof
+ * does not fit.
+ */
 export function proveInsecure(k: Kernel): boolean {
   const { found, name } = k;
-  if (!enter(k, found.zone)) return true;
+  if (!beginProof(k, found.zone)) return true;
   if (k.proof.hashed !== 0) {
-    const at = match(k, name, found.label);
-    return at === MISSING ? proveClosest(k, found.label + 1) !== FULL : at !== FULL;
+    const outcome = writeMatching(k, name, found.label);
+    return outcome === MISSING ? proveClosest(k, found.label + 1) !== FULL : outcome !== FULL;
   }
   return writeNsec(k, name, found.node, found.shard, name.labelPos[found.label]!) !== FULL;
 }
 
-/** RFC 5155 §7.2.3, §7.2.4: the record of the name, or that it lies in an opt-out span. */
+/**
+ * Proves NODATA with the NSEC3 of the name, or by showing that it is in an opt-out span (RFC 5155
+ * §7.2.3, §7.2.4).
+ */
 function proveNodataHashed(k: Kernel): boolean {
-  const at = match(k, k.name, 0);
-  return at === MISSING ? proveClosest(k, 1) !== FULL : at !== FULL;
+  const outcome = writeMatching(k, k.name, 0);
+  return outcome === MISSING ? proveClosest(k, 1) !== FULL : outcome !== FULL;
 }
 
 /**
- * The closest encloser proof (RFC 5155 §7.2.1): the first name from label `from` upwards that has an
- * NSEC3, and what covers the next closer name. `proof.closest` is that label.
+ * Writes the closest encloser proof (RFC 5155 §7.2.1): the first NSEC3 that matches a suffix from
+ * label `from` upwards, and the NSEC3 that covers the next closer name. Sets `proof.closest` to the
+ * label of the match.
  */
 function proveClosest(k: Kernel, from: number): number {
   const { name, proof: p } = k;
   const apex = name.labelCount - p.found.apexLabels;
   for (let label = from; label <= apex; label += 1) {
-    const at = match(k, name, label);
-    if (at === MISSING) continue;
-    if (at === FULL) return FULL;
+    const outcome = writeMatching(k, name, label);
+    if (outcome === MISSING) continue;
+    if (outcome === FULL) return FULL;
     p.closest = label;
-    return cover(k, name, label - 1, 0) === FULL ? FULL : WRITTEN;
+    return writeCovering(k, name, label - 1, 0) === FULL ? FULL : WRITTEN;
   }
   return MISSING;
 }
 
-/** Begins a proof in `zone`; false if the zone proves nothing, or is not signed. */
-function enter(k: Kernel, zone: number): boolean {
+/**
+ * Begins a proof in `zone`. Returns false if the zone is not signed or has no NSEC or NSEC3 chain.
+ */
+function beginProof(k: Kernel, zone: number): boolean {
   const { proof: p, table } = k;
   const flags = table.u16[(zone + SEGMENT_SIZE + ZONE_FLAGS) >> 1]!;
   if ((flags & (ZONE_FLAG_NSEC | ZONE_FLAG_NSEC3)) === 0) return false;
@@ -173,35 +194,43 @@ function enter(k: Kernel, zone: number): boolean {
   return true;
 }
 
-/** The record that matches or covers the suffix at `label` of `name`, with `star` 1 the `*` below. */
-function cover(k: Kernel, name: NameScratch, label: number, star: number): number {
+/**
+ * Writes the record that matches or covers the suffix of `name` at `label`. If `star` is 1, it does
+ * so for the wildcard below that suffix.
+ */
+function writeCovering(k: Kernel, name: NameScratch, label: number, star: number): number {
   const { proof: p } = k;
   if (p.hashed !== 0) {
     hashSuffix(k, name, label, star);
     search(k, p.hash, NSEC3_HASH_SIZE);
     return writeNsec3(k, name);
   }
+
   const apex = name.labelCount - p.found.apexLabels;
   let size = putNameKey(p.key, name.octets, name.labelAt, label, apex);
   if (star !== 0) {
-    // The name that was asked for is not shorter than this, so there is room.
+    // The queried name is at least as long as the wildcard, so the key has room.
     p.key[size] = STAR;
     p.key[size + 1] = 0;
     size += 2;
   }
+
   search(k, p.key, size);
-  const node = ownerNode(k, name);
+  const node = findOwnerNode(k, name);
   return node === 0 ? MISSING : writeNsec(k, name, node, p.found.shard, -1);
 }
 
-/** The NSEC3 of the suffix at `label` of `name`. */
-function match(k: Kernel, name: NameScratch, label: number): number {
+/** Writes the NSEC3 that matches the suffix of `name` at `label`, if there is one. */
+function writeMatching(k: Kernel, name: NameScratch, label: number): number {
   hashSuffix(k, name, label, 0);
   search(k, k.proof.hash, NSEC3_HASH_SIZE);
   return k.proof.exact === 0 ? MISSING : writeNsec3(k, name);
 }
 
-/** RFC 5155 §5: H(H(… H(name || salt) … || salt) || salt). */
+/**
+ * Computes the NSEC3 hash of a suffix into `proof.hash`: H(H(… H(name || salt) … || salt) || salt)
+ * (RFC 5155 §5).
+ */
 function hashSuffix(k: Kernel, name: NameScratch, label: number, star: number): void {
   const { proof: p, table } = k;
   const { input, hash } = p;
@@ -209,6 +238,7 @@ function hashSuffix(k: Kernel, name: NameScratch, label: number, star: number): 
   const saltSize = table.u16[(zone + SEGMENT_SIZE + ZONE_NSEC3_SALT_SIZE) >> 1]!;
   const salt = zone + table.u32[(zone + SEGMENT_SIZE + ZONE_NSEC3_SALT) >> 2]!;
   const iterations = table.u16[(zone + SEGMENT_SIZE + ZONE_NSEC3_ITERATIONS) >> 1]!;
+
   let size = 0;
   if (star !== 0) {
     input[0] = 1;
@@ -219,6 +249,7 @@ function hashSuffix(k: Kernel, name: NameScratch, label: number, star: number): 
     input[size] = name.octets[i]!;
     size += 1;
   }
+
   for (let i = 0; i < saltSize; i += 1) input[size + i] = table.u8[salt + i]!;
   sha1(input, 0, size + saltSize, hash, 0);
   for (let round = 0; round < iterations; round += 1) {
@@ -228,62 +259,72 @@ function hashSuffix(k: Kernel, name: NameScratch, label: number, star: number): 
   }
 }
 
-/** The node of the owner whose key the entry has, or 0; its shard in `proof.found`. */
-function ownerNode(k: Kernel, name: NameScratch): number {
+/**
+ * Decodes the key of `proof.entry` into an owner name and returns its node, or 0. Leaves the node's
+ * shard in `proof.found`.
+ */
+function findOwnerNode(k: Kernel, name: NameScratch): number {
   const { proof: p, table } = k;
   const { owner } = p;
-  let at = p.segment + table.u32[(p.entry + DENIAL_ENTRY_KEY) >> 2]!;
-  const end = at + table.u16[(p.entry + DENIAL_ENTRY_KEY_SIZE) >> 1]!;
-  // From the apex outwards, so the name grows to the front of the memory.
+  let offset = p.segment + table.u32[(p.entry + DENIAL_ENTRY_KEY) >> 2]!;
+  const end = offset + table.u16[(p.entry + DENIAL_ENTRY_KEY_SIZE) >> 1]!;
+
+  // The key lists the labels from the apex outwards, so the name is built back to front.
   let start = NAME_SIZE_MAX - p.found.apexSize;
   let hash = name.hash[name.labelCount - p.found.apexLabels]!;
-  while (at < end) {
+  while (offset < end) {
     let size = 0;
-    for (; at < end && table.u8[at] !== 0; at += 1) {
-      let octet = table.u8[at]!;
-      if (octet === 1 && at + 1 < end) {
-        at += 1;
-        octet = table.u8[at]! - 1;
+    for (; offset < end && table.u8[offset] !== 0; offset += 1) {
+      let octet = table.u8[offset]!;
+      // In a key, 0 ends a label and 1 escapes the next octet.
+      if (octet === 1 && offset + 1 < end) {
+        offset += 1;
+        octet = table.u8[offset]! - 1;
       }
       if (size === LABEL_SIZE_MAX) return 0;
       p.label[size] = octet;
       size += 1;
     }
-    at += 1;
+
+    offset += 1;
     if (size === 0 || size + 1 > start) return 0;
     start -= size + 1;
     owner.octets[start] = size;
     for (let i = 0; i < size; i += 1) owner.octets[start + 1 + i] = p.label[i]!;
     hash = hashLabel(hash, p.label, 0, size);
   }
-  // As findNode takes it: only the octets in front of the apex are compared.
+
+  // findNode compares only the octets in front of the apex, so the apex need not be copied.
   owner.size = NAME_SIZE_MAX;
   owner.labelAt[0] = start;
   owner.hash[0] = hash;
   return findNode(table, p.found, owner, 0);
 }
 
-/** Writes the NSEC at a node. `pos`: where its owner stands in the message, or −1. */
+/** Writes the NSEC of a node. `pos` is the message offset of its owner name, or −1. */
 function writeNsec(k: Kernel, name: NameScratch, node: number, shard: number, pos: number): number {
   const { table } = k;
   const ref = findRRset(table, node, TYPE_NSEC);
   if (ref === 0) return MISSING;
+
   let rrset = shard + table.u32[(ref + RRSET_REF_DATA) >> 2]!;
   let flags = table.u16[(ref + RRSET_REF_FLAGS) >> 1]!;
   if (k.proof.nodata !== 0 && node === k.found.node) {
     rrset = k.proof.nodata + NSEC3_HASH_SIZE;
     flags = RRSET_FLAG_SIGNED;
   }
+
   const size = pos < 0 ? table.u8[node + NODE_OWNER_SIZE]! : 0;
   const owner = node + NODE_SIZE + table.u8[node + NODE_RRSET_COUNT]! * RRSET_REF_SIZE;
-  return write(k, name, rrset, flags, table.u8, owner, size, pos);
+  return writeDenialRecord(k, name, rrset, flags, table.u8, owner, size, pos);
 }
 
-/** Writes the NSEC3 of the entry. */
+/** Writes the NSEC3 of `proof.entry`. */
 function writeNsec3(k: Kernel, name: NameScratch): number {
   const { proof: p, table } = k;
   const key = p.segment + table.u32[(p.entry + DENIAL_ENTRY_KEY) >> 2]!;
   putHashLabel(p.label, 0, table.u8, key);
+
   let rrset = p.segment + table.u32[(p.entry + DENIAL_ENTRY_DATA) >> 2]!;
   let flags = table.u16[(p.entry + DENIAL_ENTRY_FLAGS) >> 1]!;
   const size = NSEC3_HASH_SIZE;
@@ -291,14 +332,15 @@ function writeNsec3(k: Kernel, name: NameScratch): number {
     rrset = p.nodata + size;
     flags = RRSET_FLAG_SIGNED;
   }
-  return write(k, name, rrset, flags, p.label, 0, HASH_LABEL_SIZE, -1);
+  return writeDenialRecord(k, name, rrset, flags, p.label, 0, HASH_LABEL_SIZE, -1);
 }
 
 /**
- * Writes a record with its signatures into the authority section, if it is not there yet. Its owner
- * stands at `pos`; if that is −1, its labels in front of the apex are owner[at, at + size).
+ * Writes a record with its signatures into the authority section, unless it is already there. `pos`
+ * is the message offset of its owner name. If `pos` is −1, the owner's labels in front of the apex
+ * are `owner[at, at + size)`.
  */
-function write(
+function writeDenialRecord(
   k: Kernel,
   name: NameScratch,
   rrset: number,
@@ -310,6 +352,7 @@ function write(
 ): number {
   const { out, proof: p, table } = k;
   for (let i = 0; i < p.count; i += 1) if (p.written[i] === rrset) return WRITTEN;
+
   const apex = apexPosOf(name, p.found);
   const from = out.at;
   let ownerPos = pos < 0 ? apex : pos;
@@ -320,11 +363,13 @@ function write(
     count = copyOwned(k, rrset, owner, at, size, apex);
   }
   if (count === 0) return FULL;
+
   if ((flags & RRSET_FLAG_SIGNED) !== 0) {
     const signatures = copyRRset(out, table, signaturesAt(table, rrset), ownerPos, apex);
     if (signatures === 0) return FULL;
     count += signatures;
   }
+
   capTtls(k, from + size);
   out.authorities += count;
   if (p.count < DENIAL_PROOFS_MAX) {
@@ -334,7 +379,7 @@ function write(
   return WRITTEN;
 }
 
-/** Copies an RRset whose owner is written out in its first RR; the others point there. */
+/** Copies an RRset and spells out its owner in the first RR. The other RRs point to that name. */
 function copyOwned(
   k: Kernel,
   rrset: number,
@@ -345,18 +390,22 @@ function copyOwned(
 ): number {
   const { out, table } = k;
   const ownerPos = out.at;
-  // Beyond 2^14 nothing can point at it (writer.ts W3).
+  // A compression pointer cannot reach an offset beyond 2^14 (writer.ts W3).
   if (!pointable(ownerPos) || !fits(out, size + table.u16[(rrset + RRSET_LENGTH) >> 1]!)) return 0;
+
   for (let i = 0; i < size; i += 1) out.packet[out.start + ownerPos + i] = owner[at + i]!;
   out.at += size;
   const first = out.start + out.at;
   const count = copyRRset(out, table, rrset, ownerPos, apex);
-  // The first RR goes on where the labels end: its pointer closes them.
+  // The first RR follows the labels directly, so its owner pointer ends the name with the apex.
   if (count !== 0) writePointer(out.packet, first, apex);
   return count;
 }
 
-/** DE3. `from`: message offset of the first RR, behind the labels of its owner. */
+/**
+ * Caps the TTLs of a proof at that of the negative SOA (DE3). `from` is the message offset of the
+ * first RR, after the labels of its owner.
+ */
 function capTtls(k: Kernel, from: number): void {
   const { out, proof: p, table } = k;
   const zone = p.found.zone;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Picks from a group that is too large to compare its members one by one.
+ * Picks endpoints at random from a group that is too large to compare its members one by one, as
+ * choose.ts does. A member is an endpoint with its weight in the group (members.ts).
  *
  * Each member has slots in proportion to its weight, at positions given by a hash of its id. A draw
  * selects a slot by a hash of the client. The next draw follows if the slot is empty, if its member
@@ -43,12 +44,14 @@ import {
 import type { Kernel } from "./scratch.ts";
 
 const GROUP_WEIGHTS = GROUP_WEIGHT_V4 >> 2;
-/** The octet above a sum of weights is a part of the group's seed. */
+/** A sum of weights has 24 bits. The top octet of its word holds a part of the group's seed. */
 const SUM_MASK = 0xffffff;
-/** Keeps the choice of a group apart from that of its first member, whose seed it may borrow. */
+/**
+ * Makes the choice of a group independent of the choice of its first member, whose seed it may use.
+ */
 const GROUP_SALT = 0x67726f75;
 
-/** Whether the endpoints of `k.groups` are drawn, and not all compared. */
+/** Whether the groups in `k.groups` are so large that endpoints are drawn rather than compared. */
 export function isDrawn(k: Kernel, picker: number): boolean {
   let slotBits = 0;
   let members = 0;
@@ -60,37 +63,49 @@ export function isDrawn(k: Kernel, picker: number): boolean {
   return slotBits !== 0 && (picker !== PICKER_RENDEZVOUS || members > COMPARED_MAX);
 }
 
-/** Leaves one of several groups, in proportion to what lives of them: a rendezvous, like members. */
+/**
+ * Reduces `k.groups` to one group, by a rendezvous hash weighted by each group's working members.
+ */
 export function pickGroup(k: Kernel, key: number): void {
   const { plans, groups, picked } = k;
   let best = 0;
   let bestCost = 0;
   let bestWeight = 0;
   for (let g = 0; g < picked.groups; g += 1) {
-    const at = (groups[g]! & ROW_MASK) * PLAN_ROW_WORDS;
+    const group = (groups[g]! & ROW_MASK) * PLAN_ROW_WORDS;
     const part = groups[g]! >>> PART_SHIFT;
-    const all = plans[at + GROUP_WEIGHTS + picked.kind]! & SUM_MASK;
-    const weight = Math.ceil((all * part) / PLAN_PART_ALL);
+    const weightSum = plans[group + GROUP_WEIGHTS + picked.kind]! & SUM_MASK;
+    const weight = Math.ceil((weightSum * part) / PLAN_PART_ALL);
     if (weight === 0) continue;
-    const cost = costOf(seedOf(plans, at), key ^ GROUP_SALT);
+
+    const cost = costOf(seedOf(plans, group), key ^ GROUP_SALT);
     if (bestWeight !== 0 && cost * bestWeight >= bestCost * weight) continue;
     best = g;
     bestCost = cost;
     bestWeight = weight;
   }
+
   groups[0] = groups[best]!;
   picked.groups = 1;
 }
 
-/** A group whose members come and go has a seed of its own. */
+/**
+ * Returns the group's own seed, which it has if its members change often, or else that of its first
+ * member.
+ */
 function seedOf(plans: Int32Array, group: number): number {
-  const at = group + GROUP_WEIGHTS;
-  const own =
-    (plans[at]! >>> 24) | ((plans[at + 1]! >>> 24) << 8) | ((plans[at + 2]! >>> 24) << 16);
-  return own !== 0 ? own : plans[group + FIRST_MEMBER + SEED]!;
+  const weightsAt = group + GROUP_WEIGHTS;
+  const ownSeed =
+    (plans[weightsAt]! >>> 24) |
+    ((plans[weightsAt + 1]! >>> 24) << 8) |
+    ((plans[weightsAt + 2]! >>> 24) << 16);
+  return ownSeed !== 0 ? ownSeed : plans[group + FIRST_MEMBER + SEED]!;
 }
 
-/** Picks `answers` endpoints of the one group that is left; with `dead` as if all of it lived. */
+/**
+ * Draws `answers` endpoints from `k.groups[0]`. If `dead` is 1, members that are down count as
+ * working.
+ */
 export function draw(
   k: Kernel,
   picker: number,
@@ -104,38 +119,41 @@ export function draw(
   const bits = plans[group]! >>> 16;
   const first = group + FIRST_MEMBER;
   const slots = first + (plans[group]! & 0xffff) * MEMBER_WORDS;
-  const living = (dead === 0 ? ANSWERS_SHIFT : OWN_SHIFT) + picked.kind;
-  const inTurn = picker === PICKER_WRR;
-  let step = inTurn ? nextStep(k) : 0;
+  const eligibleBit = (dead === 0 ? ANSWERS_SHIFT : OWN_SHIFT) + picked.kind;
+  const isRoundRobin = picker === PICKER_WRR;
+  let step = isRoundRobin ? nextStep(k) : 0;
+
   for (let n = 0; n < GROUP_DRAWS_MAX && picked.count < answers; n += 1) {
-    const point = inTurn
+    const point = isRoundRobin
       ? Math.imul(step, GOLDEN)
       : mixHash(key ^ Math.imul(n + 1, GOLDEN | 0)) | 0;
     const slot = point >>> (32 - bits);
-    const number = (plans[slots + (slot >> 1)]! >>> ((slot & 1) << 4)) & 0xffff;
-    const member = first + (number - 1) * MEMBER_WORDS;
-    if (number !== 0 && ((plans[member + SHARE]! >>> living) & 1) !== 0) {
-      // The 15 bits behind those that named the slot say where in it the point lies.
+    const memberNumber = (plans[slots + (slot >> 1)]! >>> ((slot & 1) << 4)) & 0xffff;
+    const member = first + (memberNumber - 1) * MEMBER_WORDS;
+    if (memberNumber !== 0 && ((plans[member + SHARE]! >>> eligibleBit) & 1) !== 0) {
+      // The next 15 bits of `point` decide whether the member accepts this draw.
       const accepted =
         dead !== 0 || (point << bits) >>> 17 < (plans[member + ACCEPT]! & ACCEPT_MASK);
       if (accepted && (picked.count === 0 || !isTaken(k, endpoints, member))) {
         take(k, endpoints, member);
       }
     }
-    if (inTurn && picked.count < answers) {
-      // The step that ended it is the one that other hints of the answer see.
+
+    if (isRoundRobin && picked.count < answers) {
+      // Advance the stored cursor too, so that other hints of this answer start at the final step.
       cursors[picked.row] = cursors[picked.row]! + 1;
       step = cursors[picked.row]!;
     }
   }
-  while (picked.count < answers && compareAll(k, first, slots, living, endpoints, key)) {
-    // One after the other.
+
+  while (picked.count < answers && compareAll(k, first, slots, eligibleBit, endpoints, key)) {
+    // Each call takes one more endpoint.
   }
 }
 
 function isTaken(k: Kernel, endpoints: number, member: number): boolean {
   const { picked } = k;
-  // The endpoint is written behind the last one, where take will put it.
+  // Take the member tentatively, to get its endpoint just after the picked ones.
   const count = picked.count;
   take(k, endpoints, member);
   picked.count = count;
@@ -145,12 +163,15 @@ function isTaken(k: Kernel, endpoints: number, member: number): boolean {
   return false;
 }
 
-/** V3: takes the best of all members that live and are not taken; false if there is none. */
+/**
+ * Takes the best eligible member that is not yet taken, when the draws have failed (V3). Returns
+ * false if there is none.
+ */
 function compareAll(
   k: Kernel,
   first: number,
   end: number,
-  living: number,
+  eligibleBit: number,
   endpoints: number,
   key: number,
 ): boolean {
@@ -160,14 +181,15 @@ function compareAll(
   let bestWeight = 0;
   for (let member = first; member < end; member += MEMBER_WORDS) {
     const share = plans[member + SHARE]!;
-    if (((share >>> living) & 1) === 0 || isTaken(k, endpoints, member)) continue;
-    const weight = living < OWN_SHIFT ? share & WEIGHT_MASK : 1;
+    if (((share >>> eligibleBit) & 1) === 0 || isTaken(k, endpoints, member)) continue;
+    const weight = eligibleBit < OWN_SHIFT ? share & WEIGHT_MASK : 1;
     const cost = costAt(k, member, key);
     if (best >= 0 && cost * bestWeight >= bestCost * weight) continue;
     best = member;
     bestCost = cost;
     bestWeight = weight;
   }
+
   if (best < 0) return false;
   take(k, endpoints, best);
   return true;

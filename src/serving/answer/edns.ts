@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes OPT of the answer, except for the client subnet: first reserves the space for it, and adds
- * the options when the rest of the answer is complete.
+ * Writes the EDNS options of the answer, except the client subnet (writer.ts). `reserveOpt` first
+ * reserves their space, and `appendOptions` adds them when the rest of the answer is complete.
  *
  * Invariants
  *   E1  The space for requested options is reserved before anything is written, so records are left
  *       out rather than options. Options that were not requested (extended error, report channel)
  *       only use the remaining space.
- *   E2  No option is written unless the request had OPT, and none whose content follows from
- *       another one.
+ *   E2  No option is written unless the request had OPT, nor one whose content follows from another
+ *       option.
  *   E3  Padding is last, because it depends on the length of everything before it.
  *
  * RFC 5001, RFC 7314, RFC 7828, RFC 7830 and 8467, RFC 7873, RFC 8914, RFC 9567, RFC 9660. Twin:
@@ -55,15 +55,16 @@ import {
 import type { Kernel, Writer } from "./scratch.ts";
 import { optSize, put16 } from "./writer.ts";
 
+/** Octets of an option's code and length. */
 const HEAD_SIZE = 4;
 /** Octets of OPT in front of its options. */
 const OPT_HEAD_SIZE = 11;
-/** Labels, type, and the version: the SOA's serial (RFC 9660 §2.2). */
+/** Size of ZONEVERSION data: label count, type, and the SOA serial (RFC 9660 §2.2). */
 const ZONEVERSION_SIZE = 6;
 const ZONEVERSION_SOA_SERIAL = 0;
 /**
- * The same of a private type (RFC 9660 §7.2): the head of the digest of the whole table. Servers that
- * were told the same answer the same, and say so here.
+ * Size of a second ZONEVERSION, of a private type (RFC 9660 §7.2). It holds the start of the digest
+ * of the whole table, so that one can check that two servers have the same data.
  */
 const ZONEVERSION_TABLE_SIZE = 10;
 const ZONEVERSION_TABLE = 246;
@@ -78,16 +79,17 @@ export const ERROR_NOT_AUTHORITATIVE = 20;
 export const ERROR_NOT_SUPPORTED = 21;
 export const ERROR_INVALID_DATA = 24;
 
-/** Octets to keep free for OPT (E1); 0 without EDNS. */
+/** Returns the octets to keep free for OPT and the requested options (E1), or 0 without EDNS. */
 export function reserveOpt(k: Kernel): number {
   const { question: q, opt, settings } = k;
   let size = optSize(q);
   if (opt.cookie !== 0) size += HEAD_SIZE + COOKIE_SIZE;
   if (q.options === 0) return size;
+
   if ((q.options & HAS_NSID) !== 0 && settings.u8[SETTINGS_NSID_SIZE] !== 0) {
     size += HEAD_SIZE + identitySize(k, SETTINGS_NSID_SIZE, SETTINGS_NSID);
   }
-  if (tellsKeepalive(k)) size += HEAD_SIZE + 2;
+  if (sendsKeepalive(k)) size += HEAD_SIZE + 2;
   if ((q.options & HAS_ZONEVERSION) !== 0) {
     size += 2 * HEAD_SIZE + ZONEVERSION_SIZE + ZONEVERSION_TABLE_SIZE;
   }
@@ -96,7 +98,7 @@ export function reserveOpt(k: Kernel): number {
   return size;
 }
 
-function tellsKeepalive({ question: q, opt, settings }: Kernel): boolean {
+function sendsKeepalive({ question: q, opt, settings }: Kernel): boolean {
   if ((q.options & HAS_KEEPALIVE) === 0 || opt.stream === 0) return false;
   return settings.u16[SETTINGS_KEEPALIVE_UNITS >> 1] !== 0;
 }
@@ -105,56 +107,68 @@ function isPadded({ question: q, opt }: Kernel): boolean {
   return (q.options & HAS_PADDING) !== 0 && opt.encrypted !== 0;
 }
 
-/** Notes whether the question's name lies at or below the agent domain (RFC 9567 §6.2). */
+/**
+ * Notes whether the queried name is at or below the agent domain of error reports (RFC 9567 §6.2).
+ * `size` is the length of that domain.
+ */
 export function noteAgent(k: Kernel, size: number): void {
   const { name, opt, settings } = k;
   opt.belowAgent = 0;
   const from = name.size - size;
   if (from < 0) return;
+
   for (let i = 0; i < size; i += 1) {
     if (name.octets[from + i] !== settings.u8[SETTINGS_AGENT + i]) return;
   }
-  // The octets are equal; are they whole labels?
+  // The octets are equal. The match must also begin at a label boundary.
   let label = 0;
   while (name.labelAt[label]! < from) label += 1;
   if (name.labelAt[label] === from) opt.belowAgent = 1;
 }
 
-/** Writes the options behind the OPT that writeOpt of writer.ts has just written. */
+/**
+ * Appends the options to the OPT record that `writeOpt` has just written, and updates its RDLENGTH.
+ */
 export function appendOptions(k: Kernel): void {
   const { out, question: q, opt, settings } = k;
-  const head = out.at - optSize(q);
+  const optAt = out.at - optSize(q);
   const from = out.at;
+
   if (opt.cookie !== 0) appendCookie(k);
-  if (q.options !== 0) appendAsked(k);
+  if (q.options !== 0) appendRequested(k);
+
   const padding = isPadded(k) ? HEAD_SIZE : 0;
-  // What nobody asked for must leave the padding its head.
+  // Options that were not requested must leave room for the header of the padding option.
   out.limit -= padding;
   const error = errorOf(k);
   if (error !== 0 && fits(out, HEAD_SIZE + 2)) {
     put16(out.packet, beginOption(out, OPTION_ERROR, 2), error);
     k.counters[COUNTER_EXTENDED_ERRORS] = k.counters[COUNTER_EXTENDED_ERRORS]! + 1;
   }
+
   if (opt.belowAgent === 0 && opt.zone !== 0) {
     appendSetting(k, OPTION_REPORT, SETTINGS_AGENT, settings.u8[SETTINGS_AGENT_SIZE]!);
   }
+
   out.limit += padding;
   if (padding !== 0) appendPadding(out);
+
   if (out.at === from) return;
-  put16(out.packet, out.start + head + 9, out.at - head - OPT_HEAD_SIZE);
+  put16(out.packet, out.start + optAt + 9, out.at - optAt - OPT_HEAD_SIZE);
 }
 
-/** What the request asked for by naming it. */
-function appendAsked(k: Kernel): void {
+/** Appends the options that the request asked for. */
+function appendRequested(k: Kernel): void {
   const { out, question: q, opt, settings } = k;
   if ((q.options & HAS_NSID) !== 0 && settings.u8[SETTINGS_NSID_SIZE] !== 0) {
     const size = identitySize(k, SETTINGS_NSID_SIZE, SETTINGS_NSID);
     putIdentity(k, SETTINGS_NSID, beginOption(out, OPTION_NSID, size), size);
   }
-  if (tellsKeepalive(k)) {
+  if (sendsKeepalive(k)) {
     const at = beginOption(out, OPTION_KEEPALIVE, 2);
     put16(out.packet, at, settings.u16[SETTINGS_KEEPALIVE_UNITS >> 1]!);
   }
+
   if (opt.zone === 0) return;
   if ((q.options & HAS_ZONEVERSION) !== 0) appendVersions(k);
   if ((q.options & HAS_EXPIRE) !== 0 && q.type === TYPE_SOA && out.answers !== 0) appendExpire(k);
@@ -167,6 +181,7 @@ function appendVersions({ out, opt, table, root }: Kernel): void {
   const serial = table.u32[(opt.zone + SEGMENT_SIZE + ZONE_SERIAL) >> 2]!;
   put16(out.packet, at + 2, serial >>> 16);
   put16(out.packet, at + 4, serial & 0xffff);
+
   const next = beginOption(out, OPTION_ZONEVERSION, ZONEVERSION_TABLE_SIZE);
   out.packet[next] = opt.zoneLabels;
   out.packet[next + 1] = ZONEVERSION_TABLE;
@@ -180,7 +195,7 @@ function appendCookie({ out, opt }: Kernel): void {
   for (let i = 0; i < COOKIE_SIZE; i += 1) out.packet[at + i] = opt.cookieOut[i]!;
 }
 
-/** EXPIRE of the zone's SOA: its last field but one (RFC 7314 §2). */
+/** Appends the EXPIRE field of the zone's SOA, which is its second to last field (RFC 7314 §2). */
 function appendExpire({ out, opt, table }: Kernel): void {
   const soa = opt.zone + table.u32[(opt.zone + SEGMENT_SIZE + ZONE_NEGATIVE_SOA) >> 2]!;
   const from = soa + RRSET_SIZE + table.u16[(soa + RRSET_LENGTH) >> 1]! - 8;
@@ -197,15 +212,17 @@ function appendSetting(k: Kernel, code: number, from: number, size: number): voi
 }
 
 function appendPadding(out: Writer): void {
-  const least = out.at + HEAD_SIZE;
-  const whole = Math.ceil(least / PADDING_BLOCK_SIZE) * PADDING_BLOCK_SIZE;
-  const size = Math.min(whole, out.limit) - least;
+  const unpaddedEnd = out.at + HEAD_SIZE;
+  const paddedEnd = Math.ceil(unpaddedEnd / PADDING_BLOCK_SIZE) * PADDING_BLOCK_SIZE;
+  const size = Math.min(paddedEnd, out.limit) - unpaddedEnd;
   if (size < 0) return;
   const at = beginOption(out, OPTION_PADDING, size);
   out.packet.fill(0, at, at + size);
 }
 
-/** The extended error of the answer; 0 for none. Data of the saved table are stale. */
+/**
+ * The extended error of the answer, or 0. Answers from a table restored from disk are marked stale.
+ */
 function errorOf({ out, opt, settings }: Kernel): number {
   if ((settings.i32[SETTINGS_FLAGS >> 2]! & SETTINGS_FLAG_EXTENDED_ERRORS) === 0) return 0;
   if (opt.error !== 0) return opt.error;
@@ -218,7 +235,9 @@ function fits(out: Writer, size: number): boolean {
   return out.at + size <= out.limit;
 }
 
-/** Writes the head of an option of `size` octets; gives where its data goes in the packet. */
+/**
+ * Writes the header of an option with `size` octets of data. Returns the packet offset of the data.
+ */
 function beginOption(out: Writer, code: number, size: number): number {
   const at = out.start + out.at;
   put16(out.packet, at, code);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Explains an answer: runs the kernel, and then reads its scratch memory.
+ * Explains to an operator why a query gets its answer: the zone, the policy, the client's region,
+ * and each candidate endpoint. It runs the real kernel, and then reads its scratch memory.
  *
  * A second implementation with explanations in it would sooner or later differ from the one that
  * answers packets.
@@ -29,9 +30,9 @@ export interface ExplainedCandidate {
   readonly pop: string;
   /** 0 for the group that the plan prefers, and those that share with it. */
   readonly rank: number;
-  /** What it takes now, in the unit of the configuration. */
+  /** Its current weight, in the unit of the configuration. */
   readonly weight: number;
-  /** Could it be picked? */
+  /** Whether it was available to be picked. */
   readonly kept: boolean;
   readonly picked: boolean;
   readonly why: string;
@@ -46,12 +47,12 @@ export interface ExplainedSteering {
   /** Length of the network's prefix in the map. */
   readonly networkBits: number;
   readonly scope: number;
-  /** What has narrowed it: map, stage, shares, trial or endpoints. Not given for scope 0. */
+  /** The cause of the ECS scope: map, stage, shares, trial or endpoints. Absent for scope 0. */
   readonly scopeCause?: string;
   readonly planRow: number;
   readonly planState: string;
   readonly picker: string;
-  /** With the picker `name`: endpoints of a POP that the name uses. */
+  /** With the picker `name`: the number of endpoints of a POP that the name uses. */
   readonly machines?: number;
   /** The branch that answered, if the policy has shares: its id as a policy. */
   readonly branch?: string;
@@ -76,7 +77,10 @@ export interface Explanation {
   readonly synthesized: boolean;
   /** A REFLECT record has decided the answer. */
   readonly reflected: boolean;
-  /** Of the answer; null if it has hints, each of which has its own. */
+  /**
+   * How the answer was steered. Null if it was not, or if it has hints, which are explained
+   * separately.
+   */
   readonly steering: ExplainedSteering | null;
   /** The picks for hints that are filled in, in the order of the answer. */
   readonly hints: readonly ExplainedHint[];
@@ -85,8 +89,8 @@ export interface Explanation {
 }
 
 /**
- * Asks the kernel `query` as if it came from `client` (4 or 16 octets) and tells why the reply is
- * what it is. Uses a slab of its own; the kernel must belong to the caller's thread.
+ * Answers `query` as if it came from `client` (4 or 16 octets), and explains the reply. It uses a
+ * slab of its own. The kernel must belong to the caller's thread.
  */
 export function explain(
   k: Kernel,
@@ -102,18 +106,21 @@ export function explain(
   slab.u8[s.PACKET_SLOT_TRANSPORT] = transport === "udp" ? transports.UDP : transports.TCP;
   slab.u32[s.PACKET_SLOT_SIZE_IN >> 2] = query.length;
   slab.u32[s.PACKET_SLOT_ROOM >> 2] = room;
+
   k.found.zone = 0;
   k.picked.planAt = -1;
   k.picked.count = 0;
   const hints: ExplainedHint[] = [];
   k.trace = (type, outcome) => {
-    // What is left of the pick before is none of this one.
+    // A failed pick must not show the endpoints of the previous one.
     if (outcome !== PICK_OK) k.picked.count = 0;
     hints.push({ key: type === TYPE_A ? "ipv4hint" : "ipv6hint", steering: explainSteering(k) });
   };
+
   const size = answer(k, slab, 0);
   k.trace = null;
   const reply = slab.u8.slice(s.PACKET_SLOT_SIZE, s.PACKET_SLOT_SIZE + size);
+
   const zone = k.found.zone;
   const { u8, u32 } = k.table;
   const apex = zone === 0 ? 0 : zone + u32[(zone + t.SEGMENT_SIZE + t.ZONE_APEX) >> 2]!;
@@ -136,6 +143,7 @@ function isReflected({ table, found, question }: Kernel): boolean {
 function explainSteering(k: Kernel): ExplainedSteering {
   const { table, picked } = k;
   const u32 = table.u32;
+
   const steering = u32[(k.root + t.SEGMENT_SIZE + t.DIRECTORY_STEERING) >> 2]!;
   const policy =
     steering +
@@ -143,25 +151,27 @@ function explainSteering(k: Kernel): ExplainedSteering {
     picked.policy * t.POLICY_SIZE;
   const maps = k.root + u32[(k.root + t.SEGMENT_SIZE + t.DIRECTORY_MAPS) >> 2]!;
   const map = u32[(maps + table.u16[(policy + t.POLICY_MAP) >> 1]! * 4) >> 2]!;
-  // Behind the regions of the map is that of this server (pick.ts D4).
+
+  // The region after the last one of the map is this server's own site (pick.ts D4).
   const isSite = picked.region >= u32[(map + t.SEGMENT_SIZE + t.MAP_REGION_COUNT) >> 2]!;
   const row = readPlan(k.plans, picked.row);
   const serving = row.entries.filter(({ families }) => ((families >> picked.kind) & 1) !== 0);
   const groups =
     picked.isTrial === 0 ? serving.map(({ group }) => group) : [k.groups[0]! & ROW_MASK];
+
   return {
     policy: readText(table, steering + u32[(policy + t.POLICY_NAME) >> 2]!),
     map: readText(table, map + u32[(map + t.SEGMENT_SIZE + t.MAP_NAME) >> 2]!),
-    layer: isSite ? SITE_REGION : keyOf(leafLayers, picked.leaf >>> 24),
+    layer: isSite ? SITE_REGION : findConstantName(leafLayers, picked.leaf >>> 24),
     region: isSite ? SITE_REGION : regionName(table, map, picked.region),
     networkBits: (picked.leaf >> 16) & 0xff,
     scope: picked.scope,
-    ...(picked.scope > 0 && { scopeCause: keyOf(scopeCauses, picked.scopeCause) }),
+    ...(picked.scope > 0 && { scopeCause: findConstantName(scopeCauses, picked.scopeCause) }),
     planRow: picked.row,
-    planState: keyOf(planStates, row.state),
-    picker: keyOf(pickers, row.picker),
+    planState: findConstantName(planStates, row.state),
+    picker: findConstantName(pickers, row.picker),
     ...(row.picker === pickers.NAME && { machines: row.answers >> MACHINES_SHIFT }),
-    ...branchOf(k, steering),
+    ...describeBranch(k, steering),
     ...(picked.bundled !== 0 && { bundled: true }),
     ttlSecs: row.ttlSecs,
     allDownRule: picked.allDown !== 0,
@@ -171,8 +181,8 @@ function explainSteering(k: Kernel): ExplainedSteering {
   };
 }
 
-/** The policy that the row belongs to, if that is not the policy of the name (pick.ts D6). */
-function branchOf({ table, picked }: Kernel, steering: number): { branch?: string } {
+/** Names the branch that answered, if the name's policy has shares (pick.ts D6). */
+function describeBranch({ table, picked }: Kernel, steering: number): { branch?: string } {
   const { u32 } = table;
   if (picked.branch === picked.policy) return {};
   const policies = steering + u32[(steering + t.SEGMENT_SIZE + t.STEERING_POLICIES) >> 2]!;
@@ -191,6 +201,7 @@ function explainCandidate(k: Kernel, steering: number, member: GroupRow["members
     steering +
     u32[(steering + t.SEGMENT_SIZE + t.STEERING_POPS) >> 2]! +
     table.u16[(endpoint + t.ENDPOINT_POP) >> 1]! * t.POP_SIZE;
+
   const allDown = picked.allDown !== 0;
   const kept = ((member.answers >> picked.kind) & 1) !== 0;
   const chosen = picked.endpoints.subarray(0, picked.count).includes(endpoint);
@@ -201,18 +212,23 @@ function explainCandidate(k: Kernel, steering: number, member: GroupRow["members
     weight: Math.ceil(member.weight / RAMP_STEPS),
     kept,
     picked: chosen,
-    why: whyOf(kept, chosen, ((member.own >> picked.kind) & 1) !== 0, allDown),
+    why: describeOutcome(kept, chosen, ((member.own >> picked.kind) & 1) !== 0, allDown),
   };
 }
 
-function whyOf(kept: boolean, chosen: boolean, hasFamily: boolean, allDown: boolean): string {
+function describeOutcome(
+  kept: boolean,
+  chosen: boolean,
+  hasFamily: boolean,
+  allDown: boolean,
+): string {
   if (chosen) return allDown ? "picked by the all-down rule" : "picked";
   if (kept) return "available, but another one was picked";
   return hasFamily ? "dropped: down or drained" : "dropped: no address of the requested family";
 }
 
 /** The key of `value` in a set of constants, in lower case with hyphens. */
-function keyOf(set: Readonly<Record<string, number>>, value: number): string {
-  const found = Object.entries(set).find(([, number]) => number === value);
-  return (found?.[0] ?? String(value)).toLowerCase().replaceAll("_", "-");
+function findConstantName(set: Readonly<Record<string, number>>, value: number): string {
+  const entry = Object.entries(set).find(([, number]) => number === value);
+  return (entry?.[0] ?? String(value)).toLowerCase().replaceAll("_", "-");
 }

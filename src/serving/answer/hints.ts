@@ -14,9 +14,9 @@
  *       looked for by a pick. The scope is the longest of all picks.
  *   H3  `wrr` advances by one step for each plan row and answer. So the hints of both families, and
  *       of several records, name the same endpoint.
- *   H4  An RRset that is signed ahead must have few variants. So only its first steered target gets
- *       steered hints, and these are addresses of one endpoint: the first that is picked. The other
- *       family is left out unless its own pick has that endpoint too.
+ *   H4  An RRset that is signed in advance must have few variants. So only its first steered target
+ *       gets steered hints, and these are addresses of one endpoint: the first that is picked. The
+ *       other family is left out unless its own pick has that endpoint too.
  *
  * RFC 9460 §2.2, §2.5.2, §7.3. Twin: native/src/kernel/hints.cc.
  */
@@ -50,7 +50,7 @@ import { fits, loadName, lowerTtls, put16, RR_HEAD_SIZE, writePointer } from "./
 const PARAM_HEAD_SIZE = 4;
 /** Octets of the priority in front of the target. */
 export const SERVICE_TARGET_AT = 2;
-/** `Hints.node` while nobody has asked for it. */
+/** Value of `Hints.node` until the target has been looked up. */
 const NODE_UNKNOWN = -1;
 
 /** Writes the RRset found with its hints into the answer section; false if it does not fit. */
@@ -60,6 +60,7 @@ export function answerHinted(k: Kernel, slab: TableViews, slot: number): boolean
   const count = table.u16[(rrset + RRSET_COUNT) >> 1]!;
   const before = out.at;
   let rr = rrset + RRSET_SIZE;
+
   hints.active = 1;
   hints.home = found.shard;
   hints.looked = 0;
@@ -72,17 +73,20 @@ export function answerHinted(k: Kernel, slab: TableViews, slot: number): boolean
   hints.asked = 0;
   hints.given = 0;
   hints.ttl = get32(table.u8, rr + 6);
-  let whole = true;
-  for (let i = 0; i < count && whole; i += 1) {
+
+  let hasFitted = true;
+  for (let i = 0; i < count && hasFitted; i += 1) {
     const end = rr + RR_HEAD_SIZE + get16(table.u8, rr + 10);
-    whole = putRecord(k, slab, slot, rr, end);
+    hasFitted = putRecord(k, slab, slot, rr, end);
     rr = end;
   }
+
   hints.active = 0;
   k.picked.scope = hints.scope;
   if (hints.picks !== 0) c[COUNTER_STEERED] = c[COUNTER_STEERED]! + 1;
   if (hints.allDown !== 0) c[COUNTER_STEERED_ALL_DOWN] = c[COUNTER_STEERED_ALL_DOWN]! + 1;
-  if (!whole) {
+
+  if (!hasFitted) {
     out.at = before;
     return false;
   }
@@ -91,38 +95,54 @@ export function answerHinted(k: Kernel, slab: TableViews, slot: number): boolean
   return true;
 }
 
-/** One RR of the template [rr, end), with its hints. */
+/**
+ * Writes the RR that the table has in [rr, end), and fills in its hints. Returns false if it does
+ * not fit.
+ */
 function putRecord(k: Kernel, slab: TableViews, slot: number, rr: number, end: number): boolean {
   const { out, table, hints } = k;
   const octets = table.u8;
-  const at = out.at;
+  const recordAt = out.at;
   let from = rr + RR_HEAD_SIZE + SERVICE_TARGET_AT;
   while (octets[from] !== 0) from += 1 + octets[from]!;
   from += 1;
   if (!copy(k, rr, from)) return false;
+
   hints.node = NODE_UNKNOWN;
   while (from < end) {
     const key = get16(octets, from);
     const size = get16(octets, from + 2);
     if (size === 0 && (key === KEY_IPV4HINT || key === KEY_IPV6HINT)) {
-      if (!putHint(k, slab, slot, at, key)) return false;
+      if (!putHint(k, slab, slot, recordAt, key)) return false;
     } else if (!copy(k, from, from + PARAM_HEAD_SIZE + size)) return false;
     from += PARAM_HEAD_SIZE + size;
   }
-  const written = out.start + at;
+
+  const written = out.start + recordAt;
   writePointer(out.packet, written, k.name.labelPos[0]!);
-  put16(out.packet, written + 10, out.at - at - RR_HEAD_SIZE);
+  put16(out.packet, written + 10, out.at - recordAt - RR_HEAD_SIZE);
   return true;
 }
 
-/** The hint `key` of the record that was begun at message offset `at`, if there is one to give. */
-function putHint(k: Kernel, slab: TableViews, slot: number, at: number, key: number): boolean {
+/**
+ * Writes the hint `key` of the record at message offset `recordAt`, if the target has addresses.
+ * Returns false if it does not fit.
+ */
+function putHint(
+  k: Kernel,
+  slab: TableViews,
+  slot: number,
+  recordAt: number,
+  key: number,
+): boolean {
   const { out, hints, table } = k;
   if (hints.looked === HINTS_MAX) return true;
   hints.looked += 1;
-  if (hints.node === NODE_UNKNOWN) findTarget(k, at + RR_HEAD_SIZE + SERVICE_TARGET_AT);
+
+  if (hints.node === NODE_UNKNOWN) findTarget(k, recordAt + RR_HEAD_SIZE + SERVICE_TARGET_AT);
   // AliasMode has no parameters (RFC 9460 §2.4.2).
-  if (hints.node === 0 || get16(out.packet, out.start + at + RR_HEAD_SIZE) === 0) return true;
+  if (hints.node === 0 || get16(out.packet, out.start + recordAt + RR_HEAD_SIZE) === 0) return true;
+
   const type = key === KEY_IPV4HINT ? TYPE_A : TYPE_AAAA;
   const ref = findRRset(table, hints.node, type);
   if (ref === 0) return true;
@@ -130,21 +150,26 @@ function putHint(k: Kernel, slab: TableViews, slot: number, at: number, key: num
   return hasVariants(k) ? putSingle(k, slab, slot, ref, key) : putPicked(k, slab, slot, ref, key);
 }
 
-/** The node of the target whose name stands at message offset `pos`; `.` is the owner (§2.5.2). */
+/**
+ * Sets `hints.node` to the node of the target name at message offset `pos`. The target `.` means
+ * the owner (RFC 9460 §2.5.2).
+ */
 function findTarget(k: Kernel, pos: number): void {
   const { out, found, hints, table } = k;
   hints.node = found.node;
   hints.shard = hints.home;
   hints.name = k.name.hash[0]!;
   if (out.packet[out.start + pos] === 0) return;
+
   loadName(out, pos, k.target);
   hints.name = k.target.hash[0]!;
   hints.node = endsInApex(k) ? findNode(table, found, k.target, 0) : 0;
   hints.shard = found.shard;
   found.shard = hints.home;
+
   if (hints.node === 0) return;
   const flags = table.u16[(hints.node + NODE_FLAGS) >> 1]!;
-  // What is there is glue, or nothing that anybody could ask for.
+  // Data at or below a zone cut is glue or occluded, so no query would return it.
   if ((flags & (NODE_FLAG_CUT | NODE_FLAG_OCCLUDED)) !== 0) hints.node = 0;
 }
 
@@ -155,6 +180,7 @@ function putStatic(k: Kernel, ref: number, key: number): boolean {
   const width = widthOf(key);
   const first = rrset + RRSET_SIZE;
   lowerTtl(k, get32(table.u8, first + 6));
+
   if (!putHead(k, key, count * width)) return false;
   for (let i = 0; i < count; i += 1) {
     putAddress(k, first + i * (RR_HEAD_SIZE + width) + RR_HEAD_SIZE, width);
@@ -168,6 +194,7 @@ function putPicked(k: Kernel, slab: TableViews, slot: number, ref: number, key: 
   const outcome = pickFor(k, slab, slot, ref, type);
   if (k.trace !== null) k.trace(type, outcome);
   if (outcome !== PICK_OK) return true;
+
   let count = 0;
   for (let i = 0; i < picked.count; i += 1) if (!repeatsAddress(k, i, type)) count += 1;
   if (!putHead(k, key, count * widthOf(key))) return false;
@@ -177,11 +204,15 @@ function putPicked(k: Kernel, slab: TableViews, slot: number, ref: number, key: 
   return true;
 }
 
-/** H4. Each family is picked for once, so that a plan that changes meanwhile cannot mix two variants. */
+/**
+ * Writes a hint with a single endpoint, for an RRset that is signed in advance (H4). Each family is
+ * picked only once, so that a concurrent change of the plan cannot mix two variants.
+ */
 function putSingle(k: Kernel, slab: TableViews, slot: number, ref: number, key: number): boolean {
   const { hints, picked } = k;
   if (hints.steeredNode === 0) hints.steeredNode = hints.node;
   if (hints.node !== hints.steeredNode) return true;
+
   const family = key === KEY_IPV4HINT ? 1 : 2;
   if ((hints.asked & family) === 0) {
     hints.asked |= family;
@@ -197,29 +228,36 @@ function putSingle(k: Kernel, slab: TableViews, slot: number, ref: number, key: 
       k.trace(type, outcome);
     }
   }
+
   if ((hints.given & family) === 0) return true;
   if (!putHead(k, key, widthOf(key))) return false;
   putEndpoint(k, hints.endpoint, key);
   return true;
 }
 
-/** Picks for the steered RRsetRef at `ref`, and notes what that means for the answer (H2). */
+/**
+ * Picks for the steered RRsetRef at `ref`, and updates the TTL and the scope of the answer (H2).
+ */
 function pickFor(k: Kernel, slab: TableViews, slot: number, ref: number, type: number): number {
   const { hints, picked } = k;
   const family = slab.u8[slot + PACKET_SLOT_FAMILY]!;
   const random = slab.i32[(slot + PACKET_SLOT_RANDOM) >> 2]!;
-  const local = dataOf(k, ref);
+  const localPolicy = dataOf(k, ref);
   const client = slot + PACKET_SLOT_CLIENT;
-  const outcome = pick(k, local, type, slab.u8, client, family, random, hasVariants(k));
+  const outcome = pick(k, localPolicy, type, slab.u8, client, family, random, hasVariants(k));
+
   hints.picks += 1;
   if (picked.scope > hints.scope) hints.scope = picked.scope;
   if (picked.allDown !== 0) hints.allDown = 1;
-  const t = picked.ttl;
-  lowerTtl(k, (t << 24) | ((t & 0xff00) << 8) | ((t >>> 8) & 0xff00) | (t >>> 24));
+  const wireTtl = picked.ttl;
+  lowerTtl(
+    k,
+    (wireTtl << 24) | ((wireTtl & 0xff00) << 8) | ((wireTtl >>> 8) & 0xff00) | (wireTtl >>> 24),
+  );
   return outcome;
 }
 
-/** The address of an endpoint for the hint `key`; there is room. */
+/** Writes the address of an endpoint for the hint `key`. The caller has checked the space. */
 function putEndpoint(k: Kernel, endpoint: number, key: number): void {
   putAddress(k, endpoint + (key === KEY_IPV4HINT ? ENDPOINT_V4 : ENDPOINT_V6), widthOf(key));
 }
@@ -229,7 +267,10 @@ function widthOf(key: number): number {
   return key === KEY_IPV4HINT ? 4 : 16;
 }
 
-/** Key and size of a parameter; false if it does not fit with `size` octets of value. */
+/**
+ * Writes the key and length of a parameter. Returns false if it does not fit with `size` octets of
+ * value.
+ */
 function putHead(k: Kernel, key: number, size: number): boolean {
   const { out } = k;
   if (!fits(out, PARAM_HEAD_SIZE + size)) return false;
@@ -239,7 +280,7 @@ function putHead(k: Kernel, key: number, size: number): boolean {
   return true;
 }
 
-/** The address at `from` of the table; there is room. */
+/** Copies the address at table offset `from`. The caller has checked the space. */
 function putAddress(k: Kernel, from: number, width: number): void {
   const { out, table } = k;
   const to = out.start + out.at;
@@ -255,13 +296,13 @@ function copy(k: Kernel, from: number, to: number): boolean {
   return true;
 }
 
-/** Takes the lesser TTL; both are words of 32 bits that count as unsigned. */
+/** Lowers `hints.ttl` to `ttl`. Both are signed 32-bit words that are compared as unsigned. */
 function lowerTtl(k: Kernel, ttl: number): void {
   if ((ttl ^ SIGN) < (k.hints.ttl ^ SIGN)) k.hints.ttl = ttl;
 }
 const SIGN = 1 << 31;
 
-/** Signed, so that no value is boxed. */
+/** Reads a big-endian word. It is signed, so that no value is boxed. */
 function get32(octets: Uint8Array, at: number): number {
   return (get16(octets, at) << 16) | get16(octets, at + 2);
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The text of NSID and `id.server`. Marks in the configured text are replaced by the number of the
- * thread and the revision of its table. So one can see from outside which thread has answered, and
- * whether two servers have the same data.
+ * Writes the server's identity for NSID and `id.server`. Placeholder octets (marks) in the
+ * configured text are replaced by the number of the thread and the revision of its table. So one
+ * can see from outside which thread has answered, and whether two servers have the same data.
  *
  * Invariants
  *   ID1  At most IDENTITY_SIZE_MAX bytes, for which OPT has room. The rest is cut off.
@@ -14,7 +14,10 @@ import { DIRECTORY_REVISION_LOW, SEGMENT_SIZE } from "../../base/layout/gen/tabl
 import { IDENTITY_SIZE_MAX } from "../../base/layout/limits.ts";
 import type { Kernel } from "./scratch.ts";
 
-/** Octets of the identity whose size stands at `sizeAt` of the settings, its octets from `from` on. */
+/**
+ * Returns the size of an identity with its marks replaced. The settings hold its text at `from`,
+ * and the length of that text at `sizeAt`.
+ */
 export function identitySize(k: Kernel, sizeAt: number, from: number): number {
   const { u8 } = k.settings;
   const count = u8[sizeAt]!;
@@ -26,25 +29,29 @@ export function identitySize(k: Kernel, sizeAt: number, from: number): number {
   return Math.min(size, IDENTITY_SIZE_MAX);
 }
 
-/** Writes the first `size` octets of the identity that stands at `from`, as identitySize counts. */
+/**
+ * Writes the identity at settings offset `from` to packet offset `to`. `size` comes from
+ * `identitySize`.
+ */
 export function putIdentity(k: Kernel, from: number, to: number, size: number): void {
   const { u8 } = k.settings;
   const { packet } = k.out;
-  let at = 0;
-  for (let i = from; at < size; i += 1) {
+  let written = 0;
+  for (let i = from; written < size; i += 1) {
     const octet = u8[i]!;
     if (!isMark(octet)) {
-      packet[to + at] = octet;
-      at += 1;
+      packet[to + written] = octet;
+      written += 1;
       continue;
     }
+
     let left = numberOf(k, octet);
     const digits = digitsOf(left);
     for (let d = digits - 1; d >= 0; d -= 1) {
-      if (at + d < size) packet[to + at + d] = 0x30 + (left % 10);
+      if (written + d < size) packet[to + written + d] = 0x30 + (left % 10);
       left = Math.floor(left / 10);
     }
-    at += digits;
+    written += digits;
   }
 }
 
@@ -52,7 +59,10 @@ function isMark(octet: number): boolean {
   return octet === IDENTITY_MARK_WORKER || octet === IDENTITY_MARK_REVISION;
 }
 
-/** The low half of the revision is enough: servers under comparison are never 2^32 changes apart. */
+/**
+ * The number that replaces a mark. The low half of the revision is enough, because two servers are
+ * never 2^32 changes apart.
+ */
 function numberOf({ worker, root, table }: Kernel, mark: number): number {
   if (mark === IDENTITY_MARK_WORKER) return worker;
   return root === 0 ? 0 : table.u32[(root + SEGMENT_SIZE + DIRECTORY_REVISION_LOW) >> 2]!;

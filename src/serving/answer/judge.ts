@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks a parsed request against the transport and the settings, which the parser does not know:
- * whether its options are valid, whether it is slow, and whether a cookie is missing.
+ * Checks a parsed request against the transport and the settings, which the parser does not know.
+ * It decides whether the options are valid, whether the request goes to the transfer thread (the
+ * verdict SLOW), and whether a required cookie is missing.
  *
  * RFC 1995 §4; RFC 5936 §4.2; RFC 7828 §3.2.1; RFC 7873 §5. Twin: native/src/kernel/judge.cc.
  */
@@ -38,14 +39,16 @@ import {
 } from "./options.ts";
 import type { Kernel } from "./scratch.ts";
 
-/** What parse could not know: the transport, and whether we have cookies. */
+/** Returns the parser's verdict, corrected for the transport and the settings. */
 export function judge(k: Kernel, verdict: number, transport: number): number {
   if (verdict !== VERDICT_OK && verdict !== VERDICT_PROBE) return verdict;
+
   const { options, type } = k.question;
   if (options !== 0) {
     if (isStream(transport) && (options & BAD_KEEPALIVE) !== 0) return VERDICT_FORMERR;
     if ((options & BAD_COOKIE) !== 0 && hasCookies(k)) return VERDICT_FORMERR;
   }
+
   if (verdict === VERDICT_PROBE) return hasCookies(k) ? VERDICT_PROBE : VERDICT_FORMERR;
   if ((options & HAS_EXPIRE) !== 0 && type === TYPE_SOA && isExpireSlow(k)) return VERDICT_SLOW;
   return isTransfer(type, transport === TRANSPORT_UDP) ? VERDICT_SLOW : VERDICT_OK;
@@ -55,7 +58,10 @@ function isExpireSlow({ settings }: Kernel): boolean {
   return (settings.i32[SETTINGS_FLAGS >> 2]! & SETTINGS_FLAG_SLOW_EXPIRE) !== 0;
 }
 
-/** Whether keepalive is for it: HTTP has its own (RFC 7828 §3.2, RFC 8484 §5). */
+/**
+ * Whether the keepalive option applies to the transport. HTTP has its own (RFC 7828 §3.2, RFC 8484
+ * §5).
+ */
 function isStream(transport: number): boolean {
   return transport === TRANSPORT_TCP || transport === TRANSPORT_TLS;
 }
@@ -64,26 +70,34 @@ function hasCookies({ settings }: Kernel): boolean {
   return settings.u8[SETTINGS_COOKIE_SECRET_COUNT] !== 0;
 }
 
-/** Prepares OPT of the answer; a cookie that is demanded and missing changes the verdict. */
+/**
+ * Prepares `k.opt` for the answer and returns the verdict. A missing or wrong cookie may change it,
+ * and so may a browser's probe.
+ */
 export function beginOpt(k: Kernel, slab: TableViews, slot: number, verdict: number): number {
   const { opt, question: q, settings } = k;
   const transport = slab.u8[slot + PACKET_SLOT_TRANSPORT]!;
+
   opt.cookie = 0;
   opt.error = verdict === VERDICT_NOTIMP ? ERROR_NOT_SUPPORTED : 0;
   opt.zone = 0;
   opt.belowAgent = 1;
   opt.stream = isStream(transport) ? 1 : 0;
   opt.encrypted = transport === TRANSPORT_TLS || transport === TRANSPORT_HTTPS ? 1 : 0;
-  const agent = settings.u8[SETTINGS_AGENT_SIZE]!;
-  if (agent > 1 && verdict === VERDICT_OK) {
-    noteAgent(k, agent);
-    if (opt.belowAgent !== 0 && isOfBrowser(k)) return VERDICT_SLOW;
+
+  const agentSize = settings.u8[SETTINGS_AGENT_SIZE]!;
+  if (agentSize > 1 && verdict === VERDICT_OK) {
+    noteAgent(k, agentSize);
+    if (opt.belowAgent !== 0 && isBrowserProbe(k)) return VERDICT_SLOW;
   }
+
   if ((q.options & HAS_COOKIE) === 0 || !hasCookies(k)) return verdict;
   if (checkCookie(k, slab, slot)) return verdict;
-  // RFC 7873 §5.4: a probe that only wants a cookie gets it, one that shows a wrong one hears so.
+  // A query without a question asks only for a cookie. If it has a wrong server cookie, it gets
+  // BADCOOKIE (RFC 7873 §5.4).
   if (verdict === VERDICT_PROBE)
     return q.cookieSize > CLIENT_COOKIE_SIZE ? VERDICT_BADCOOKIE : verdict;
+
   // RFC 7873 §5.2.3: a stream proves the address as well as a cookie does.
   const demanded = (settings.i32[SETTINGS_FLAGS >> 2]! & SETTINGS_FLAG_DEMAND_COOKIE) !== 0;
   const isBad = demanded && verdict === VERDICT_OK && transport === TRANSPORT_UDP;
@@ -91,14 +105,17 @@ export function beginOpt(k: Kernel, slab: TableViews, slot: number, verdict: num
 }
 
 /**
- * Names such as `u-k3x9` below the agent domain are those of browsers, which show by them who their resolver
- * is. They are answered where that is noted.
+ * Whether the name begins with `u-`. Browsers query names such as `u-k3x9` below the agent domain
+ * to reveal their resolver. The slow path records and answers these queries.
  */
-function isOfBrowser({ name: { octets } }: Kernel): boolean {
+function isBrowserProbe({ name: { octets } }: Kernel): boolean {
   return octets[1] === 0x75 && octets[2] === 0x2d;
 }
 
-/** A zone in many messages, which takes a stream; IXFR may fit a datagram (RFC 1995 §4). */
+/**
+ * Whether this is a zone transfer to serve. AXFR needs a stream, but IXFR may fit a datagram (RFC
+ * 1995 §4).
+ */
 function isTransfer(type: number, udp: boolean): boolean {
   return type === TYPE_IXFR || (type === TYPE_AXFR && !udp);
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Limits the time of the stream threads that one network may take.
+ * Limits how much time of the TCP and TLS threads (the stream threads) one client network may use.
  *
  * Over TCP the address of a client is certain, so answers cannot flood others, and their number
  * means little: one client may ask a thousand names in one turn, and another may need a signature
@@ -40,9 +40,9 @@ import {
 import type { Settings } from "./settings.ts";
 
 /**
- * How far a bucket may be filled beyond what is allowed at once. A turn that took long, perhaps
- * because the machine was busy, must not shut a network out for minutes. With the longest window it
- * is still less ahead than what a bucket can be told to be asleep by (limit.ts).
+ * How far a bucket may be filled beyond the window. One slow turn, perhaps on a busy machine, must
+ * not lock a network out for minutes. Even with the longest window, the sum stays below the
+ * distance at which limit.ts regards the time of a bucket as wrapped around.
  */
 const DEBT_MICROS_MAX = 30_000_000;
 
@@ -51,7 +51,10 @@ export function isTimeLimited(s: Settings): boolean {
   return s.u8[at.SETTINGS_STREAM_MODE] !== LIMIT_MODE_OFF;
 }
 
-/** Whether work may begin for a client, its address as in a slot. OVER is counted. */
+/**
+ * Returns PASS if work may begin for a client, or else OVER, which is counted. `client` is its
+ * address, as in a slot.
+ */
 export function limitTime(
   l: Limiter,
   s: Settings,
@@ -62,12 +65,15 @@ export function limitTime(
 ): number {
   if (!isTimeLimited(s)) return PASS;
   loadAddress(l, client, 0, family);
-  if (!isAhead(l, s, family, nowMs, 0)) return PASS;
+  if (!isOverTimeLimit(l, s, family, nowMs, 0)) return PASS;
   if (isAllowed(l, s, family)) return PASS;
   return over(counters, CLASS_STREAM, s.u8[at.SETTINGS_STREAM_MODE]!);
 }
 
-/** Charges work that was done for a client; gives false if it is one that does not pay. */
+/**
+ * Charges a client for `micros` of work. Returns false if there is no limit, or the client is
+ * exempt.
+ */
 export function chargeTime(
   l: Limiter,
   s: Settings,
@@ -79,13 +85,17 @@ export function chargeTime(
   if (!isTimeLimited(s)) return false;
   loadAddress(l, client, 0, family);
   if (isAllowed(l, s, family)) return false;
-  isAhead(l, s, family, nowMs, micros);
+
+  isOverTimeLimit(l, s, family, nowMs, micros);
   fill(l, family === 4 ? V4_BITS.length : V6_BITS.length);
   return true;
 }
 
-/** Whether a bucket of the client holds too much; finds what they hold after more work, for `fill`. */
-function isAhead(
+/**
+ * Whether a bucket of the client is over its limit. It also stores in `l.times` the values after
+ * `micros` of further work, which `fill` then writes.
+ */
+function isOverTimeLimit(
   l: Limiter,
   s: Settings,
   family: number,
@@ -97,13 +107,14 @@ function isAhead(
   const now = toMicros(nowMs);
   const rate = s.i32[at.SETTINGS_STREAM_MICROS_PER_SECOND >> 2]!;
   const window = s.i32[at.SETTINGS_STREAM_WINDOW_MICROS >> 2]!;
-  const most = window + DEBT_MICROS_MAX;
+  const aheadMax = window + DEBT_MICROS_MAX;
   const seed = seedOf(s, CLASS_STREAM, family, 0);
+
   let isOver = false;
   for (let i = 0; i < bits.length; i += 1) {
-    const cost = Math.min(Math.floor((micros * 1e6) / (rate * times[i]!)), most);
-    const ahead = look(l, s, i, seed, bits[i]!, now, cost, most);
-    l.times[i] = wordAfter(now, Math.min(ahead + cost, most));
+    const cost = Math.min(Math.floor((micros * 1e6) / (rate * times[i]!)), aheadMax);
+    const ahead = look(l, s, i, seed, bits[i]!, now, cost, aheadMax);
+    l.times[i] = wordAfter(now, Math.min(ahead + cost, aheadMax));
     if (ahead > window) isOver = true;
   }
   return isOver;

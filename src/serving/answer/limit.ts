@@ -7,9 +7,10 @@
  * a flood of random names below a wildcard, or of names that do not exist, fills one bucket. A
  * flood from a whole network fills the bucket of that network, even if each address sends little.
  *
- * A bucket is one number, the time at which it would be empty again (GCRA: the arrival time of the
- * next cell that conforms). It needs one word, and integers are exact, so that two
- * kernels agree. All readers share the buckets, because a client's datagrams reach every thread.
+ * A bucket is one number: the time at which it would be empty again (the theoretical arrival time
+ * of GCRA). It is "ahead" by the distance of that time from now. It needs one word, and integers
+ * are exact, so that the two kernels agree. All threads share the buckets, because a client's
+ * datagrams reach every thread. They form a set-associative hash table:
  *
  *   set = 8 ways: tag tag tag tag tag tag tag tag │ time time time time time time time time
  *
@@ -53,7 +54,7 @@ import {
 import { get32 } from "../../dns/protocol/sink.ts";
 import type { Settings } from "./settings.ts";
 
-/** What an answer is about; also part of its key. */
+/** Classes of answers. Each has its own buckets, because the class is part of the key. */
 export const CLASS_POSITIVE = 1;
 export const CLASS_WILDCARD = 2;
 export const CLASS_DENIAL = 3;
@@ -67,10 +68,10 @@ export const CLASS_STREAM = 8;
 export const PASS = 0;
 export const OVER = 1;
 
-/** How far the clocks of two readers' batches may lie apart when they look at one bucket. */
+/** The largest difference between the clocks of two threads that use one bucket. */
 const SKEW_MICROS = 1_000_000;
 
-/** 2^32 over the golden ratio: separates prefix lengths in bits where prefixes themselves differ. */
+/** 2^32 divided by the golden ratio. It spreads the prefix length over all bits of the hash. */
 const LEVEL_SPREAD = 0x9e3779b9 | 0;
 
 /** Words of a set. */
@@ -78,7 +79,7 @@ const SET_WORDS = 2 * LIMIT_WAYS;
 const SET_MASK = LIMIT_SETS - 1;
 export const LIMIT_MEMORY_WORDS = LIMIT_SETS * SET_WORDS;
 
-/** Prefix lengths and how many times the rate of an address a network of each may have. */
+/** The levels: prefix lengths, and the rate of each as a multiple of the rate of one address. */
 export const V4_BITS = Uint8Array.of(32, 24, 20, 18);
 export const V4_TIMES = Uint16Array.of(1, 32, 256, 768);
 export const V6_BITS = Uint8Array.of(128, 64, 56, 48, 32);
@@ -100,13 +101,15 @@ const CLASS_COUNTERS = Int32Array.of(
   COUNTER_LIMITED_STREAM,
 );
 
-/** One kernel's way to the buckets. */
+/** The shared buckets, and one kernel's scratch memory for them. */
 export interface Limiter {
   /** Shared by all readers. */
   readonly words: Int32Array;
   /** The client's address as four words, in wire order. */
   readonly address: Int32Array;
-  /** Buckets of the levels under work, and what they will hold. */
+  /**
+   * For each level of the current check: the word index of its bucket, and the bucket's next value.
+   */
   readonly places: Int32Array;
   readonly times: Int32Array;
 }
@@ -120,7 +123,10 @@ export function createLimiter(words: Int32Array): Limiter {
   };
 }
 
-/** Whether a request passes the buckets of its address and network; they come before any answer. */
+/**
+ * Checks a request, before it is answered, against the buckets of its address and its network.
+ * Returns PASS or OVER.
+ */
 export function limitRequest(
   l: Limiter,
   s: Settings,
@@ -132,27 +138,49 @@ export function limitRequest(
 ): number {
   const mode = s.u8[at.SETTINGS_REQUEST_MODE]!;
   if (mode === LIMIT_MODE_OFF) return PASS;
+
   loadAddress(l, packet, client, family);
   const bits = family === 4 ? REQUEST_V4_BITS : REQUEST_V6_BITS;
   const now = toMicros(nowMs);
   const window = s.i32[at.SETTINGS_REQUEST_WINDOW_MICROS >> 2]!;
-  const each = s.i32[at.SETTINGS_ADDRESS_INTERVAL_MICROS >> 2]!;
-  const all = s.i32[at.SETTINGS_NETWORK_INTERVAL_MICROS >> 2]!;
-  const seed = seedOf(s, CLASS_ADDRESS, family, 0);
-  const own = look(l, s, 0, seed, bits[0]!, now, each, window + each);
-  const seedOfAll = seedOf(s, CLASS_NETWORK, family, 0);
-  const net = look(l, s, 1, seedOfAll, bits[1]!, now, all, window + all);
-  if (own <= window && net <= window) {
+  const addressInterval = s.i32[at.SETTINGS_ADDRESS_INTERVAL_MICROS >> 2]!;
+  const networkInterval = s.i32[at.SETTINGS_NETWORK_INTERVAL_MICROS >> 2]!;
+
+  const addressSeed = seedOf(s, CLASS_ADDRESS, family, 0);
+  const addressAhead = look(
+    l,
+    s,
+    0,
+    addressSeed,
+    bits[0]!,
+    now,
+    addressInterval,
+    window + addressInterval,
+  );
+  const networkSeed = seedOf(s, CLASS_NETWORK, family, 0);
+  const networkAhead = look(
+    l,
+    s,
+    1,
+    networkSeed,
+    bits[1]!,
+    now,
+    networkInterval,
+    window + networkInterval,
+  );
+
+  if (addressAhead <= window && networkAhead <= window) {
     fill(l, 2);
     return PASS;
   }
+
   if (isAllowed(l, s, family)) return PASS;
-  return over(counters, own <= window ? CLASS_NETWORK : CLASS_ADDRESS, mode);
+  return over(counters, addressAhead <= window ? CLASS_NETWORK : CLASS_ADDRESS, mode);
 }
 
 /**
- * Whether an answer about `what`, a name hash, may be sent. `kind` is one of CLASS_; OVER is counted,
- * and what becomes of the answer is the caller's to see to.
+ * Checks an answer against its buckets. `kind` is a CLASS_ constant, and `subject` is the hash of a
+ * name. Returns PASS or OVER. OVER is counted, and the caller decides what to send.
  */
 export function limitAnswer(
   l: Limiter,
@@ -163,17 +191,19 @@ export function limitAnswer(
   family: number,
   nowMs: WrappedMs,
   kind: number,
-  what: number,
+  subject: number,
 ): number {
   const mode = s.u8[at.SETTINGS_ANSWER_MODE]!;
   if (mode === LIMIT_MODE_OFF) return PASS;
+
   loadAddress(l, packet, client, family);
   const bits = family === 4 ? V4_BITS : V6_BITS;
   const times = family === 4 ? V4_TIMES : V6_TIMES;
   const now = toMicros(nowMs);
   const window = s.i32[at.SETTINGS_ANSWER_WINDOW_MICROS >> 2]!;
   const interval = s.i32[at.SETTINGS_ANSWER_INTERVAL_MICROS >> 2]!;
-  const seed = seedOf(s, kind, family, what);
+  const seed = seedOf(s, kind, family, subject);
+
   let conforms = true;
   for (let i = 0; i < bits.length; i += 1) {
     const share = Math.max(1, (interval / times[i]!) | 0);
@@ -183,11 +213,12 @@ export function limitAnswer(
     fill(l, bits.length);
     return PASS;
   }
+
   if (isAllowed(l, s, family)) return PASS;
   return over(counters, kind, mode);
 }
 
-/** Counts what is over its limit; PASS all the same in a dry run. */
+/** Counts an exceeded limit. Returns OVER, or PASS in a dry run. */
 export function over(counters: Float64Array, kind: number, mode: number): number {
   const counter = CLASS_COUNTERS[kind]!;
   counters[counter] = counters[counter]! + 1;
@@ -203,14 +234,14 @@ export function loadAddress(l: Limiter, packet: Uint8Array, client: number, fami
   }
 }
 
-/** What the places of all levels have in common. */
-export function seedOf(s: Settings, kind: number, family: number, what: number): number {
-  return mix(mix(s.i32[at.SETTINGS_LIMIT_KEY0 >> 2]!, (kind << 8) | family), what);
+/** The hash seed that the buckets of all levels share. */
+export function seedOf(s: Settings, kind: number, family: number, subject: number): number {
+  return mix(mix(s.i32[at.SETTINGS_LIMIT_KEY0 >> 2]!, (kind << 8) | family), subject);
 }
 
 /**
- * Finds the bucket of one level and what it will hold after `interval` more. Gives how far it is
- * ahead now; `most` is how far it can have been filled, as readers see it.
+ * Finds the bucket of one level, and notes in `l` its value after one more `interval`. Returns how
+ * many microseconds it is ahead now. `aheadMax` is the most that it can have been filled.
  */
 export function look(
   l: Limiter,
@@ -220,39 +251,48 @@ export function look(
   bits: number,
   now: WrappedMicros,
   interval: number,
-  most: number,
+  aheadMax: number,
 ): number {
-  let h = seed ^ Math.imul(bits, LEVEL_SPREAD);
+  let hash = seed ^ Math.imul(bits, LEVEL_SPREAD);
   for (let i = 0; i * 32 < bits; i += 1) {
-    h = mix(h, headOf(l.address[i]!, bits - i * 32));
+    hash = mix(hash, keepPrefix(l.address[i]!, bits - i * 32));
   }
-  const tag = mix(h, s.i32[at.SETTINGS_LIMIT_KEY1 >> 2]!) | 1;
-  const place = bucketOf(l.words, (h & SET_MASK) * SET_WORDS, tag, now);
+  const tag = mix(hash, s.i32[at.SETTINGS_LIMIT_KEY1 >> 2]!) | 1;
+  const place = claimBucket(l.words, (hash & SET_MASK) * SET_WORDS, tag, now);
+
   let ahead = microsUntil(l.words[place]!, now);
-  // Further ahead than it can have been filled, it slept for most of the circle.
-  if (ahead < 0 || ahead > most + SKEW_MICROS) ahead = 0;
+  // A bucket that seems further ahead than possible was idle until the clock nearly wrapped around.
+  if (ahead < 0 || ahead > aheadMax + SKEW_MICROS) ahead = 0;
   l.places[level] = place;
   l.times[level] = wordAfter(now, ahead + interval);
   return ahead;
 }
 
+/** Writes the values that `look` has noted into their buckets. */
 export function fill(l: Limiter, levels: number): void {
   for (let i = 0; i < levels; i += 1) l.words[l.places[i]!] = l.times[i]!;
 }
 
-/** The word of the time of the bucket with that tag in the set at `base`; taken over if need be. */
-function bucketOf(words: Int32Array, base: number, tag: number, now: WrappedMicros): number {
+/**
+ * Returns the index of the time word of the bucket with `tag` in the set at `base`. If there is
+ * none, it replaces the idlest bucket.
+ */
+function claimBucket(words: Int32Array, base: number, tag: number, now: WrappedMicros): number {
   for (let i = 0; i < LIMIT_WAYS; i += 1) {
     if (words[base + i] === tag) return base + LIMIT_WAYS + i;
   }
-  const idlest = idlestOf(words, base, now);
+
+  const idlest = findIdlestBucket(words, base, now);
   words[idlest] = tag;
   words[idlest + LIMIT_WAYS] = wordAfter(now, 0);
   return idlest + LIMIT_WAYS;
 }
 
-/** The word of the tag of the bucket that can best be spared: never used, slept, else the idlest. */
-function idlestOf(words: Int32Array, base: number, now: WrappedMicros): number {
+/**
+ * Returns the index of the tag word of the bucket to replace: one that is unused or wrapped around,
+ * or else the idlest.
+ */
+function findIdlestBucket(words: Int32Array, base: number, now: WrappedMicros): number {
   let idlest = base;
   let least = 0x7fffffff;
   for (let i = 0; i < LIMIT_WAYS; i += 1) {
@@ -266,42 +306,48 @@ function idlestOf(words: Int32Array, base: number, now: WrappedMicros): number {
   return idlest;
 }
 
-/** Well within the 35 minutes for which a past time is known to be past. Milliseconds. */
+/**
+ * Interval of `sweepBuckets`, in milliseconds. It is far below the 35 minutes after which a past
+ * time looks like a future one.
+ */
 export const BUCKET_SWEEP_MS = 600_000;
 
 /**
- * Frees the empty buckets. After 71.6 minutes the clock comes round to their times: they would look
- * full, and a client that returns just then would be refused.
+ * Frees the empty buckets. The 32-bit clock wraps around after 71.6 minutes. They would then look
+ * full, and a client that returned just then would be refused.
  */
 export function sweepBuckets(words: Int32Array, nowMs: WrappedMs): void {
   const now = toMicros(nowMs);
   for (let base = 0; base < LIMIT_MEMORY_WORDS; base += SET_WORDS) {
     for (let way = base; way < base + LIMIT_WAYS; way += 1) {
-      // Pages that were never written stay so.
+      // Unused buckets are not written, so that their pages stay untouched.
       if (words[way] !== 0 && microsUntil(words[way + LIMIT_WAYS]!, now) < 0) words[way] = 0;
     }
   }
 }
 
-/** Asked only of what is over its limit, so a list is quick enough. */
+/**
+ * Whether the client is on the allow list. The rate limits check only clients that are over a
+ * limit, so a linear scan is fast enough.
+ */
 export function isAllowed(l: Limiter, s: Settings, family: number): boolean {
   const count = s.u8[at.SETTINGS_ALLOW_COUNT]!;
   for (let i = 0; i < count && i < LIMIT_ALLOW_MAX; i += 1) {
     const row = at.SETTINGS_ALLOW + i * at.ALLOW_ROW_SIZE;
     if (s.u8[row + at.ALLOW_ROW_FAMILY] !== family) continue;
     const bits = s.u8[row + at.ALLOW_ROW_BITS]!;
-    let same = true;
+    let isInPrefix = true;
     for (let w = 0; w * 32 < bits && w < 4; w += 1) {
       const word = get32(s.u8, row + at.ALLOW_ROW_ADDRESS + w * 4);
-      if (headOf(word ^ l.address[w]!, bits - w * 32) !== 0) same = false;
+      if (keepPrefix(word ^ l.address[w]!, bits - w * 32) !== 0) isInPrefix = false;
     }
-    if (same) return true;
+    if (isInPrefix) return true;
   }
   return false;
 }
 
-/** The first `bits` bits of a word, the rest zero. `bits` is 1 to 31 or more. */
-function headOf(word: number, bits: number): number {
+/** The first `bits` bits of a word, with the rest zero. `bits` is at least 1. */
+function keepPrefix(word: number, bits: number): number {
   return bits >= 32 ? word : word & ~(0xffffffff >>> bits);
 }
 

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the location of a client: client address → leaf of a map: region, prefix length, layer.
+ * Looks a client's address up in a geographic map. The result is a leaf: one word with the region,
+ * the prefix length of the matching network, and the layer (the kind of data that placed it).
  *
  * Why a direct index of the top 16 bits and then a binary search: a search in a country map reads
  * two or three cache lines, where a binary trie reads twenty. The number of steps has a constant
  * bound.
  *
  * Invariants
- *   C1  The networks of a map partition the space (opened once, src/serving/table/open/open.ts), so there is
- *       exactly one leaf for every address.
+ *   C1  The networks of a map partition the address space, so there is exactly one leaf for every
+ *       address. src/serving/table/open/open.ts verifies this once.
  *   C2  An IPv6 address that embeds an IPv4 address is looked up as that address, if the source
  *       prefix covers all bits before it. `scopeBase` converts the scope back.
  *
@@ -31,13 +32,13 @@ import type { TableViews } from "../table/reader.ts";
 import type { Client } from "./scratch.ts";
 
 /** Big-endian word of an address; signed. */
-function word(octets: Uint8Array, at: number): number {
+function readWord(octets: Uint8Array, at: number): number {
   return (octets[at]! << 24) | (octets[at + 1]! << 16) | (octets[at + 2]! << 8) | octets[at + 3]!;
 }
 
 /**
- * Takes an address of `family` 4 or 6 with `bits` known bits, zero behind them, into `client`.
- * Embedded IPv4 is taken out where `bits` reaches up to it.
+ * Loads an address of `family` 4 or 6 into `client`. Its first `bits` bits are known, and the rest
+ * are zero. An IPv4 address embedded in IPv6 is extracted if `bits` reaches its start (C2).
  */
 export function setClient(
   client: Client,
@@ -47,33 +48,36 @@ export function setClient(
   bits: number,
 ): void {
   client.scopeBase = 0;
-  client.high = word(octets, at);
+  client.high = readWord(octets, at);
   client.low = 0;
   client.family = family;
   if (family === 4) return;
-  client.low = word(octets, at + 4);
+
+  client.low = readWord(octets, at + 4);
   const high = client.high;
   // 6to4, 2002::/16: the IPv4 address follows the first 16 bits.
   if (high >>> 16 === 0x2002) {
-    if (bits >= 16) embed(client, (high << 16) | (client.low >>> 16), 16);
+    if (bits >= 16) useEmbeddedV4(client, (high << 16) | (client.low >>> 16), 16);
     return;
   }
+
   if (bits < 96) return;
-  const third = word(octets, at + 8);
-  const last = word(octets, at + 12);
+  const third = readWord(octets, at + 8);
+  const last = readWord(octets, at + 12);
   if (high === 0 && client.low === 0 && (third === 0xffff || third === -0x10000)) {
     // IPv4-mapped ::ffff:0:0/96 and IPv4-translated ::ffff:0:0:0/96.
-    embed(client, last, 96);
+    useEmbeddedV4(client, last, 96);
   } else if (high === 0x0064ff9b && client.low === 0 && third === 0) {
-    embed(client, last, 96);
+    // The NAT64 prefix 64:ff9b::/96.
+    useEmbeddedV4(client, last, 96);
   } else if (high === 0x20010000) {
-    // Teredo, 2001::/32: the client's address with all bits turned; unknown bits stay zero.
+    // Teredo, 2001::/32, has the client's address with all bits inverted. Unknown bits stay zero.
     const known = bits >= 128 ? -1 : bits === 96 ? 0 : -1 << (128 - bits);
-    embed(client, ~last & known, 96);
+    useEmbeddedV4(client, ~last & known, 96);
   }
 }
 
-function embed(client: Client, address: number, base: number): void {
+function useEmbeddedV4(client: Client, address: number, base: number): void {
   client.family = 4;
   client.high = address;
   client.low = 0;
@@ -86,13 +90,14 @@ export function locate(table: TableViews, map: number, client: Client): number {
 }
 
 function locateV4(table: TableViews, map: number, address: number): number {
-  const m = map + SEGMENT_SIZE;
-  const buckets = (map + table.u32[(m + MAP_V4_BUCKETS) >> 2]!) >> 2;
-  const keys = (map + table.u32[(m + MAP_V4_KEYS) >> 2]!) >> 1;
-  const leaves = (map + table.u32[(m + MAP_V4_LEAVES) >> 2]!) >> 2;
+  const header = map + SEGMENT_SIZE;
+  const buckets = (map + table.u32[(header + MAP_V4_BUCKETS) >> 2]!) >> 2;
+  const keys = (map + table.u32[(header + MAP_V4_KEYS) >> 2]!) >> 1;
+  const leaves = (map + table.u32[(header + MAP_V4_LEAVES) >> 2]!) >> 2;
   const bucket = address >>> 16;
   const key = address & 0xffff;
-  // The answer lies in [low, high]: `low` begins before the bucket's second network.
+
+  // The network is in [low, high]. `low` is the last network that begins before the bucket.
   let low = table.u32[buckets + bucket]! - 1;
   let high = table.u32[buckets + bucket + 1]! - 1;
   for (let step = 0; step < MAP_SEARCH_STEPS_MAX && low < high; step += 1) {
@@ -104,19 +109,20 @@ function locateV4(table: TableViews, map: number, address: number): number {
 }
 
 function locateV6(table: TableViews, map: number, client: Client): number {
-  const m = map + SEGMENT_SIZE;
-  const buckets = (map + table.u32[(m + MAP_V6_BUCKETS) >> 2]!) >> 2;
-  const highs = (map + table.u32[(m + MAP_V6_HIGH) >> 2]!) >> 2;
-  const lows = (map + table.u32[(m + MAP_V6_LOW) >> 2]!) >> 2;
-  const leaves = (map + table.u32[(m + MAP_V6_LEAVES) >> 2]!) >> 2;
+  const header = map + SEGMENT_SIZE;
+  const buckets = (map + table.u32[(header + MAP_V6_BUCKETS) >> 2]!) >> 2;
+  const highs = (map + table.u32[(header + MAP_V6_HIGH) >> 2]!) >> 2;
+  const lows = (map + table.u32[(header + MAP_V6_LOW) >> 2]!) >> 2;
+  const leaves = (map + table.u32[(header + MAP_V6_LEAVES) >> 2]!) >> 2;
   const keyHigh = client.high >>> 0;
   const keyLow = client.low >>> 0;
 
-  // Two words count the networks before the client's bucket and up to its end, or the same for its slice.
+  // Two adjacent words count the networks before the client's bucket and up to its end. A large
+  // bucket is divided into slices, which have such words too.
   let counts = buckets + (keyHigh >>> 16);
   const first = table.u32[counts]!;
   const slices = countSlices(table.u32[counts + 1]! - first);
-  if (slices > 0 && table.u32[(m + MAP_V4_BUCKETS) >> 2]! > SLICE_INDEX_AT) {
+  if (slices > 0 && table.u32[(header + MAP_V4_BUCKETS) >> 2]! > SLICE_INDEX_AT) {
     counts =
       ((map + SLICE_INDEX_AT) >> 2) + countSliceWords(first) + findSlice(client.high, slices);
   }
@@ -125,8 +131,9 @@ function locateV6(table: TableViews, map: number, client: Client): number {
   let high = table.u32[counts + 1]! - 1;
   for (let step = 0; step < MAP_SEARCH_STEPS_MAX && low < high; step += 1) {
     const middle = (low + high + 1) >> 1;
-    const h = table.u32[highs + middle]!;
-    if (h < keyHigh || (h === keyHigh && table.u32[lows + middle]! <= keyLow)) low = middle;
+    const middleHigh = table.u32[highs + middle]!;
+    if (middleHigh < keyHigh || (middleHigh === keyHigh && table.u32[lows + middle]! <= keyLow))
+      low = middle;
     else high = middle - 1;
   }
   return table.u32[leaves + low]!;

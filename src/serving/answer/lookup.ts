@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the node that answers a name: zone, cut, node, closest encloser, wildcard.
+ * Finds the node (an owner name with its RRsets) that answers a query. It selects the zone, and
+ * then looks for a zone cut, the name itself, its closest encloser and a wildcard. Zones and nodes
+ * are in hash tables that are split into shards.
  *
- * Why the whole name is tried first: existence is monotone along a name (layout/table.ts T3). So if
- * a node is neither occluded nor a cut, its ancestors need not be read. That is the case for nearly
- * every query. Only missing or occluded names need the walk from the apex, label by label, which
- * finds every cut, DNAME and wildcard parent on its way.
+ * Why the whole name is tried first: if a name exists, so do its ancestors (layout/table.ts T3). So
+ * if a node is neither occluded nor a cut, its ancestors need not be read. That is the case for
+ * nearly every query. Only missing or occluded names need the walk from the apex, label by label,
+ * which finds every cut, DNAME and wildcard parent on its way.
  *
  * Invariants
  *   L1  The result depends on the table, the name and the type alone.
@@ -62,6 +64,9 @@ import type { TableViews } from "../table/reader.ts";
 import { TYPE_ANY, TYPE_CNAME, TYPE_DNAME, TYPE_DS, TYPE_NSEC, TYPE_RRSIG } from "./codes.ts";
 import type { Found, NameScratch } from "./scratch.ts";
 
+/**
+ * Results of `lookup`. ALIAS is a CNAME, SUBTREE_ALIAS a DNAME, and EXPIRED a zone without data.
+ */
 export const HIT = 0;
 export const NODATA = 1;
 export const NXDOMAIN = 2;
@@ -89,8 +94,9 @@ export function lookup(
   if (root === 0 || !findZone(table, root, name, type, found)) return REFUSED;
   const result = lookupInZone(table, name, type, found);
   if (type !== TYPE_DS || result !== REFERRAL) return result;
-  // We serve an ancestor and the zone itself but not its parent: then the zone itself says that it
-  // holds no DS, which is better than a referral to where we are (RFC 4035 §3.1.4.1).
+
+  // We may serve an ancestor and the zone itself, but not its parent. Then the zone itself answers
+  // that it has no DS, which is better than a referral towards ourselves (RFC 4035 §3.1.4.1).
   findZone(table, root, name, 0, found);
   return found.apexLabels === name.labelCount ? lookupInZone(table, name, type, found) : result;
 }
@@ -100,6 +106,7 @@ function lookupInZone(table: TableViews, name: NameScratch, type: number, found:
   found.synthesized = 0;
   const zoneFlags = table.u16[(found.zone + SEGMENT_SIZE + ZONE_FLAGS) >> 1]!;
   if ((zoneFlags & ZONE_FLAG_EXPIRED) !== 0) return EXPIRED;
+
   const node = findNode(table, found, name, 0);
   if (node !== 0) {
     found.node = node;
@@ -109,15 +116,16 @@ function lookupInZone(table: TableViews, name: NameScratch, type: number, found:
       return answerFrom(table, node, flags, type, found);
     }
     if ((flags & NODE_FLAG_OCCLUDED) === 0) {
-      // The cut itself: its parent knows only where to go, and DS (RFC 4035 §3.1.4.1).
+      // The name is a zone cut. The parent has only the delegation and the DS (RFC 4035 §3.1.4.1).
       return type === TYPE_DS ? answerFrom(table, node, 0, type, found) : REFERRAL;
     }
   }
-  return walk(table, name, type, found);
+
+  return walkFromApex(table, name, type, found);
 }
 
-/** From the apex towards the name: the first cut, DNAME or gap decides. */
-function walk(table: TableViews, name: NameScratch, type: number, found: Found): number {
+/** Walks from the apex towards the name, until the first cut, DNAME or missing label. */
+function walkFromApex(table: TableViews, name: NameScratch, type: number, found: Found): number {
   let label = name.labelCount - found.apexLabels;
   let node = findNode(table, found, name, label);
   for (;;) {
@@ -129,6 +137,7 @@ function walk(table: TableViews, name: NameScratch, type: number, found: Found):
       found.rrset = findRRset(table, node, TYPE_DNAME);
       return SUBTREE_ALIAS;
     }
+
     if (label === 0) return answerFrom(table, node, flags, type, found);
     const next = findNode(table, found, name, label - 1);
     if (next === 0) return fromWildcard(table, name, type, flags, found);
@@ -137,7 +146,10 @@ function walk(table: TableViews, name: NameScratch, type: number, found: Found):
   }
 }
 
-/** The name does not exist: the wildcard below its closest encloser, if there is one, answers. */
+/**
+ * For a name that does not exist: answers from the wildcard below its closest encloser, if there is
+ * one.
+ */
 function fromWildcard(
   table: TableViews,
   name: NameScratch,
@@ -146,15 +158,17 @@ function fromWildcard(
   found: Found,
 ): number {
   if ((flags & NODE_FLAG_WILDCARD_CHILD) === 0) return NXDOMAIN;
+
   const hash = hashLabel(name.hash[found.label]!, STAR, 0, 1);
   const source = probeNode(table, found, hash, name, name.labelAt[found.label]!, 1);
   if (source === 0) return NXDOMAIN;
+
   found.node = source;
   found.synthesized = 1;
   return answerFrom(table, source, table.u16[(source + NODE_FLAGS) >> 1]!, type, found);
 }
 
-/** The node is settled: is there an RRset of the type, or an alias in its stead? */
+/** Looks in the final node for an RRset of `type`, or else for a CNAME. */
 function answerFrom(
   table: TableViews,
   node: number,
@@ -163,10 +177,12 @@ function answerFrom(
   found: Found,
 ): number {
   if (type === TYPE_ANY) {
-    // RFC 8482 §4: one RRset is enough; a CNAME speaks for all types, else `respond` makes HINFO.
+    // One RRset is enough (RFC 8482 §4): the CNAME if there is one. Otherwise respond.ts writes
+    // HINFO.
     found.rrset = (flags & NODE_FLAG_ALIAS) === 0 ? 0 : findRRset(table, node, TYPE_CNAME);
     return table.u8[node + NODE_RRSET_COUNT] === 0 ? NODATA : HIT;
   }
+
   found.rrset = findRRset(table, node, type);
   if (found.rrset !== 0) return HIT;
   if (type === TYPE_RRSIG) {
@@ -174,35 +190,39 @@ function answerFrom(
     found.rrset = findSigned(table, node, 0);
     return found.rrset === 0 ? NODATA : HIT;
   }
-  // What may stand beside a CNAME is asked of the alias itself (RFC 2181 §10.1, RFC 4035 §2.5).
+
+  // A type that may exist beside a CNAME does not follow it (RFC 2181 §10.1, RFC 4035 §2.5).
   if ((flags & NODE_FLAG_ALIAS) === 0 || type === TYPE_NSEC) return NODATA;
   found.rrset = findRRset(table, node, TYPE_CNAME);
   return found.rrset === 0 ? NODATA : ALIAS;
 }
 
-/** RRsetRef of `type` at a node, or 0. A node has few, so a linear scan beats anything clever. */
+/** Returns the node's RRsetRef of `type`, or 0. A node has few, so a linear scan is fastest. */
 export function findRRset(table: TableViews, node: number, type: number): number {
   const end = node + NODE_SIZE + table.u8[node + NODE_RRSET_COUNT]! * RRSET_REF_SIZE;
-  for (let at = node + NODE_SIZE; at < end; at += RRSET_REF_SIZE) {
-    if (table.u16[(at + RRSET_REF_TYPE) >> 1] === type) return at;
-  }
-  return 0;
-}
-
-/** The next RRsetRef of a node behind `after`, or its first for 0, that has signatures; else 0. */
-export function findSigned(table: TableViews, node: number, after: number): number {
-  const end = node + NODE_SIZE + table.u8[node + NODE_RRSET_COUNT]! * RRSET_REF_SIZE;
-  const first = after === 0 ? node + NODE_SIZE : after + RRSET_REF_SIZE;
-  for (let at = first; at < end; at += RRSET_REF_SIZE) {
-    const flags = table.u16[(at + RRSET_REF_FLAGS) >> 1]!;
-    if ((flags & (RRSET_FLAG_SIGNED | RRSET_FLAG_VARIANTS)) !== 0) return at;
+  for (let ref = node + NODE_SIZE; ref < end; ref += RRSET_REF_SIZE) {
+    if (table.u16[(ref + RRSET_REF_TYPE) >> 1] === type) return ref;
   }
   return 0;
 }
 
 /**
- * The zone with the longest apex that `name` ends in. DS is data of the parent's side, so a zone
- * whose apex is the name itself is passed over if we also serve an enclosing one.
+ * Returns the node's next signed RRsetRef after `after`, or 0. If `after` is 0, it starts at the
+ * first.
+ */
+export function findSigned(table: TableViews, node: number, after: number): number {
+  const end = node + NODE_SIZE + table.u8[node + NODE_RRSET_COUNT]! * RRSET_REF_SIZE;
+  const first = after === 0 ? node + NODE_SIZE : after + RRSET_REF_SIZE;
+  for (let ref = first; ref < end; ref += RRSET_REF_SIZE) {
+    const flags = table.u16[(ref + RRSET_REF_FLAGS) >> 1]!;
+    if ((flags & (RRSET_FLAG_SIGNED | RRSET_FLAG_VARIANTS)) !== 0) return ref;
+  }
+  return 0;
+}
+
+/**
+ * Finds the zone with the longest apex that `name` ends in. DS belongs to the parent, so a DS query
+ * skips the zone whose apex is the name itself, if we also serve an enclosing one.
  */
 function findZone(
   table: TableViews,
@@ -211,30 +231,37 @@ function findZone(
   type: number,
   found: Found,
 ): boolean {
-  const d = root + DIRECTORY;
-  const bits = table.u32[(d + DIRECTORY_INDEX_BITS) >> 2]!;
-  const shards = root + table.u32[(d + DIRECTORY_INDEX_SHARDS) >> 2]!;
-  let child = 0;
+  const directory = root + DIRECTORY;
+  const bits = table.u32[(directory + DIRECTORY_INDEX_BITS) >> 2]!;
+  const shards = root + table.u32[(directory + DIRECTORY_INDEX_SHARDS) >> 2]!;
+
+  let bestZone = 0;
   for (let label = 0; label <= name.labelCount; label += 1) {
     const depth = name.labelCount - label;
-    const mask = table.i32[(d + DIRECTORY_APEX_DEPTHS0 + (depth >> 5) * 4) >> 2]!;
-    if ((mask & (1 << (depth & 31))) === 0) continue;
+    const apexDepths = table.i32[(directory + DIRECTORY_APEX_DEPTHS0 + (depth >> 5) * 4) >> 2]!;
+    if ((apexDepths & (1 << (depth & 31))) === 0) continue;
+
     const hash = name.hash[label]!;
     const mixed = mixHash(hash);
-    const number = bits === 0 ? 0 : mixed >>> (32 - bits);
-    const shard = table.u32[(shards + number * 4) >> 2]!;
+    const shardIndex = bits === 0 ? 0 : mixed >>> (32 - bits);
+    const shard = table.u32[(shards + shardIndex * 4) >> 2]!;
     const zone = probeZone(table, shard, hash, mixed, name, name.labelAt[label]!);
     if (zone === 0) continue;
-    child = zone;
+    bestZone = zone;
     if (type !== TYPE_DS || label !== 0) break;
   }
-  if (child === 0) return false;
-  found.zone = child;
-  found.apexSize = table.u8[child + SEGMENT_SIZE + ZONE_APEX_SIZE]!;
-  found.apexLabels = table.u8[child + SEGMENT_SIZE + ZONE_APEX_LABELS]!;
+
+  if (bestZone === 0) return false;
+  found.zone = bestZone;
+  found.apexSize = table.u8[bestZone + SEGMENT_SIZE + ZONE_APEX_SIZE]!;
+  found.apexLabels = table.u8[bestZone + SEGMENT_SIZE + ZONE_APEX_LABELS]!;
   return true;
 }
 
+/**
+ * Searches one shard of the zone index for the apex that begins at octet `nameAt` of `name`.
+ * Returns the zone, or 0.
+ */
 function probeZone(
   table: TableViews,
   shard: number,
@@ -268,7 +295,10 @@ export function findNode(
   return probeNode(table, found, name.hash[label]!, name, name.labelAt[label]!, 0);
 }
 
-/** As findNode; with `star` the owner is one label `*` in front of the suffix. */
+/**
+ * Searches the zone's hash table, as for `findNode`. If `star` is 1, it looks for the wildcard
+ * below the suffix.
+ */
 function probeNode(
   table: TableViews,
   found: Found,
@@ -280,9 +310,10 @@ function probeNode(
   const zone = found.zone;
   const mixed = mixHash(hash);
   const bits = table.u16[(zone + SEGMENT_SIZE + ZONE_SHARD_BITS) >> 1]!;
-  const number = bits === 0 ? 0 : mixed >>> (32 - bits);
+  const shardIndex = bits === 0 ? 0 : mixed >>> (32 - bits);
   const shards = zone + table.u32[(zone + SEGMENT_SIZE + ZONE_SHARDS) >> 2]!;
-  const shard = table.u32[(shards + number * 4) >> 2]!;
+  const shard = table.u32[(shards + shardIndex * 4) >> 2]!;
+
   const mask = table.u32[(shard + SEGMENT_SIZE + ZONE_SHARD_SLOT_COUNT) >> 2]! - 1;
   const probes = table.u32[(shard + SEGMENT_SIZE + ZONE_SHARD_PROBE_MAX) >> 2]!;
   const size = name.size - found.apexSize - nameAt;
@@ -291,6 +322,7 @@ function probeNode(
     const target = table.u32[(slot + SLOT_TARGET) >> 2]!;
     if (target === 0) return 0;
     if (table.i32[(slot + SLOT_HASH) >> 2] !== hash) continue;
+
     const node = shard + target;
     if (table.u8[node + NODE_OWNER_SIZE] !== size + star * 2) continue;
     let owner = node + NODE_SIZE + table.u8[node + NODE_RRSET_COUNT]! * RRSET_REF_SIZE;

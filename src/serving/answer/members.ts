@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The endpoints of the groups that serve a client: which of them work, the share of each, and how
- * the picked endpoint is written into the answer.
+ * What the pickers share: it lists the working members of the groups that serve a client, computes
+ * their rendezvous costs, and adds a picked endpoint to `k.picked`. A group is a set of endpoints
+ * in plan memory. A member is one endpoint with its current weight, addressed by its word offset
+ * there.
  *
  * Twin: native/src/kernel/members.cc. The writer of the memory is src/serving/table/groups.ts.
  */
@@ -28,14 +30,18 @@ import type { Kernel } from "./scratch.ts";
 /** 2^32 divided by the golden ratio, made odd. */
 export const GOLDEN = 0x9e3779b9;
 /**
- * Pickers that keep clients on their machines compare up to so many members. Most clients move where
- * draws begin, and half of them when the table of slots doubles.
+ * Sticky pickers compare all members of a group up to this size, and draw above it (draw.ts). The
+ * limit is high because most clients move when a group crosses it, and half of them move whenever
+ * the table of slots doubles.
  */
 export const COMPARED_MAX = 8 * GROUP_SCAN_MAX;
 export const ROW_MASK = 2 ** PLAN_ROW_BITS - 1;
-/** Where an entry stores the part of the group's weight that counts. */
+/** Bit position, in a plan entry, of the fraction of the group's weight that counts. */
 export const PART_SHIFT = 25;
-/** Parts of a member's share: its weight, the families it answers, those it has. */
+/**
+ * Fields of a member's `share` word: its weight, the families that it answers now, and the families
+ * that it has.
+ */
 export const WEIGHT_MASK = 0x1fffff;
 export const ANSWERS_SHIFT = 21;
 export const OWN_SHIFT = 24;
@@ -43,28 +49,36 @@ export const FIRST_MEMBER = GROUP_SIZE >> 2;
 export const MEMBER_WORDS = GROUP_MEMBER_SIZE >> 2;
 export const SHARE = GROUP_MEMBER_SHARE >> 2;
 export const ACCEPT = GROUP_MEMBER_ACCEPT >> 2;
-/** Parts of that word: the draws that a member takes, and the next member of its bundle. */
+/**
+ * Fields of the `accept` word: the fraction of draws that a member accepts, and the next member of
+ * its bundle.
+ */
 export const ACCEPT_MASK = 0xffff;
 const NEXT_SHIFT = 16;
 export const ENDPOINT = GROUP_MEMBER_ENDPOINT >> 2;
 export const SEED = GROUP_MEMBER_HASH_SEED >> 2;
 
-/** Puts all members that answer, or with `dead` all that have the family, into `k.members`. */
+/**
+ * Puts the working members into `k.members` and their weights into `k.weight`, and returns their
+ * number. If `dead` is 1, it takes all members that have the queried family.
+ */
 export function gather(k: Kernel, dead: number): number {
   const { plans, members, weight, picked } = k;
   const bit = (dead === 0 ? ANSWERS_SHIFT : OWN_SHIFT) + picked.kind;
   let count = 0;
+
   for (let g = 0; g < picked.groups; g += 1) {
     const entry = k.groups[g]!;
     const part = entry >>> PART_SHIFT;
-    const at = (entry & ROW_MASK) * PLAN_ROW_WORDS;
-    const end = at + FIRST_MEMBER + (plans[at]! & 0xffff) * MEMBER_WORDS;
-    for (let member = at + FIRST_MEMBER; member < end; member += MEMBER_WORDS) {
+    const group = (entry & ROW_MASK) * PLAN_ROW_WORDS;
+    const end = group + FIRST_MEMBER + (plans[group]! & 0xffff) * MEMBER_WORDS;
+    for (let member = group + FIRST_MEMBER; member < end; member += MEMBER_WORDS) {
       const share = plans[member + SHARE]!;
       if (((share >>> bit) & 1) === 0) continue;
-      const own = dead === 0 ? share & WEIGHT_MASK : 1;
+      const memberWeight = dead === 0 ? share & WEIGHT_MASK : 1;
       members[count] = member;
-      weight[count] = part === PLAN_PART_ALL ? own : Math.ceil((own * part) / PLAN_PART_ALL);
+      weight[count] =
+        part === PLAN_PART_ALL ? memberWeight : Math.ceil((memberWeight * part) / PLAN_PART_ALL);
       count += 1;
     }
   }
@@ -72,16 +86,17 @@ export function gather(k: Kernel, dead: number): number {
 }
 
 /**
- * Puts the members that answer and share a bundle with `picked.member` into `k.members`; with
- * `itself` 1, that one first. Gives their number.
+ * Puts the working members of the bundle of `picked.member` into `k.members`, and returns their
+ * number. If `itself` is 1, `picked.member` is included, as the first.
  */
 export function gatherBundle(k: Kernel, itself: number): number {
   const { plans, members, weight, picked } = k;
   const start = picked.member;
   keepGroup(k);
-  const at = (k.groups[0]! & ROW_MASK) * PLAN_ROW_WORDS;
-  const first = at + FIRST_MEMBER;
-  const end = first + (plans[at]! & 0xffff) * MEMBER_WORDS;
+  const group = (k.groups[0]! & ROW_MASK) * PLAN_ROW_WORDS;
+  const first = group + FIRST_MEMBER;
+  const end = first + (plans[group]! & 0xffff) * MEMBER_WORDS;
+
   let count = 0;
   let member = start;
   for (let n = 0; n < ANSWERS_MAX; n += 1) {
@@ -97,19 +112,21 @@ export function gatherBundle(k: Kernel, itself: number): number {
   return count;
 }
 
-/** Takes the endpoint of the member at word `member` of plan memory. */
+/** Adds the endpoint of the member at word `member` of plan memory to `k.picked`. */
 export function take(k: Kernel, endpoints: number, member: number): void {
   k.picked.endpoints[k.picked.count] = endpoints + k.plans[member + ENDPOINT]! * ENDPOINT_SIZE;
   k.picked.count += 1;
   k.picked.member = member;
 }
 
-/** −log2(U) of a member for a client's key, in 2^24ths. */
+/**
+ * The rendezvous cost −log2(U) of a member for a client's key, in units of 2^-24 (choose.ts R1).
+ */
 export function costAt(k: Kernel, member: number, key: number): number {
   return costOf(k.plans[member + SEED]!, key);
 }
 
-/** The same of anything that has a seed. */
+/** The rendezvous cost of anything that has a seed: a member, a group or a branch. */
 export function costOf(seed: number, key: number): number {
   return negativeLog2(mixHash(key ^ Math.imul(seed, GOLDEN | 0)) | 0);
 }
@@ -118,9 +135,9 @@ export function costOf(seed: number, key: number): number {
 export function keepGroup(k: Kernel): void {
   const { plans, groups, picked } = k;
   for (let g = 0; g < picked.groups; g += 1) {
-    const at = (groups[g]! & ROW_MASK) * PLAN_ROW_WORDS;
-    const end = at + FIRST_MEMBER + (plans[at]! & 0xffff) * MEMBER_WORDS;
-    if (picked.member <= at || picked.member >= end) continue;
+    const group = (groups[g]! & ROW_MASK) * PLAN_ROW_WORDS;
+    const end = group + FIRST_MEMBER + (plans[group]! & 0xffff) * MEMBER_WORDS;
+    if (picked.member <= group || picked.member >= end) continue;
     groups[0] = groups[g]!;
     break;
   }
@@ -131,20 +148,23 @@ export function keepGroup(k: Kernel): void {
 export function negativeLog2(h: number): number {
   const x = h === 0 ? 1 : h;
   const zeros = Math.clz32(x);
-  const m = x << zeros;
-  const step = (m >>> 21) & 0x3ff;
+  const mantissa = x << zeros;
+  const step = (mantissa >>> 21) & 0x3ff;
   const low = LOG2[step]!;
-  const between = Math.imul(LOG2[step + 1]! - low, (m >>> 5) & 0xffff) >>> 16;
-  return (zeros + 1) * 0x1000000 - low - between;
+  const interpolated = Math.imul(LOG2[step + 1]! - low, (mantissa >>> 5) & 0xffff) >>> 16;
+  return (zeros + 1) * 0x1000000 - low - interpolated;
 }
 
-/** The cursor of the row, one further than before; but all hints of one answer share a step. */
+/**
+ * Advances the round-robin cursor of the plan row and returns it. All hints of one answer share one
+ * step.
+ */
 export function nextStep(k: Kernel): number {
   const { cursors, hints } = k;
   const { row } = k.picked;
   if (hints.active !== 0) {
     for (let i = 0; i < hints.rowCount; i += 1) if (hints.rows[i] === row) return cursors[row]!;
-    // There are no more picks than room (HINTS_MAX).
+    // `rows` has room, because an answer has at most HINTS_MAX picks.
     hints.rows[hints.rowCount] = row;
     hints.rowCount += 1;
   }

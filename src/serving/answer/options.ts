@@ -30,10 +30,10 @@ export const OPTION_ZONEVERSION = 19;
 /** Bits of Question.options. */
 export const HAS_NSID = 1;
 export const HAS_COOKIE = 2;
-/** A cookie of a length that no cookie has. */
+/** The cookie has an invalid length. */
 export const BAD_COOKIE = 4;
 export const HAS_KEEPALIVE = 8;
-/** A timeout, which a client must not send. */
+/** The keepalive option has a timeout, which a client must not send. */
 export const BAD_KEEPALIVE = 16;
 export const HAS_PADDING = 32;
 export const HAS_ZONEVERSION = 64;
@@ -45,19 +45,19 @@ export const COOKIE_SIZE_MAX = 40;
 
 /** Reads the options in packet[from, end). */
 export function parseOptions(packet: Uint8Array, from: number, end: number, q: Question): number {
-  let at = from;
-  while (at < end) {
-    if (at + 4 > end) return VERDICT_FORMERR;
-    const code = (packet[at]! << 8) | packet[at + 1]!;
-    const size = (packet[at + 2]! << 8) | packet[at + 3]!;
-    at += 4;
-    if (at + size > end || !parseOption(packet, at, code, size, q)) return VERDICT_FORMERR;
-    at += size;
+  let offset = from;
+  while (offset < end) {
+    if (offset + 4 > end) return VERDICT_FORMERR;
+    const code = (packet[offset]! << 8) | packet[offset + 1]!;
+    const size = (packet[offset + 2]! << 8) | packet[offset + 3]!;
+    offset += 4;
+    if (offset + size > end || !parseOption(packet, offset, code, size, q)) return VERDICT_FORMERR;
+    offset += size;
   }
   return VERDICT_OK;
 }
 
-/** False if the option is malformed, regardless of the sender. */
+/** Reads one option. Returns false if it is malformed for every transport and setting. */
 function parseOption(
   packet: Uint8Array,
   at: number,
@@ -75,7 +75,7 @@ function parseOption(
   return true;
 }
 
-/** An option that is a request, and so has no data. */
+/** Notes an option that must have no data in a request. Returns false if it has some. */
 function parseEmpty(size: number, bit: number, q: Question): boolean {
   if (size !== 0) return false;
   q.options |= bit;
@@ -84,31 +84,36 @@ function parseEmpty(size: number, bit: number, q: Question): boolean {
 
 function parseCookie(packet: Uint8Array, at: number, size: number, q: Question): void {
   if ((q.options & (HAS_COOKIE | BAD_COOKIE)) !== 0) return;
-  const sound = size === CLIENT_COOKIE_SIZE || (size >= COOKIE_SIZE_MIN && size <= COOKIE_SIZE_MAX);
-  q.options |= sound ? HAS_COOKIE : BAD_COOKIE;
-  if (!sound) return;
+  const hasValidSize =
+    size === CLIENT_COOKIE_SIZE || (size >= COOKIE_SIZE_MIN && size <= COOKIE_SIZE_MAX);
+  q.options |= hasValidSize ? HAS_COOKIE : BAD_COOKIE;
+  if (!hasValidSize) return;
   q.cookieSize = size;
   for (let i = 0; i < size; i += 1) q.cookie[i] = packet[at + i]!;
 }
 
 /**
- * The client subnet option. False for every form that RFC 7871 §7.1.2 calls malformed: too short,
- * unknown family, lengths beyond the family, a scope in a query, octets that do not fit the source
- * length, bits set behind it; and a second option (O1).
+ * Reads the client subnet option. Returns false for every form that RFC 7871 §7.1.2 calls
+ * malformed: too short, an unknown family, a prefix too long for the family, a scope in a query, an
+ * address size that does not match the prefix, or bits set after the prefix. A second such option
+ * is malformed too (O1).
  */
 function parseEcs(packet: Uint8Array, at: number, size: number, q: Question): boolean {
   const repeated = q.ecsFamily !== 0;
   q.ecsFamily = 0;
   if (repeated || size < 4) return false;
+
   const family = (packet[at]! << 8) | packet[at + 1]!;
   const source = packet[at + 2]!;
   if (family !== 1 && family !== 2) return false;
   if (source > (family === 1 ? ECS_V4_BITS_MAX : ECS_V6_BITS_MAX)) return false;
   const octets = (source + 7) >> 3;
   if (packet[at + 3] !== 0 || size !== 4 + octets) return false;
+
   const address = q.ecsAddress;
   for (let i = 0; i < 16; i += 1) address[i] = i < octets ? packet[at + 4 + i]! : 0;
   if ((source & 7) !== 0 && (address[octets - 1]! & (0xff >> (source & 7))) !== 0) return false;
+
   q.ecsFamily = family;
   q.ecsSource = source;
   return true;

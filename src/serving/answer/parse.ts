@@ -9,7 +9,7 @@
  *   Q1  Never throws, never allocates, reads only packet[start, start + size).
  *   Q2  A request that repeats or misplaces OPT, or has octets behind its last record, is FORMERR:
  *       its sender interprets the protocol differently.
- *   Q3  After FORMERR, `question.end` still tells how much of the question can be repeated.
+ *   Q3  After FORMERR, `question.end` still shows how much of the question can be repeated.
  *   Q4  SLOW means that the rest of the request is read elsewhere: NOTIFY, UPDATE, and requests
  *       signed with TSIG.
  *
@@ -48,7 +48,10 @@ const OPCODE_DSO = 6;
 export const LOWER = new Uint8Array(256);
 for (let i = 0; i < 256; i += 1) LOWER[i] = i >= 65 && i <= 90 ? i + 32 : i;
 
-/** Checks one request and notes where its parts lie; the verdicts of the head. */
+/**
+ * Parses the request in `packet[start, start + size)` into `name` and `q`. Returns a VERDICT_
+ * constant.
+ */
 export function parse(
   packet: Uint8Array,
   start: number,
@@ -63,18 +66,21 @@ export function parse(
   q.ecsFamily = 0;
   q.options = 0;
   q.cookieSize = 0;
+
   if (size < HEADER_SIZE) return VERDICT_DROP;
   const flags = packet[start + 2]!;
-  // A response that is answered makes two servers talk forever.
+  // Answering a response could make two servers exchange packets forever.
   if ((flags & FLAG_QR) !== 0) return VERDICT_DROP;
+
   const opcode = (flags & MASK_OPCODE) >> 3;
   if (opcode === OPCODE_NOTIFY || opcode === OPCODE_UPDATE) return VERDICT_SLOW;
   const end = start + size;
   if (opcode !== OPCODE_QUERY) {
-    // Messages of DSO are made otherwise (RFC 8490 §5.4).
+    // DSO messages have a different format (RFC 8490 §5.4).
     if (opcode !== OPCODE_DSO) parseForeign(packet, start, end, q);
     return VERDICT_NOTIMP;
   }
+
   if (packet[start + 4] !== 0 || packet[start + 5]! > 1) return VERDICT_FORMERR;
   if (packet[start + 5] === 0) return parseProbe(packet, start, end, q);
 
@@ -90,11 +96,14 @@ export function parse(
   } else if (typeAt + 4 !== end) {
     return VERDICT_FORMERR;
   }
-  // OPT and TSIG are no data that could be asked for (RFC 6891 §6.1.1, RFC 8945 §4.2).
+
+  // OPT and TSIG are not valid query types (RFC 6891 §6.1.1, RFC 8945 §4.2).
   return q.type === TYPE_OPT || q.type === TYPE_TSIG ? VERDICT_FORMERR : VERDICT_OK;
 }
 
-/** A request without a question: only a cookie makes sense of it (RFC 7873 §5.4, RFC 9619 §4). */
+/**
+ * Parses a request without a question. It is valid only with a cookie (RFC 7873 §5.4, RFC 9619 §4).
+ */
 function parseProbe(packet: Uint8Array, start: number, end: number, q: Question): number {
   const verdict = parseRecords(packet, start, start + HEADER_SIZE, end, q);
   if (verdict === VERDICT_SLOW) return VERDICT_FORMERR;
@@ -102,44 +111,46 @@ function parseProbe(packet: Uint8Array, start: number, end: number, q: Question)
   return (q.options & HAS_COOKIE) !== 0 ? VERDICT_PROBE : VERDICT_FORMERR;
 }
 
-/** Looks for OPT in a request of an opcode that is not ours: if it is there, the answer has one. */
+/** Looks for OPT in a request whose opcode is not QUERY, so that the answer can have one too. */
 export function parseForeign(packet: Uint8Array, start: number, end: number, q: Question): void {
-  let at = start + HEADER_SIZE;
-  for (let i = get16(packet, start + 4); i > 0 && at < end; i -= 1) {
-    at = skipName(packet, at, end) + 4;
-    if (at === 4 || at > end) return;
+  let offset = start + HEADER_SIZE;
+  for (let i = get16(packet, start + 4); i > 0 && offset < end; i -= 1) {
+    offset = skipName(packet, offset, end) + 4;
+    if (offset === 4 || offset > end) return;
   }
-  if (parseRecords(packet, start, at, end, q) !== VERDICT_FORMERR) return;
+
+  if (parseRecords(packet, start, offset, end, q) !== VERDICT_FORMERR) return;
   q.edns = 0;
   q.ecsFamily = 0;
   q.options = 0;
 }
 
-/** Reads the question's name; gives the offset behind it, or 0 if it is malformed. */
+/** Reads the question's name. Returns the offset after it, or 0 if it is malformed. */
 function parseName(packet: Uint8Array, start: number, end: number, name: NameScratch): number {
-  let at = start + HEADER_SIZE;
+  let offset = start + HEADER_SIZE;
   let size = 0;
   let labels = 0;
   for (;;) {
-    if (at >= end) return 0;
-    const length = packet[at]!;
+    if (offset >= end) return 0;
+    const length = packet[offset]!;
     // Above 63 is a compression pointer, and the first name has nothing before it to point at.
     if (length > LABEL_SIZE_MAX || size + length + 1 > NAME_SIZE_MAX) return 0;
     name.labelAt[labels] = size;
-    name.labelPos[labels] = at - start;
+    name.labelPos[labels] = offset - start;
     if (length === 0) break;
-    if (at + length >= end) return 0;
+    if (offset + length >= end) return 0;
     size += length + 1;
-    at += length + 1;
+    offset += length + 1;
     labels += 1;
   }
-  // Length octets are below every letter, so the name is folded as one run of octets.
+
+  // Label lengths are less than any ASCII letter, so the whole name can be lower-cased in one pass.
   const from = start + HEADER_SIZE;
   for (let i = 0; i <= size; i += 1) name.octets[i] = LOWER[packet[from + i]!]!;
   name.size = size + 1;
   name.labelCount = labels;
   hashName(name);
-  return at + 1;
+  return offset + 1;
 }
 
 /** Fills the hashes of all suffixes, from the root inwards. */
@@ -153,7 +164,10 @@ export function hashName(name: NameScratch): void {
   }
 }
 
-/** Walks all records behind the question; only OPT and TSIG are of interest. They begin at `from`. */
+/**
+ * Walks the records after the question, which begin at `from`. Only OPT and TSIG are examined.
+ * Returns a verdict.
+ */
 function parseRecords(
   packet: Uint8Array,
   start: number,
@@ -163,49 +177,54 @@ function parseRecords(
 ): number {
   const records = get16(packet, start + 6) + get16(packet, start + 8);
   const additionals = get16(packet, start + 10);
-  let at = from;
-  let signed = false;
+  let offset = from;
+  let hasTsig = false;
   for (let i = 0; i < records + additionals; i += 1) {
-    const ownerAt = at;
-    at = skipName(packet, at, end);
-    if (at === 0 || at + 10 > end) return VERDICT_FORMERR;
-    const type = get16(packet, at);
-    const dataSize = get16(packet, at + 8);
-    const dataAt = at + 10;
+    const ownerAt = offset;
+    offset = skipName(packet, offset, end);
+    if (offset === 0 || offset + 10 > end) return VERDICT_FORMERR;
+    const type = get16(packet, offset);
+    const dataSize = get16(packet, offset + 8);
+    const dataAt = offset + 10;
     if (dataAt + dataSize > end) return VERDICT_FORMERR;
+
     if (type === TYPE_TSIG) {
-      // The last record of the additional section or malformed (RFC 8945 §5.1).
+      // TSIG must be the last record of the additional section (RFC 8945 §5.1).
       if (i !== records + additionals - 1 || additionals === 0) return VERDICT_FORMERR;
-      signed = true;
+      hasTsig = true;
     } else if (type === TYPE_OPT) {
       // At most one, in the additional section, owned by the root (RFC 6891 §6.1.1).
       if (q.edns !== 0 || i < records || packet[ownerAt] !== 0) return VERDICT_FORMERR;
       q.edns = 1;
-      q.payloadSize = Math.max(get16(packet, at + 2), UDP_PLAIN_SIZE_MAX);
-      q.version = packet[at + 5]!;
-      q.dnssecOk = (packet[at + 6]! & 0x80) << 8;
-      // Options of a version that we do not know may be written otherwise.
+      q.payloadSize = Math.max(get16(packet, offset + 2), UDP_PLAIN_SIZE_MAX);
+      q.version = packet[offset + 5]!;
+      q.dnssecOk = (packet[offset + 6]! & 0x80) << 8;
+      // The options of an unknown EDNS version may have a different format.
       if (q.version === 0) {
         const verdict = parseOptions(packet, dataAt, dataAt + dataSize, q);
         if (verdict !== VERDICT_OK) return verdict;
       }
     }
-    at = dataAt + dataSize;
+    offset = dataAt + dataSize;
   }
-  if (at !== end) return VERDICT_FORMERR;
-  if (signed) return VERDICT_SLOW;
+
+  if (offset !== end) return VERDICT_FORMERR;
+  if (hasTsig) return VERDICT_SLOW;
   return q.edns !== 0 && q.version !== 0 ? VERDICT_BADVERS : VERDICT_OK;
 }
 
-/** Offset behind a name that may be compressed; 0 if it leaves the message. */
+/**
+ * Returns the offset after a name that may be compressed, or 0 if it is malformed or runs past
+ * `end`.
+ */
 export function skipName(packet: Uint8Array, from: number, end: number): number {
-  let at = from;
-  while (at < end) {
-    const length = packet[at]!;
-    if (length >= 0xc0) return at + 2 <= end ? at + 2 : 0;
-    if (length > LABEL_SIZE_MAX || at - from + length + 1 > NAME_SIZE_MAX) return 0;
-    at += length + 1;
-    if (length === 0) return at;
+  let offset = from;
+  while (offset < end) {
+    const length = packet[offset]!;
+    if (length >= 0xc0) return offset + 2 <= end ? offset + 2 : 0;
+    if (length > LABEL_SIZE_MAX || offset - from + length + 1 > NAME_SIZE_MAX) return 0;
+    offset += length + 1;
+    if (length === 0) return offset;
   }
   return 0;
 }

@@ -1,32 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Chooses endpoints for a steered RRset: client → region → plan → groups → pick.
+ * Chooses the endpoints of a steered answer. A map gives the client's region. The policy has a plan
+ * (a row in plan memory) for each region. The plan names groups of endpoints, and a picker selects
+ * among their members.
  *
- * The control thread has prepared everything: the plan names the groups that serve the region, and
- * the groups have the working endpoints with their weights. What is left is to look up region, plan
- * and groups, to pick, and to find the scope, which must cover everything that was used.
+ * The control thread has prepared the plans, and the groups with their working endpoints and
+ * weights. This file only looks them up, picks, and computes the ECS scope, which must cover every
+ * bit of the client's address that was used. A pick is "tailored" if the client subnet option
+ * decided the region.
  *
  * Invariants
- *   D1  The decision is a function of (table, plans, client, chance, cursor); with picker
- *       `rendezvous` of (table, plans, client) alone.
+ *   D1  The decision is a function of (table, plans, client, random number, cursor). With the
+ *       picker `rendezvous` it is one of (table, plans, client) alone.
  *   D2  The scope is the leaf's prefix length; longer, if a hash of the truncated client decided
  *       which endpoints are in the answer. Their order does not count, since resolvers change it.
  *       The scope is 0 if the client subnet was not used (RFC 7871 §7.2.1).
  *   D3  A private or unroutable client subnet is ignored and the resolver's address is used. The
  *       scope covers the private block, so that its clients share one cache entry.
- *   D4  With `client: site`, a resolver that only a geographic database places, or nothing, is in the
- *       last region of the policy: that of this server. The operator's networks, AS numbers and list
- *       of resolvers go before it. The scope is 0, as for all that does not depend on the subnet.
- *   D5  While a change of steering is staged, a row names the policy as it is to be. A hash of the
- *       truncated client says who gets that: the same clients on every server, and those of a smaller
- *       share are among those of a larger one. The scope covers that hash too.
+ *   D4  With `client: site`, a resolver that is unknown, or known only to a geographic database, is
+ *       put in the last region of the policy: that of this server. The operator's networks, AS
+ *       numbers and list of resolvers take precedence. The scope is 0, as for every answer that
+ *       does not depend on the subnet.
+ *   D5  While a change of steering is staged, a row names the new policy. A hash of the truncated
+ *       client selects the clients that get it: the same clients on every server, and those of a
+ *       smaller share are among those of a larger one. The scope covers that hash too.
  *   D6  A row with shares names branches: policies of which one is picked by a weighted rendezvous, and
  *       whose row for the same region is followed. Key, bundles and negative TTL stay those of the
  *       name's policy, so a client has the same endpoint of a pool in whatever branch.
- *   D7  Entries behind those in use are trials: the clients of one bucket get that group alone. The bucket
- *       is a hash of the truncated client, the same in all policies. The scope covers that hash.
- *   D8  A denial keeps the client's scope if other clients may get an answer: the first row says so
- *       (src/steering/rules/denials.ts). While a change is staged that is assumed, since two policies answer.
+ *   D7  The entries after the regular ones are trials: the clients of one bucket get only that
+ *       group. The bucket is a hash of the truncated client, the same in all policies. The scope
+ *       covers that hash.
+ *   D8  A denial keeps the client's scope if other clients may get an answer. The first row has a
+ *       flag for that (src/steering/rules/denials.ts). While a change is staged it is assumed,
+ *       since two policies answer.
  *
  * Twin: native/src/kernel/pick.cc. The pickers are in src/serving/answer/choose.ts.
  */
@@ -103,7 +109,7 @@ import { findRecords } from "./records.ts";
 import type { Client, Kernel } from "./scratch.ts";
 
 const FIRST_ENTRY = PLAN_SIZE >> 2;
-/** So that the share of clients has nothing to do with the endpoints that they pick. */
+/** Makes the selection of clients for a staged change independent of their choice of endpoints. */
 const STAGE_SALT = 0x57a6ed00;
 /** Likewise for branches. */
 const BRANCH_SALT = 0x6272616e;
@@ -112,22 +118,22 @@ const TRIAL_SALT = 0x74726961;
 /** `Picked.kind` of all types but A and AAAA. */
 const KIND_OTHER = 2;
 
-/** What has narrowed the scope most. */
+/** The step that has set the longest ECS scope. */
 export const scopeCauses = { MAP: 0, STAGE: 1, SHARES: 2, TRIAL: 3, ENDPOINTS: 4 } as const;
 
 export const PICK_OK = 0;
-/** Nothing that lives can answer this type: NODATA. */
+/** No working endpoint has this type: the answer is NODATA. */
 export const PICK_NONE = 1;
 export const PICK_SERVFAIL = 2;
 
 /**
- * Fills `k.picked` for the steered RRset with zone-local policy number `local`.
- * `client` of `family` (4, 6) at `addressAt` of `address` is the resolver.
- * `isSingle`: the answer will have only one of the endpoints.
+ * Picks endpoints into `k.picked` and returns a PICK_ outcome. `localPolicy` is the number of the
+ * policy within the zone. The resolver's address, of `family` 4 or 6, is at `addressAt` of
+ * `address`. `isSingle` means that the answer will use only one of the endpoints.
  */
 export function pick(
   k: Kernel,
-  local: number,
+  localPolicy: number,
   type: number,
   address: Uint8Array,
   addressAt: number,
@@ -138,52 +144,65 @@ export function pick(
   const { table, picked } = k;
   const zone = k.found.zone;
   const policies = zone + table.u32[(zone + SEGMENT_SIZE + ZONE_POLICIES) >> 2]!;
-  const asked = table.u32[(policies + local * 4) >> 2]!;
-  picked.policy = asked;
+  const namePolicy = table.u32[(policies + localPolicy * 4) >> 2]!;
+  picked.policy = namePolicy;
+
+  // Find the client's plan row, in the new policy if a staged change selects this client (D5).
   const steering = table.u32[(k.root + SEGMENT_SIZE + DIRECTORY_STEERING) >> 2]!;
   let tailored = findPlan(k, steering, address, addressAt, family);
   const stage = k.plans[picked.planAt + (PLAN_STATE >> 2)]! >>> 8;
   if (stage !== 0) tailored = takeStage(k, steering, stage, tailored, address, addressAt, family);
+
   const policy = policyAt(table, steering, picked.policy);
   picked.kind = type === TYPE_A ? 0 : type === TYPE_AAAA ? 1 : KIND_OTHER;
   picked.allDown = 0;
   picked.isTrial = 0;
   let settings = k.plans[picked.planAt + (PLAN_SETTINGS >> 2)]!;
   picked.isWithheld = stage !== 0 ? 1 : (settings >> (PLAN_WITHHELD_SHIFT + picked.kind)) & 1;
+
+  // Follow the branches of a policy with shares down to a row that has groups (D6).
   for (let depth = 0; (settings & 0xff) >= PICKER_SHARES; depth += 1) {
     if (depth === SHARES_DEPTH_MAX) return PICK_SERVFAIL;
     if (!takeBranch(k, steering, settings, tailored, random)) return PICK_SERVFAIL;
     settings = k.plans[picked.planAt + (PLAN_SETTINGS >> 2)]!;
   }
+
   const plan = picked.planAt;
   picked.ttl = k.plans[plan + (PLAN_TTL >> 2)]!;
   picked.bundled = isBundled(k, policy, type) ? 1 : 0;
   const isAllDown = (k.plans[plan + (PLAN_STATE >> 2)]! & 0xff) === PLAN_STATE_ALL_DOWN;
-  const rule = (settings >> 16) & 0xf;
+  const allDownRule = (settings >> 16) & 0xf;
   if (findGroups(k, plan, settings >>> 24) === 0) {
-    // Without any endpoint for any type all are forced down: then the rule speaks, too.
-    if (!isAllDown || rule !== ALL_DOWN_SERVFAIL || !isEmpty(k, plan)) return PICK_NONE;
+    // A plan without a group for any type means that all endpoints are forced down. The all-down
+    // rule applies then too.
+    if (!isAllDown || allDownRule !== ALL_DOWN_SERVFAIL || !isEmpty(k, plan)) return PICK_NONE;
     picked.allDown = 1;
     return PICK_SERVFAIL;
   }
   if (isAllDown) {
     picked.allDown = 1;
-    if (rule !== ALL_DOWN_ALL) return rule === ALL_DOWN_SERVFAIL ? PICK_SERVFAIL : PICK_NONE;
+    if (allDownRule !== ALL_DOWN_ALL)
+      return allDownRule === ALL_DOWN_SERVFAIL ? PICK_SERVFAIL : PICK_NONE;
   }
+
   const picker = settings & 0xff;
-  const sticky = stickyBits(table, policy, k.client.family);
-  takeTrial(k, Math.max(settings >>> 24, PLAN_FAMILIES), sticky, tailored);
+  const keyBits = stickyBits(table, policy, k.client.family);
+  takeTrial(k, Math.max(settings >>> 24, PLAN_FAMILIES), keyBits, tailored);
+
   const endpoints = steering + table.u32[(steering + SEGMENT_SIZE + STEERING_ENDPOINTS) >> 2]!;
   const seed = table.i32[(policy + POLICY_HASH_SEED) >> 2]!;
-  const sticks = picker === PICKER_RENDEZVOUS || picker === PICKER_NAME;
-  const key = sticks ? clientKey(k.client, sticky, seed) : random;
+  const isSticky = picker === PICKER_RENDEZVOUS || picker === PICKER_NAME;
+  const key = isSticky ? clientKey(k.client, keyBits, seed) : random;
   const answers = (settings >> 8) & 0xff;
-  if (picker === PICKER_NAME) chooseByName(k, answers, endpoints, key, nameOf(k, steering, asked));
+  if (picker === PICKER_NAME)
+    chooseByName(k, answers, endpoints, key, findNameHash(k, steering, namePolicy));
   else if (picked.bundled !== 0) chooseBundled(k, picker, answers, endpoints, key);
   else choose(k, picker, answers, endpoints, key);
+
+  // If the client's hash has excluded some endpoints, the scope must cover the hashed bits (D2).
   const used = isSingle || picked.kind === KIND_OTHER ? 1 : picked.count;
-  if (tailored && sticks && picked.choices > used)
-    narrowScope(k, sticky + k.client.scopeBase, scopeCauses.ENDPOINTS);
+  if (tailored && isSticky && picked.choices > used)
+    narrowScope(k, keyBits + k.client.scopeBase, scopeCauses.ENDPOINTS);
   return picked.kind < KIND_OTHER || keepAnswering(k, steering, type) ? PICK_OK : PICK_NONE;
 }
 
@@ -193,35 +212,46 @@ function narrowScope({ picked }: Kernel, bits: number, cause: number): void {
   picked.scopeCause = cause;
 }
 
-/** The hash of the name whose machines answer (affinity.ts N4). */
-function nameOf({ table, hints, name }: Kernel, steering: number, number: number): number {
-  const policy = policyAt(table, steering, number);
+/** Returns the name hash for the picker `name` (affinity.ts N4). */
+function findNameHash(
+  { table, hints, name }: Kernel,
+  steering: number,
+  policyIndex: number,
+): number {
+  const policy = policyAt(table, steering, policyIndex);
   if ((table.u16[(policy + POLICY_FLAGS) >> 1]! & POLICY_FLAG_TARGET_HASH) !== 0)
     return table.i32[((steering + table.u32[(policy + POLICY_NAME) >> 2]!) >> 2) - 1]!;
   return hints.active !== 0 ? hints.name : name.hash[0]!;
 }
 
-/** Only where variants are signed. A CNAME, and a hint in such a zone, has one endpoint in any case. */
+/**
+ * Whether the answer must stay within one bundle (choose.ts R5), which matters only if its variants
+ * are signed. A CNAME, and a hint in such a zone, has only one endpoint anyway.
+ */
 function isBundled(k: Kernel, policy: number, type: number): boolean {
   const { table, picked, found, name } = k;
   const flags = table.u16[(policy + POLICY_FLAGS) >> 1]!;
   if ((flags & (POLICY_FLAG_BUNDLED_V4 << picked.kind)) === 0 || type === TYPE_CNAME) return false;
-  const own = table.u16[(found.rrset + RRSET_REF_FLAGS) >> 1]!;
-  if ((own & RRSET_FLAG_STEERED) === 0) return false;
+  const rrsetFlags = table.u16[(found.rrset + RRSET_REF_FLAGS) >> 1]!;
+  if ((rrsetFlags & RRSET_FLAG_STEERED) === 0) return false;
   if (k.isToBeSigned !== null) return k.isToBeSigned(name.octets.subarray(0, name.size));
-  return (own & RRSET_FLAG_VARIANTS) !== 0;
+  return (rrsetFlags & RRSET_FLAG_VARIANTS) !== 0;
 }
 
-function policyAt(table: TableViews, steering: number, number: number): number {
+function policyAt(table: TableViews, steering: number, policyIndex: number): number {
   const policies = table.u32[(steering + SEGMENT_SIZE + STEERING_POLICIES) >> 2]!;
-  return steering + policies + number * POLICY_SIZE;
+  return steering + policies + policyIndex * POLICY_SIZE;
 }
 
+/** The prefix length to which the policy cuts a client's address before hashing it. */
 function stickyBits(table: TableViews, policy: number, family: number): number {
   return table.u8[policy + (family === 4 ? POLICY_STICKY_V4_BITS : POLICY_STICKY_V6_BITS)]!;
 }
 
-/** Finds region and row of the client for `picked.policy`; true if its subnet decided. */
+/**
+ * Finds the client's region and plan row for `picked.policy`. Returns true if the client subnet
+ * decided.
+ */
 function findPlan(
   k: Kernel,
   steering: number,
@@ -237,14 +267,18 @@ function findPlan(
 }
 
 /** Finds the row of a policy or a branch for `picked.region`. */
-function enterRow({ root, table, plans, picked }: Kernel, number: number): void {
+function enterRow({ root, table, plans, picked }: Kernel, policyIndex: number): void {
   const rows = root + table.u32[(root + SEGMENT_SIZE + DIRECTORY_PLAN_ROWS) >> 2]!;
-  picked.branch = number;
-  picked.row = findRow(plans, table.u32[(rows + number * 4) >> 2]!, picked.region);
+  picked.branch = policyIndex;
+  picked.row = findRow(plans, table.u32[(rows + policyIndex * 4) >> 2]!, picked.region);
   picked.planAt = picked.row * PLAN_ROW_WORDS;
 }
 
-/** D5: `stage` is the share and the policy of the row that was found. */
+/**
+ * Switches to the new policy if the staged change selects this client (D5). `stage` holds the share
+ * of clients, in 256ths, in its low octet, and the new policy above it. Returns whether the pick is
+ * tailored.
+ */
 function takeStage(
   k: Kernel,
   steering: number,
@@ -257,20 +291,22 @@ function takeStage(
   const { table, picked, client } = k;
   const policy = policyAt(table, steering, picked.policy);
   const bits = stickyBits(table, policy, client.family);
-  const keyed = tailored ? bits + client.scopeBase : 0;
+  const hashedScope = tailored ? bits + client.scopeBase : 0;
   const key = clientKey(client, bits, table.i32[(policy + POLICY_HASH_SEED) >> 2]!);
+
   let isTailored = tailored;
   if (mixHash(key ^ STAGE_SALT) >>> 24 < (stage & 0xff)) {
     picked.policy = stage >>> 8;
     isTailored = findPlan(k, steering, address, addressAt, family);
   }
-  narrowScope(k, keyed, scopeCauses.STAGE);
+  narrowScope(k, hashedScope, scopeCauses.STAGE);
   return isTailored;
 }
 
 /**
- * D6: goes on to the row of a branch; false if there is none. If no branch has the family, the first one
- * that serves any answers that it has nothing.
+ * Selects a branch by weighted rendezvous and moves to its row (D6). Returns false if there is
+ * none. If no branch has the queried family, it takes the first that serves any family, which then
+ * gives NODATA.
  */
 function takeBranch(
   k: Kernel,
@@ -282,10 +318,11 @@ function takeBranch(
   const { table, plans, picked, client } = k;
   const policy = policyAt(table, steering, picked.policy);
   const bits = stickyBits(table, policy, client.family);
-  const sticks = (settings & 0xff) === PICKER_SHARES;
-  const key = sticks
+  const isSticky = (settings & 0xff) === PICKER_SHARES;
+  const key = isSticky
     ? clientKey(client, bits, table.i32[(policy + POLICY_HASH_SEED) >> 2]!)
     : random;
+
   let best = 0;
   let bestCost = 0;
   let choices = 0;
@@ -301,14 +338,18 @@ function takeBranch(
     best = entry;
     bestCost = cost;
   }
+
   if (best === 0) return false;
-  if (tailored && sticks && choices > 1)
+  if (tailored && isSticky && choices > 1)
     narrowScope(k, bits + client.scopeBase, scopeCauses.SHARES);
   enterRow(k, best >>> BRANCH_POLICY_SHIFT);
   return true;
 }
 
-/** D7: `first` is the entry behind those in use. */
+/**
+ * Replaces the groups by a trial group if the client is in its bucket (D7). `first` is the index of
+ * the first entry after the regular ones.
+ */
 function takeTrial(k: Kernel, first: number, bits: number, tailored: boolean): void {
   const { plans, picked, client } = k;
   for (let i = first; i < Math.min(first + TRIALS_MAX, PLAN_ENTRIES_MAX); i += 1) {
@@ -323,6 +364,7 @@ function takeTrial(k: Kernel, first: number, bits: number, tailored: boolean): v
   }
 }
 
+/** The client's trial bucket, from 1 to TRIAL_BUCKETS. */
 export function findBucket(client: Client, bits: number): number {
   return 1 + ((clientKey(client, bits, TRIAL_SALT) >>> 8) % TRIAL_BUCKETS);
 }
@@ -332,8 +374,8 @@ function servesAny(entry: number): boolean {
 }
 
 /**
- * Leaves those of the picked endpoints that have the type, which is not an address; false if none has.
- * A configuration gives it to all of them, but a saved table may be of another mind.
+ * Keeps only the picked endpoints that have records of `type`, which is not A or AAAA. Returns
+ * false if none is left. In a valid configuration all have the type, but a saved table may differ.
  */
 function keepAnswering(k: Kernel, steering: number, type: number): boolean {
   const { picked, table } = k;
@@ -356,20 +398,25 @@ function keepAnswering(k: Kernel, steering: number, type: number): boolean {
 export function countPop({ plans, table, picked, counters }: Kernel): void {
   const tally = plans[picked.planAt + (PLAN_TALLY >> 2)]!;
   const word = tally & ((1 << TALLY_WORD_BITS) - 1);
-  const own = word + (tally >>> TALLY_WORD_BITS) * picked.branch;
-  const at = own + table.u16[(picked.endpoints[0]! + ENDPOINT_POP) >> 1]!;
-  // In a saved table it may be from a process with fewer counters.
-  if (word >= POLICY_TALLIES_AT && at < counters.length) counters[at] = counters[at]! + 1;
+  const branchCounters = word + (tally >>> TALLY_WORD_BITS) * picked.branch;
+  const counter = branchCounters + table.u16[(picked.endpoints[0]! + ENDPOINT_POP) >> 1]!;
+  // A saved table may come from a process with a different number of counters.
+  if (word >= POLICY_TALLIES_AT && counter < counters.length)
+    counters[counter] = counters[counter]! + 1;
 }
 
 /** Whether the plan has no group for any type. */
 function isEmpty({ plans }: Kernel, plan: number): boolean {
-  let all = 0;
-  for (let kind = 0; kind < PLAN_FAMILIES; kind += 1) all |= plans[plan + FIRST_ENTRY + kind]!;
-  return all === 0;
+  let entryBits = 0;
+  for (let kind = 0; kind < PLAN_FAMILIES; kind += 1)
+    entryBits |= plans[plan + FIRST_ENTRY + kind]!;
+  return entryBits === 0;
 }
 
-/** Puts the groups that serve `picked.kind` into `k.groups`, entries as they stand; their number. */
+/**
+ * Copies the plan entries of the groups that serve `picked.kind` into `k.groups`. Returns their
+ * number.
+ */
 function findGroups(k: Kernel, plan: number, count: number): number {
   const { plans, picked, groups } = k;
   const first = plans[plan + FIRST_ENTRY + picked.kind]!;
@@ -377,6 +424,7 @@ function findGroups(k: Kernel, plan: number, count: number): number {
   if (first === 0) return 0;
   groups[0] = first;
   picked.groups = 1;
+
   const entries = Math.min(count, PLAN_ENTRIES_MAX);
   for (let i = PLAN_FAMILIES; i < entries; i += 1) {
     const entry = plans[plan + FIRST_ENTRY + i]!;
@@ -387,7 +435,10 @@ function findGroups(k: Kernel, plan: number, count: number): number {
   return picked.groups;
 }
 
-/** Region and scope of the client; true if its subnet decided. RFC 7871 §7.2.1 and D3. */
+/**
+ * Sets the client's region and scope (RFC 7871 §7.2.1). Returns true if the client subnet decided,
+ * and false if the resolver's address did.
+ */
 function findRegion(
   k: Kernel,
   policy: number,
@@ -401,26 +452,34 @@ function findRegion(
   const flags = table.u16[(policy + POLICY_FLAGS) >> 1]!;
   picked.scope = 0;
   picked.scopeCause = scopeCauses.MAP;
+
   if (q.ecsFamily !== 0 && q.ecsSource !== 0 && (flags & POLICY_FLAG_IGNORE_ECS) === 0) {
     setClient(client, q.ecsAddress, 0, q.ecsFamily === 1 ? 4 : 6, q.ecsSource);
     picked.leaf = locate(table, map, client);
     picked.scope = ((picked.leaf >> 16) & 0xff) + client.scopeBase;
     picked.region = picked.leaf & 0xffff;
     if (picked.leaf >>> 24 !== LEAF_LAYER_PRIVATE) return true;
+    // The client subnet is private, so the resolver's address decides (D3).
     setClient(client, address, addressAt, family, family === 4 ? 32 : 128);
-    picked.region = regionOfAsker(table, policy, flags, locate(table, map, client));
+    picked.region = findResolverRegion(table, policy, flags, locate(table, map, client));
     return false;
   }
+
   setClient(client, address, addressAt, family, family === 4 ? 32 : 128);
   picked.leaf = locate(table, map, client);
-  picked.region = regionOfAsker(table, policy, flags, picked.leaf);
+  picked.region = findResolverRegion(table, policy, flags, picked.leaf);
   return false;
 }
 
 /** The region of a resolver in `leaf`, or that of this server if the policy prefers it (D4). */
-function regionOfAsker(table: TableViews, policy: number, flags: number, leaf: number): number {
+function findResolverRegion(
+  table: TableViews,
+  policy: number,
+  flags: number,
+  leaf: number,
+): number {
   const layer = leaf >>> 24;
-  const isPlaced = layer > LEAF_LAYER_CITY && layer !== LEAF_LAYER_PRIVATE;
-  if ((flags & POLICY_FLAG_SITE) === 0 || isPlaced) return leaf & 0xffff;
+  const isPlacedByOperator = layer > LEAF_LAYER_CITY && layer !== LEAF_LAYER_PRIVATE;
+  if ((flags & POLICY_FLAG_SITE) === 0 || isPlacedByOperator) return leaf & 0xffff;
   return table.u32[(policy + POLICY_REGION_COUNT) >> 2]! - 1;
 }

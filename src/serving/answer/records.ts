@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Steered answers of all types except addresses and CNAME: the records of the picked endpoints.
+ * Writes the records of the picked endpoints, for steered answers of all types except A, AAAA and
+ * CNAME.
  *
  * They are stored in the table like those of a zone, but with uncompressed names (layout/table.ts
  * T8). So they can be written for any owner, one by one, with the TTL of the plan.
@@ -32,7 +33,7 @@ import { beginRR, RR_HEAD_SIZE } from "./writer.ts";
 
 /** The records do not fit; nothing is written. */
 export const RECORDS_FULL = -1;
-/** The records are written, and name nobody whose addresses should follow. */
+/** The records are written, and have no target names that need additional addresses. */
 export const NO_TARGET = -2;
 
 /** RRsetRef of the records of `type` that the endpoint at absolute ref `endpoint` has, or 0. */
@@ -49,8 +50,9 @@ export function findRecords(
 }
 
 /**
- * Writes the records of all picked endpoints, which have some, into the answer section. Gives where in
- * their data the names stand whose addresses should follow, or one of the above.
+ * Writes the records of all picked endpoints into the answer section. Each endpoint must have the
+ * type. Returns the offset, within the RDATA, of the target name that needs additional addresses,
+ * or NO_TARGET or RECORDS_FULL.
  */
 export function answerRecords(k: Kernel, type: number): number {
   const { out, picked, table } = k;
@@ -59,12 +61,14 @@ export function answerRecords(k: Kernel, type: number): number {
   const before = out.at;
   let targetAt = NO_TARGET;
   let count = 0;
+
   for (let i = 0; i < picked.count; i += 1) {
     const ref = findRecords(table, steering, picked.endpoints[i]!, type);
     const rrset = steering + table.u32[(ref + RRSET_REF_DATA) >> 2]!;
     if ((table.u16[(ref + RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_ADDITIONAL) !== 0) {
       targetAt = table.u16[(rrset + RRSET_TARGET_AT) >> 1]!;
     }
+
     const records = table.u16[(rrset + RRSET_COUNT) >> 1]!;
     let from = rrset + RRSET_SIZE + RR_HEAD_SIZE;
     for (let n = 0; n < records; n += 1) {
@@ -81,22 +85,27 @@ export function answerRecords(k: Kernel, type: number): number {
       from += size + RR_HEAD_SIZE;
     }
   }
+
   out.answers += count;
   return targetAt;
 }
 
-/** N1: whether a record that was written from message offset `first` on has the data at `from`. */
+/**
+ * Whether a record written at or after message offset `first` has the same RDATA as the table at
+ * `from` (N1).
+ */
 function isWritten(k: Kernel, first: number, from: number, size: number): boolean {
   const { out, table } = k;
-  for (let at = first; at < out.at; ) {
-    const data = out.start + at + RR_HEAD_SIZE;
-    const written = get16(out.packet, data - 2);
-    let same = 0;
-    if (written === size) {
-      while (same < size && out.packet[data + same] === table.u8[from + same]) same += 1;
-      if (same === size) return true;
+  for (let recordAt = first; recordAt < out.at; ) {
+    const data = out.start + recordAt + RR_HEAD_SIZE;
+    const writtenSize = get16(out.packet, data - 2);
+    let equalOctets = 0;
+    if (writtenSize === size) {
+      while (equalOctets < size && out.packet[data + equalOctets] === table.u8[from + equalOctets])
+        equalOctets += 1;
+      if (equalOctets === size) return true;
     }
-    at += RR_HEAD_SIZE + written;
+    recordAt += RR_HEAD_SIZE + writtenSize;
   }
   return false;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Answers with the addresses of the query itself, at a name that has a REFLECT record.
+ * Answers with the address of the resolver or of the client subnet, like a "whoami" service, at a
+ * name that has a REFLECT record.
  *
  * The record is an ordinary RRset of the table, so it is stored, edited and transferred like any other. It is
  * read only after a lookup has found no data: no positive answer pays for it, and records and policies of the
@@ -52,10 +53,14 @@ const NO_SUBNET = new Uint8Array(4);
 /** A length octet, and eight groups of four digits with their colons. */
 const text = new Uint8Array(40);
 
-/** Whether the node that has no data reflects the type of the question. Then `found.rrset` is its record. */
+/**
+ * For a NODATA result: whether the node has a REFLECT record for the queried type. If so, it sets
+ * `found.rrset` to that record.
+ */
 export function findReflect(k: Kernel): boolean {
   const { table, found, name } = k;
-  // Types ascend and few are higher, so the last one rules out nearly all nodes.
+  // RRsets are sorted by type and few types are higher, so the last RRset rules out nearly all
+  // nodes.
   const count = table.u8[found.node + NODE_RRSET_COUNT]!;
   if (count === 0) return false;
   const last = found.node + NODE_SIZE + (count - 1) * RRSET_REF_SIZE;
@@ -88,7 +93,7 @@ function locateRecord(k: Kernel): number {
   return k.found.shard + dataOf(k, k.found.rrset) + RRSET_SIZE;
 }
 
-/** Of the record that was found. */
+/** The TTL of the REFLECT record that was found. */
 export function readReflectTtlSecs(k: Kernel): number {
   return get32(k.table.u8, locateRecord(k) + TTL_AT);
 }
@@ -117,17 +122,18 @@ export function answerReflected(k: Kernel, slab: TableViews, slot: number): bool
   return writeAddress(k, q.ecsAddress, 0, subnetSize);
 }
 
-/** An address of the other family is left out. */
+/** Writes an address as A, AAAA or TXT. An address of the other family is left out. */
 function writeAddress(k: Kernel, octets: Uint8Array, at: number, size: number): boolean {
   const { type } = k.question;
-  if (type !== TYPE_TXT) return size !== (type === TYPE_A ? 4 : 16) || write(k, octets, at, size);
+  if (type !== TYPE_TXT)
+    return size !== (type === TYPE_A ? 4 : 16) || writeReflectedRecord(k, octets, at, size);
 
   const end = size === 4 ? formatV4(octets, at) : formatV6(octets, at);
   text[0] = end - 1;
-  return write(k, text, 0, end);
+  return writeReflectedRecord(k, text, 0, end);
 }
 
-function write(k: Kernel, octets: Uint8Array, at: number, size: number): boolean {
+function writeReflectedRecord(k: Kernel, octets: Uint8Array, at: number, size: number): boolean {
   const { out, table } = k;
   const ttlAt = locateRecord(k) + TTL_AT;
   let ttl = 0;
@@ -143,7 +149,7 @@ function write(k: Kernel, octets: Uint8Array, at: number, size: number): boolean
 const DOT = 0x2e;
 const COLON = 0x3a;
 
-/** These two write into `text` behind its length octet, and return the end. */
+/** Writes an IPv4 address into `text` after its length octet, and returns the end offset. */
 function formatV4(octets: Uint8Array, at: number): number {
   let end = 1;
   for (let i = 0; i < 4; i += 1) {
@@ -153,7 +159,10 @@ function formatV4(octets: Uint8Array, at: number): number {
   return end;
 }
 
-/** RFC 5952 §4: the first of the longest runs of two or more zero groups is `::`. */
+/**
+ * Like `formatV4`, for IPv6. The first longest run of two or more zero groups becomes `::` (RFC
+ * 5952 §4).
+ */
 function formatV6(octets: Uint8Array, at: number): number {
   let gapAt = 8;
   let gapSize = 1;

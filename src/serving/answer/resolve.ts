@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Looks the name up, and again for each alias inside our zones, until the chain ends. The invariant
- * E3 is that of answer.ts.
+ * Looks up the queried name and follows its aliases (CNAME and DNAME) within our zones until the
+ * chain ends. The RCODE is about the last name of the chain, and AA is about the first (answer.ts
+ * E3).
  *
  * RFC 1034 §4.3.2. Twin: part of native/src/kernel/answer.cc.
  */
@@ -48,45 +49,51 @@ export function resolve(k: Kernel, slab: TableViews, slot: number): void {
     k.proof.count = 0;
     k.proof.nodata = 0;
   }
-  follow(k, slab, slot);
+
+  followChain(k, slab, slot);
   proveExpansions(k);
-  const at = slot + PACKET_SLOT_VERDICT;
-  if (k.out.rcode === RCODE_REFUSED) slab.u8[at] = VERDICT_REFUSED;
-  if (k.out.rcode === RCODE_SERVFAIL && slab.u8[at] !== VERDICT_SLOW)
-    slab.u8[at] = VERDICT_SERVFAIL;
+
+  const verdictAt = slot + PACKET_SLOT_VERDICT;
+  if (k.out.rcode === RCODE_REFUSED) slab.u8[verdictAt] = VERDICT_REFUSED;
+  if (k.out.rcode === RCODE_SERVFAIL && slab.u8[verdictAt] !== VERDICT_SLOW)
+    slab.u8[verdictAt] = VERDICT_SERVFAIL;
 }
 
-/** Lookup, and again for every alias inside our zones. */
-function follow(k: Kernel, slab: TableViews, slot: number): void {
+/** Looks up the name, and then the target of each alias. `depth` counts the aliases followed. */
+function followChain(k: Kernel, slab: TableViews, slot: number): void {
   const { question: q, out, found, table } = k;
   if ((q.class !== CLASS_IN && q.class !== CLASS_ANY) || q.type === TYPE_AXFR) {
     resolveForeign(k);
     return;
   }
+
   for (let depth = 0; ; depth += 1) {
     const result = lookup(table, k.root, k.name, q.type, found);
     if (k.mark !== null) k.mark(STAGE_FOUND);
     if (result !== REFUSED && isPrivateZone(table, found.zone) && !mayQuery(k, slab, slot)) {
-      // A chain ends in front of a private zone as it does in front of a foreign one.
+      // A chain stops before a private zone, as it does before a zone that is not ours.
       if (depth === 0) prohibit(k);
       else countHit(k);
       return;
     }
+
     if (result === EXPIRED) {
       if (isForwarding(k)) {
-        // Nothing is written yet. At the end of a chain the rest is left to a query of its own.
+        // After an alias, the resolver must query the forwarded target separately. Otherwise
+        // nothing is written yet, so the request can take the slow path.
         if (depth > 0) {
           countHit(k);
           return;
         }
         slab.u8[slot + PACKET_SLOT_VERDICT] = VERDICT_SLOW;
       }
-      // Another server may have the zone's data. Earlier records of the chain stay (E3).
+      // Another server may have the zone's data. Earlier records of the chain stay in the answer.
       out.rcode = RCODE_SERVFAIL;
       k.opt.error = ERROR_INVALID_DATA;
       k.picked.scope = 0;
       return;
     }
+
     if (result === REFUSED) {
       // At the end of a chain this only means that the rest is outside our zones.
       // Before the first table the answer is SERVFAIL, so that clients try another server (RFC 8906 §3).
@@ -94,6 +101,7 @@ function follow(k: Kernel, slab: TableViews, slot: number): void {
       else countHit(k);
       return;
     }
+
     if (depth === 0) {
       countZone(k);
       k.opt.zone = found.zone;
@@ -101,10 +109,12 @@ function follow(k: Kernel, slab: TableViews, slot: number): void {
       if (isLimited(k)) noteSubject(k, result);
     }
     if (depth === 0 && result !== REFERRAL && q.class === CLASS_IN) out.aa = 1;
+
     if (result < ALIAS) {
       conclude(k, slab, slot, result, depth);
       return;
     }
+
     const next = followAlias(k, slab, slot, result, depth);
     if (next === CONCLUDED) return;
     if (next === ENDED || depth === ALIAS_DEPTH_MAX - 1 || out.at > ALIAS_SIZE_MAX) {
@@ -115,12 +125,12 @@ function follow(k: Kernel, slab: TableViews, slot: number): void {
   }
 }
 
-/** Whether a zone without data may be one that is forwarded: the cache or the transfer thread knows. */
+/** Whether this server forwards any zone. Only the cache or the transfer thread knows which. */
 function isForwarding({ settings }: Kernel): boolean {
   return (settings.i32[SETTINGS_FLAGS >> 2]! & SETTINGS_FLAG_FORWARD) !== 0;
 }
 
-/** Another class than that of our zones, or a transfer in datagrams. */
+/** Handles a query of a class other than IN or ANY, or an AXFR over UDP. */
 function resolveForeign(k: Kernel): void {
   const { question: q, out, opt } = k;
   if (q.class === CLASS_CHAOS && q.type !== TYPE_AXFR) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes the results of lookup and pick into the sections of the answer.
+ * Writes the records that lookup.ts has found or pick.ts has picked. Functions are named after the
+ * section that they write: `answer…`, `authority…`, `additional…`.
  *
  * Answers are as small as the rules allow (RFC 9715, BCP 145): positive answers have no authority
  * section, and additional addresses are added only if they fit. Glue is always included, or TC is
@@ -70,12 +71,12 @@ const HINFO_RFC8482 = new Uint8Array([7, 0x52, 0x46, 0x43, 0x38, 0x34, 0x38, 0x3
 /** 3600 seconds in wire order, read as a little-endian word. */
 const HINFO_TTL = 0x100e0000;
 
-/** True if the RRsetRef at `ref` stands for a policy. */
+/** Whether the RRsetRef at `ref` refers to a steering policy. */
 export function isSteered(k: Kernel, ref: number): boolean {
   return (k.table.u16[(ref + RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_STEERED) !== 0;
 }
 
-/** True if what the RRsetRef at `ref` gives to an answer may depend on the client: steered, or hints. */
+/** Whether the RRset at `ref` may depend on the client: it is steered, or it has address hints. */
 export function isTailored(k: Kernel, ref: number): boolean {
   return (
     (k.table.u16[(ref + RRSET_REF_FLAGS) >> 1]! & (RRSET_FLAG_STEERED | RRSET_FLAG_HINTS)) !== 0
@@ -103,16 +104,16 @@ export function answerStatic(k: Kernel): boolean {
 }
 
 /**
- * Whether the SOA is signed. Without that, signatures and proofs are left over from another time, and
- * whoever asks for them by name alone gets them.
+ * Whether the zone's SOA is signed. If it is not, any signatures and NSEC records are leftovers,
+ * and are sent only to a query for their type.
  */
 export function isSignedZone(table: TableViews, zone: number): boolean {
   return (table.u16[(zone + SEGMENT_SIZE + ZONE_FLAGS) >> 1]! & ZONE_FLAG_SIGNED) !== 0;
 }
 
 /**
- * Copies the static RRset of an RRsetRef and, if the asker wants them, its signatures. Gives the
- * number of RRs; 0 if they do not all fit, and then nothing is written (RFC 4035 §3.1.1).
+ * Copies the static RRset of an RRsetRef, with its signatures if the client set DO. Returns the
+ * number of RRs. If they do not all fit, it writes nothing and returns 0 (RFC 4035 §3.1.1).
  */
 function copySigned(
   k: Kernel,
@@ -125,9 +126,11 @@ function copySigned(
   const rrset = shard + dataOf(k, ref);
   const before = out.at;
   const count = copyRRset(out, table, rrset, ownerPos, apexPos);
+
   if (k.question.dnssecOk === 0 || count === 0) return count;
   if ((table.u16[(ref + RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_SIGNED) === 0) return count;
   if (!isSignedZone(table, k.found.zone)) return count;
+
   const signatures = copyRRset(out, table, signaturesAt(table, rrset), ownerPos, apexPos);
   if (signatures !== 0) return count + signatures;
   out.at = before;
@@ -144,6 +147,7 @@ export function answerSteered(k: Kernel, type: number): boolean {
   let count = 0;
   // A bit for the last octet of each address, so that few have to be compared.
   let seen = 0;
+
   for (let i = 0; i < wanted; i += 1) {
     const endpoint = picked.endpoints[i]!;
     let from = endpoint + (type === TYPE_A ? ENDPOINT_V4 : ENDPOINT_V6);
@@ -153,9 +157,11 @@ export function answerSteered(k: Kernel, type: number): boolean {
       from = steering + table.u32[(endpoint + ENDPOINT_TARGET) >> 2]!;
       size = table.u16[(endpoint + ENDPOINT_TARGET_SIZE) >> 1]!;
     }
+
     const bit = 1 << (table.u8[from + size - 1]! & 31);
     if ((seen & bit) !== 0 && repeatsAddress(k, i, type)) continue;
     seen |= bit;
+
     const data = beginRR(out, owner, type, picked.ttl, size);
     if (data < 0) {
       out.at = before;
@@ -164,6 +170,7 @@ export function answerSteered(k: Kernel, type: number): boolean {
     for (let j = 0; j < size; j += 1) out.packet[data + j] = table.u8[from + j]!;
     count += 1;
   }
+
   out.answers += count;
   return true;
 }
@@ -171,18 +178,18 @@ export function answerSteered(k: Kernel, type: number): boolean {
 /** Whether picked endpoint `i` has the A or AAAA of one before it: an RRset is a set (RFC 2181 §5). */
 export function repeatsAddress({ picked, table }: Kernel, i: number, type: number): boolean {
   const field = type === TYPE_A ? ENDPOINT_V4 : ENDPOINT_V6;
-  const own = (picked.endpoints[i]! + field) >> 2;
-  for (let before = 0; before < i; before += 1) {
-    const other = (picked.endpoints[before]! + field) >> 2;
-    // From the last word, in which the addresses of one network differ.
+  const address = (picked.endpoints[i]! + field) >> 2;
+  for (let earlier = 0; earlier < i; earlier += 1) {
+    const other = (picked.endpoints[earlier]! + field) >> 2;
+    // Compare the last word first, because addresses of one network differ there.
     let word = type === TYPE_A ? 0 : 3;
-    while (word >= 0 && table.i32[own + word] === table.i32[other + word]) word -= 1;
+    while (word >= 0 && table.i32[address + word] === table.i32[other + word]) word -= 1;
     if (word < 0) return true;
   }
   return false;
 }
 
-/** HINFO in place of ANY (RFC 8482 §4.2). */
+/** Answers an ANY query with a synthesized HINFO record (RFC 8482 §4.2). */
 export function answerAny(k: Kernel): boolean {
   const { out } = k;
   const size = HINFO_RFC8482.length;
@@ -193,7 +200,10 @@ export function answerAny(k: Kernel): boolean {
   return true;
 }
 
-/** SOA of a negative answer, with its signatures if the asker wants them; false if they do not fit. */
+/**
+ * Writes the SOA of a negative answer, with its signatures if the client set DO. Returns false if
+ * they do not fit.
+ */
 export function authoritySoa(k: Kernel): boolean {
   const { out, found, table } = k;
   const zone = found.zone;
@@ -202,6 +212,7 @@ export function authoritySoa(k: Kernel): boolean {
   const count = copyRRset(out, table, soa, apex, apex);
   if (count === 0) return false;
   out.authorities += count;
+
   if (k.question.dnssecOk === 0) return true;
   if (!isSignedZone(table, zone)) return true;
   const signatures = copyRRset(out, table, signaturesAt(table, soa), apex, apex);
@@ -216,11 +227,15 @@ export function negativeTtlOf({ table, root, picked }: Kernel): number {
   return table.u16[(policies + picked.policy * POLICY_SIZE + POLICY_NEGATIVE_TTL_SECS) >> 1]!;
 }
 
-/** NS of a cut with its glue; false if the NS or required glue does not fit. */
+/**
+ * Writes the NS RRset of a zone cut with its glue. Returns false if the NS or required glue does
+ * not fit.
+ */
 export function authorityReferral(k: Kernel): boolean {
   const { out, found, name, table } = k;
   const ns = findRRset(table, found.node, TYPE_NS);
   if (ns === 0) return true;
+
   const owner = name.labelPos[found.label]!;
   const rrset = found.shard + dataOf(k, ns);
   const from = out.at;
@@ -229,15 +244,20 @@ export function authorityReferral(k: Kernel): boolean {
   out.authorities += count;
   shortenServers(out, from, name);
   const to = out.at;
-  if (k.question.dnssecOk !== 0 && !authoritySecurity(k, owner)) return false;
-  // What the asker cannot do without goes first, so that no sibling takes its room.
+
+  if (k.question.dnssecOk !== 0 && !authorityDsOrProof(k, owner)) return false;
+
+  // Required glue goes first, so that optional sibling glue cannot take its space.
   if (!addAddresses(k, from, to, 0, found.label, GLUE)) return false;
   addAddresses(k, from, to, 0, found.label, SIBLINGS);
   return true;
 }
 
-/** The signed DS of a cut, or the proof that it has none (RFC 4035 §3.1.4); false if it is lost. */
-function authoritySecurity(k: Kernel, owner: number): boolean {
+/**
+ * Writes the signed DS of a cut, or the proof that it has none (RFC 4035 §3.1.4). Returns false if
+ * it does not fit.
+ */
+function authorityDsOrProof(k: Kernel, owner: number): boolean {
   const { found, table, out } = k;
   const ds = findRRset(table, found.node, TYPE_DS);
   if (ds === 0) return proveInsecure(k);
@@ -247,31 +267,37 @@ function authoritySecurity(k: Kernel, owner: number): boolean {
   return count !== 0;
 }
 
-/** Addresses of the names in the RRset copied to `from`, if it is of a type that has some. */
+/**
+ * Adds the addresses of the target names in the RRset copied to `from`, if its type calls for them.
+ */
 export function additionalOf(k: Kernel, from: number): void {
   const { found, table } = k;
   if ((table.u16[(found.rrset + RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_ADDITIONAL) === 0) return;
   if (k.question.type === TYPE_RRSIG) return;
   const rrset = found.shard + dataOf(k, found.rrset);
-  // Signatures stand behind it.
+  // The length excludes the signatures that follow the RRset.
   const to = from + table.u16[(rrset + RRSET_LENGTH) >> 1]!;
-  addAddresses(k, from, to, table.u16[(rrset + RRSET_TARGET_AT) >> 1]!, 0, EVERYBODY);
+  addAddresses(k, from, to, table.u16[(rrset + RRSET_TARGET_AT) >> 1]!, 0, ALL_TARGETS);
 }
 
-/** The same for RRs in message [from, to) whose targets begin at `targetAt` of their RDATA. */
+/**
+ * Adds the addresses of the targets of the RRs in message [from, to). Each target begins at
+ * `targetAt` of its RDATA.
+ */
 export function additionalIn(k: Kernel, from: number, to: number, targetAt: number): void {
-  addAddresses(k, from, to, targetAt, 0, EVERYBODY);
+  addAddresses(k, from, to, targetAt, 0, ALL_TARGETS);
 }
 
-/** Which targets addAddresses cares for: all; those at or below the cut; those that are not. */
-const EVERYBODY = 0;
+/** The targets that `addAddresses` handles: all, those at or below the cut, or the others. */
+const ALL_TARGETS = 0;
 const GLUE = 1;
 const SIBLINGS = 2;
 
 /**
- * Looks up the targets of the RRs in message [from, to) inside the zone and adds A and AAAA.
- * `cut` is the label where a cut's owner begins in the name: targets at or below it are glue that
- * must not be lost (RFC 9471 §3.1), so false is given if some GLUE does not fit.
+ * Looks up the targets of the RRs in message [from, to) inside the zone, and adds their A and AAAA
+ * records. For a referral, `cut` is the label of the queried name at which the delegated zone
+ * begins. Glue at or below it is required (RFC 9471 §3.1), so the result is false if such glue does
+ * not fit.
  */
 function addAddresses(
   k: Kernel,
@@ -279,38 +305,45 @@ function addAddresses(
   to: number,
   targetAt: number,
   cut: number,
-  which: number,
+  selection: number,
 ): boolean {
   const { out, found, target, table } = k;
-  const home = found.shard;
+  const ownerShard = found.shard;
   let seen = 0;
-  let at = from;
-  while (at < to && seen < ADDITIONAL_NAMES_MAX) {
-    const rr = out.start + at;
-    const pos = at + RR_HEAD_SIZE + targetAt;
-    at += RR_HEAD_SIZE + ((out.packet[rr + 10]! << 8) | out.packet[rr + 11]!);
+  let recordAt = from;
+
+  while (recordAt < to && seen < ADDITIONAL_NAMES_MAX) {
+    const rr = out.start + recordAt;
+    const pos = recordAt + RR_HEAD_SIZE + targetAt;
+    recordAt += RR_HEAD_SIZE + ((out.packet[rr + 10]! << 8) | out.packet[rr + 11]!);
     if (!pointable(pos)) break;
+
     loadName(out, pos, target);
-    const own = target.labelCount === 0 && namesOwner(out.packet, rr);
-    if (!own && !endsInApex(k)) continue;
-    if (which !== EVERYBODY && belowCut(k, cut) !== (which === GLUE)) continue;
-    const node = own ? found.node : findNode(table, found, target, 0);
+    const isOwner = target.labelCount === 0 && targetsOwner(out.packet, rr);
+    if (!isOwner && !endsInApex(k)) continue;
+    if (selection !== ALL_TARGETS && belowCut(k, cut) !== (selection === GLUE)) continue;
+
+    const node = isOwner ? found.node : findNode(table, found, target, 0);
     if (node === 0 || seenBefore(k, node, seen)) continue;
-    if (own) found.shard = home;
-    const owner = own ? k.name.labelPos[0]! : pos;
+    if (isOwner) found.shard = ownerShard;
+    const owner = isOwner ? k.name.labelPos[0]! : pos;
     // The targets of an NS RRset all differ, so glue need not be counted and none is left out.
-    if (which !== GLUE) {
+    if (selection !== GLUE) {
       k.additional[seen] = node;
       seen += 1;
     }
+
     const fitted = addFamily(k, node, TYPE_A, owner) && addFamily(k, node, TYPE_AAAA, owner);
-    if (!fitted && which === GLUE) return false;
+    if (!fitted && selection === GLUE) return false;
   }
   return true;
 }
 
-/** SVCB or HTTPS in ServiceMode, whose target `.` is the owner (RFC 9460 §2.5.2). */
-function namesOwner(packet: Uint8Array, rr: number): boolean {
+/**
+ * Whether the RR is SVCB or HTTPS in ServiceMode, where the target `.` means the owner (RFC 9460
+ * §2.5.2).
+ */
+function targetsOwner(packet: Uint8Array, rr: number): boolean {
   if (packet[rr + 2] !== 0 || (packet[rr + 3]! & 0xfe) !== TYPE_SVCB) return false;
   return (packet[rr + RR_HEAD_SIZE]! | packet[rr + RR_HEAD_SIZE + 1]!) !== 0;
 }
@@ -320,7 +353,10 @@ function seenBefore(k: Kernel, node: number, seen: number): boolean {
   return false;
 }
 
-/** Static addresses only: what a policy would choose has no place beside another answer. */
+/**
+ * Adds the node's static A or AAAA RRset. Steered addresses never go into the additional section.
+ * Returns false if it does not fit.
+ */
 function addFamily(k: Kernel, node: number, type: number, pos: number): boolean {
   const ref = findRRset(k.table, node, type);
   if (ref === 0 || isSteered(k, ref)) return true;
@@ -329,13 +365,14 @@ function addFamily(k: Kernel, node: number, type: number, pos: number): boolean 
   return count !== 0;
 }
 
-/** Does `k.target` lie in the zone that was found? */
+/** Whether `k.target` is at or below the apex of the zone that was found. */
 export function endsInApex(k: Kernel): boolean {
   const { target, found, table } = k;
   const label = target.labelCount - found.apexLabels;
   if (label < 0) return false;
   const at = target.labelAt[label]!;
   if (target.size - at !== found.apexSize) return false;
+
   const apex = found.zone + table.u32[(found.zone + SEGMENT_SIZE + ZONE_APEX) >> 2]!;
   for (let i = 0; i < found.apexSize; i += 1) {
     if (table.u8[apex + i] !== target.octets[at + i]) return false;
@@ -343,7 +380,7 @@ export function endsInApex(k: Kernel): boolean {
   return true;
 }
 
-/** Does `k.target` end in the suffix of `k.name` that begins with label `cut`? */
+/** Whether `k.target` ends in the suffix of `k.name` that begins with label `cut`. */
 function belowCut(k: Kernel, cut: number): boolean {
   const { name, target } = k;
   const size = name.size - name.labelAt[cut]!;
@@ -361,10 +398,10 @@ export const SYNTHESIS_FULL = 1;
 export const SYNTHESIS_LONG = 2;
 
 /**
- * DNAME and the CNAME that follows from it (RFC 6672 §3.1). The CNAME's target is the labels in
- * front of the DNAME's owner, then a pointer to the DNAME's own target, which stands in the message.
- * `dnamePos`: where the DNAME is to stand; if that is not the end, it was written before, and an RRset
- * stands once in an answer (RFC 2181 §5).
+ * Writes a DNAME and the CNAME synthesized from it (RFC 6672 §3.1). The CNAME's target is the
+ * labels in front of the DNAME's owner, followed by a pointer to the DNAME's target. `dnamePos` is
+ * the message offset of the DNAME. If it is before the write position, the DNAME is already there
+ * and is not repeated (RFC 2181 §5).
  */
 export function answerSubtree(k: Kernel, dnamePos: number): number {
   const { out, found, name } = k;
@@ -374,20 +411,24 @@ export function answerSubtree(k: Kernel, dnamePos: number): number {
     if (count === 0) return SYNTHESIS_FULL;
     out.answers += count;
   }
+
   const targetPos = dnamePos + RR_HEAD_SIZE;
   loadName(out, targetPos, k.target);
   const prefix = name.labelAt[found.label]!;
   if (prefix + k.target.size > NAME_SIZE_MAX) return SYNTHESIS_LONG;
+
   const ttl = ttlAt(out, dnamePos);
   const data = beginRR(out, name.labelPos[0]!, TYPE_CNAME, ttl, prefix + 2);
   if (data < 0) return SYNTHESIS_FULL;
-  // Label by label from the message, so that the asker's own case is kept.
+
+  // Copy the labels from the message, so that the letter case of the query is kept.
   for (let label = 0; label < found.label; label += 1) {
     const from = out.start + name.labelPos[label]!;
     const to = data + name.labelAt[label]!;
     const size = name.octets[name.labelAt[label]!]!;
     for (let i = 0; i <= size; i += 1) out.packet[to + i] = out.packet[from + i]!;
   }
+
   writePointer(out.packet, data + prefix, targetPos);
   out.answers += 1;
   return SYNTHESIS_OK;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The memory of one kernel: views of the shared memories, and the scratch records that every query
- * reuses.
+ * Defines and allocates the state of one kernel, the code that answers queries. `Kernel` (`k` in
+ * the other files) has views of the shared memory, and scratch records that every query reuses. A
+ * "ref" is an octet offset into the table, and a "pos" is an offset into the DNS message.
  *
  * Why one flat record of typed arrays: the hot path allocates nothing, and the optimiser turns
  * accesses to a record of constant shape into plain loads and stores.
@@ -34,10 +35,10 @@ import type { TableViews } from "../table/reader.ts";
 import { createLimiter, LIMIT_MEMORY_WORDS, type Limiter } from "./limit.ts";
 import { createSettings, type Settings } from "./settings.ts";
 
-/** Members of small groups that one plan can name. */
+/** The most members that the small groups of one plan can have together. */
 const MEMBERS_MAX = PLAN_ENTRIES_MAX * GROUP_SCAN_MAX;
 
-/** A name taken apart: lower-case octets, where each label lies, the hash of every suffix. */
+/** A parsed name: its lower-case octets, the offset of each label, and the hash of every suffix. */
 export interface NameScratch {
   /** Uncompressed wire form, lower case. */
   readonly octets: Uint8Array;
@@ -64,11 +65,11 @@ export function createName(): NameScratch {
   };
 }
 
-/** What parse found in the request. Offsets count from the start of the message. */
+/** The parsed request. Offsets count from the start of the message. */
 export interface Question {
   type: number;
   class: number;
-  /** First octet behind the question; 12 if there is none that can be repeated. */
+  /** Offset after the question, or 12 if there is no question that the answer can repeat. */
   end: number;
   /** 1 if an OPT record was found. */
   edns: number;
@@ -79,9 +80,10 @@ export interface Question {
   dnssecOk: number;
   /** 0 without a client subnet option, else its family: 1 or 2. */
   ecsFamily: number;
+  /** Source prefix length of the client subnet. */
   ecsSource: number;
   readonly ecsAddress: Uint8Array;
-  /** Which options were there: bits of options.ts. */
+  /** The options that the request has: HAS_ and BAD_ bits of options.ts. */
   options: number;
   /** Octets of the cookie option: 0 without, 8, or 16 to 40. */
   cookieSize: number;
@@ -94,7 +96,7 @@ export interface Opt {
   cookie: number;
   /** Client cookie, then server cookie, as they go on the wire. */
   readonly cookieOut: Uint8Array;
-  /** Octets that the cookie's hash is taken of, and the same as words. */
+  /** The input of the cookie's hash, as octets and as words. */
   readonly hashed: Uint8Array;
   readonly hashedWords: Int32Array;
   /** The hash, its low half first. */
@@ -104,15 +106,15 @@ export interface Opt {
   /** Header of the zone that encloses the question's name; 0 if none of ours does. */
   zone: number;
   zoneLabels: number;
-  /** 1 if the name lies at or below the agent domain. */
+  /** 1 if the name is at or below the agent domain. */
   belowAgent: number;
-  /** 1 on a stream that keepalive is for: TCP or TLS. */
+  /** 1 for TCP and TLS, where the keepalive option applies. */
   stream: number;
-  /** 1 if the transport hides the octets but not their number. */
+  /** 1 for TLS and HTTPS, where padding hides the size of the answer. */
   encrypted: number;
 }
 
-/** What lookup found. Refs are absolute octet offsets. */
+/** The result of `lookup`. Refs are absolute octet offsets into the table. */
 export interface Found {
   zone: number;
   apexSize: number;
@@ -126,26 +128,26 @@ export interface Found {
   shard: number;
   /** Index of the label where `node`'s name begins. */
   label: number;
-  /** 1 if `node` is a source of synthesis. */
+  /** 1 if `node` is a wildcard from which the answer is synthesized. */
   synthesized: number;
   /** RRsetRef of the answer; 0 without. */
   rrset: number;
 }
 
-/** A proof of absence while it is made (denial.ts). */
+/** Scratch memory for a DNSSEC proof of non-existence (denial.ts). */
 export interface Proof {
   /** Not 0 if the zone proves with NSEC3. */
   hashed: number;
   /** The zone of the proof, and the shard of the node found last; the rest is not used. */
   readonly found: Found;
-  /** Key of an owner; hash of a name, and what it is taken over. */
+  /** The search key of an NSEC owner, the NSEC3 hash of a name, and the input of that hash. */
   readonly key: Uint8Array;
   readonly hash: Uint8Array;
   readonly input: Uint8Array;
-  /** A label that is written or taken apart. */
+  /** A label that is being encoded or decoded. */
   readonly label: Uint8Array;
   readonly owner: NameScratch;
-  /** What the search found: absolute refs of segment and entry; 1 if the key is that of the entry. */
+  /** The search result: absolute refs of segment and entry, and 1 if the entry matches exactly. */
   segment: number;
   entry: number;
   exact: number;
@@ -156,12 +158,12 @@ export interface Proof {
   readonly wildcardPos: Uint16Array;
   readonly wildcardLabel: Uint8Array;
   readonly wildcardZone: Int32Array;
-  /** RRsets that were written, as absolute refs. */
+  /** The RRsets already written, as absolute refs, so that none is repeated. */
   count: number;
   readonly written: Int32Array;
   /** The NODATA record of a steered name that has nothing for this client (DE4), or 0. */
   nodata: number;
-  /** With it: the largest TTL of any proof. Seconds. */
+  /** If `nodata` is set: the largest TTL of any proof, in seconds. */
   nodataTtl: number;
 }
 
@@ -202,27 +204,28 @@ export function createFound(): Found {
   };
 }
 
-/** What pick decided. */
+/** The result of `pick` (pick.ts). */
 export interface Picked {
   policy: number;
   region: number;
+  /** The client's entry in the map: layer, prefix length and region (locate.ts). */
   leaf: number;
   row: number;
   /** Offset of the plan row in plan memory, in words. */
   planAt: number;
-  /** The policy whose row that is: `policy`, or a branch of it. */
+  /** The policy that owns the row: `policy`, or a branch of it. */
   branch: number;
-  /** 1 if the client tries another POP. For explanations. */
+  /** 1 if the client is sent to another POP as a trial. For explanations. */
   isTrial: number;
-  /** What is asked for: 0 IPv4, 1 IPv6, 2 any other type. */
+  /** The queried kind of data: 0 IPv4, 1 IPv6, 2 any other type. */
   kind: number;
-  /** Groups that serve, in `Kernel.groups`. */
+  /** The number of groups in `Kernel.groups`. */
   groups: number;
-  /** Endpoints to choose from, or CHOICES_MANY. */
+  /** The number of endpoints that there were to choose from, or CHOICES_MANY. */
   choices: number;
   /** ECS scope of this decision. */
   scope: number;
-  /** What has set it last: one of scopeCauses. For explanations. */
+  /** The step that last set the scope: one of `scopeCauses`. For explanations. */
   scopeCause: number;
   /** 1 if a denial would depend on the client. */
   isWithheld: number;
@@ -239,21 +242,24 @@ export interface Picked {
   allDown: number;
 }
 
-/** Hints while they are filled in (hints.ts). */
+/** Scratch memory for filling in the address hints of SVCB and HTTPS records (hints.ts). */
 export interface Hints {
-  /** 1 while they are. */
+  /** 1 while hints are being filled in. */
   active: number;
   /** The shard of the RRset. */
   home: number;
-  /** Target of the record at hand, and the shard that its node is in; 0 if none is ours. */
+  /**
+   * The node of the current record's target, and its shard. `node` is 0 if the zone has no such
+   * name.
+   */
   node: number;
   shard: number;
-  /** Hints that were looked for, and picks that were made. */
+  /** The number of hints looked up, and of picks made. */
   looked: number;
   picks: number;
   /** Hash of the target's name. */
   name: number;
-  /** Plan rows that `wrr` has stepped on. */
+  /** Plan rows whose `wrr` cursor has already advanced for this answer. */
   rowCount: number;
   readonly rows: Int32Array;
   /** 1 if an all-down rule was applied. */
@@ -265,7 +271,9 @@ export interface Hints {
   /** For an RRset with variants (H4): the first steered target, and its one endpoint; 0 until known. */
   steeredNode: number;
   endpoint: number;
-  /** A bit for each family: it was picked for; the endpoint was among those picked. */
+  /**
+   * One bit for each family: in `asked` if a pick was made, in `given` if it included `endpoint`.
+   */
   asked: number;
   given: number;
 }
@@ -291,12 +299,12 @@ function createHints(): Hints {
   };
 }
 
-/** Stages that a kernel reports. */
+/** Stages of a request that `Kernel.mark` is called with. */
 export const STAGE_FOUND = 0;
 export const STAGE_PICKED = 1;
 export const STAGES = 2;
 
-/** Where a client is looked up: filled by locate. */
+/** The client's address as it is looked up in a map (locate.ts). */
 export interface Client {
   /** 4 or 6: the family that is looked up, after embedded IPv4 was taken out. */
   family: number;
@@ -308,7 +316,10 @@ export interface Client {
   scopeBase: number;
 }
 
-/** What the rate limiter accounts an answer to (throttle.ts): a class, and hashes of two names. */
+/**
+ * The subject of an answer for the rate limiter (throttle.ts): its class, and the hashes of its
+ * name and its zone's apex.
+ */
 export interface About {
   kind: number;
   name: number;
@@ -322,10 +333,10 @@ export interface Kernel {
   readonly counters: Float64Array;
   /** Steps of picker `wrr`, one per plan row; private to this kernel. */
   readonly cursors: Uint32Array;
-  /** What this node is set to. */
+  /** This kernel's copy of the server's settings. */
   readonly settings: Settings;
   readonly limiter: Limiter;
-  /** The cache of forwarded zones, and what is looked for in it: a part of `name`. */
+  /** The cache of forwarded zones, and the key to look up in it, which refers to `name`. */
   readonly forwarded: TableViews | null;
   readonly cacheKey: EntryKey;
   /** Number of this worker, for the identity in answers. */
@@ -336,16 +347,19 @@ export interface Kernel {
   root: number;
   readonly question: Question;
   readonly name: NameScratch;
+  /** A second name, such as the target of an NS or MX record. */
   readonly target: NameScratch;
   readonly found: Found;
   readonly proof: Proof;
   readonly picked: Picked;
   readonly hints: Hints;
-  /** Of the RRset whose signatures are looked for (variants.ts): high word, low word. */
+  /** Hash of the RRset whose signatures are looked up (variants.ts): high word, low word. */
   readonly variantHash: Int32Array;
   /** Called with each pick for a hint, its type and outcome; for explanations only, else null. */
   trace: ((type: number, outcome: number) => void) | null;
-  /** Whether a server would sign the zone of a name; for tables that are only tried, else null. */
+  /**
+   * Whether a server would sign the zone of a name. Set only for tables in a dry run, else null.
+   */
   isToBeSigned: ((name: Uint8Array) => boolean) | null;
   /** Admits more clients to the private zone with this header than the table lists; null in threads that answer. */
   admitsToZone: ((zone: number) => boolean) | null;
@@ -356,18 +370,21 @@ export interface Kernel {
   /** Nodes and name hashes of the aliases followed so far, by depth. */
   readonly visitedNodes: Int32Array;
   readonly visitedHashes: Int32Array;
-  /** Where in the message the DNAME of each stands; what else was followed has no use for it. */
+  /** Message offset of the DNAME at each depth. Unused for a CNAME. */
   readonly visitedAt: Int32Array;
   readonly about: About;
-  /** Nodes whose addresses stand in the additional section. */
+  /** Nodes whose addresses are already in the additional section. */
   readonly additional: Int32Array;
   /** Entries of the plan that serve the family asked for. */
   readonly groups: Int32Array;
-  /** Working room of the pickers: members of small groups by their word in plan memory. */
+  /**
+   * Scratch memory of the pickers: the candidates, as word offsets in plan memory, with their costs
+   * and weights.
+   */
   readonly members: Int32Array;
   readonly cost: Float64Array;
   readonly weight: Int32Array;
-  /** The message under work: octets, its start, the end of the room, the write position. */
+  /** The answer that is being written. */
   readonly out: Writer;
 }
 
@@ -390,7 +407,7 @@ export interface Writer {
   aa: number;
 }
 
-/** Memories of one kernel. Sizes are checked by whoever hands them out. */
+/** The memory that one kernel uses. The caller checks the sizes. */
 export interface KernelMemory {
   readonly table: TableViews;
   readonly plans: Int32Array;

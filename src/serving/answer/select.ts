@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the endpoints of a client: the kernel answers, and its pick is read.
+ * Finds the endpoints that a client would get: it lets the kernel answer a query, and reads the
+ * pick.
  *
  * For callers with thousands of clients, such as a comparison of two configurations; `explain.ts`
  * explains one answer. Both run the kernel, so neither can differ from the real answer.
@@ -20,42 +21,46 @@ export interface Selection {
   readonly endpoints: readonly string[];
   /** Length of the client subnet for which the answer holds. */
   readonly scope: number;
-  /** Index into the regions of the policy's map; behind them is that of the server. */
+  /**
+   * Index into the regions of the policy's map. The index after the last is the server's own site.
+   */
   readonly region: number;
   readonly allDown: boolean;
 }
 
 /**
- * Asks for the records of a name for a client of 4 or 16 octets, as a resolver that sends its address
- * as client subnet; null for a resolver that sends none, and of which nothing is known. The result is
- * null if no plan decides the answer.
+ * Queries a name as a resolver that sends `client` (4 or 16 octets) as client subnet. If `client`
+ * is null, the resolver is unknown and sends no subnet. Returns null if the answer is not steered.
  */
 export type Selector = (name: string, type: string, client: Uint8Array | null) => Selection | null;
 
-/** Questions that are remembered in their wire form. */
+/** The most queries that are cached in wire form. */
 const QUESTIONS_MAX = 1000;
-/** No map knows where a loopback address is. */
-const UNKNOWN = Uint8Array.of(127, 0, 0, 1);
+/** A resolver address that no map can locate. */
+const UNKNOWN_RESOLVER = Uint8Array.of(127, 0, 0, 1);
 
 export function createSelector(k: Kernel): Selector {
   const slab = tableViews(new ArrayBuffer(s.PACKET_SLOT_SIZE + TCP_SIZE_MAX + 1));
-  const queryOf = createQuestions();
+  const buildQuery = createQueryBuilder();
   const names = new Map<number, string>();
   let root = 0;
-  const nameOf = (endpoint: number): string => {
-    const before = names.get(endpoint);
-    if (before !== undefined) return before;
+
+  const readEndpointName = (endpoint: number): string => {
+    const cachedName = names.get(endpoint);
+    if (cachedName !== undefined) return cachedName;
     const { u32 } = k.table;
     const steering = u32[(k.root + t.SEGMENT_SIZE + t.DIRECTORY_STEERING) >> 2]!;
     const name = readText(k.table, steering + u32[(endpoint + t.ENDPOINT_NAME) >> 2]!);
     names.set(endpoint, name);
     return name;
   };
+
   return (name, type, client) => {
     if (k.root !== root) names.clear();
     root = k.root;
-    const query = queryOf(name, type, client);
-    const resolver = client ?? UNKNOWN;
+
+    const query = buildQuery(name, type, client);
+    const resolver = client ?? UNKNOWN_RESOLVER;
     slab.u8.fill(0, 0, s.PACKET_SLOT_SIZE);
     slab.u8.set(query, s.PACKET_SLOT_SIZE);
     slab.u8.set(resolver, s.PACKET_SLOT_CLIENT);
@@ -63,13 +68,15 @@ export function createSelector(k: Kernel): Selector {
     slab.u8[s.PACKET_SLOT_TRANSPORT] = transports.UDP;
     slab.u32[s.PACKET_SLOT_SIZE_IN >> 2] = query.length;
     slab.u32[s.PACKET_SLOT_ROOM >> 2] = UDP_SIZE_MAX;
+
     k.picked.planAt = -1;
     k.picked.count = 0;
     answer(k, slab, 0);
+
     const { picked } = k;
     if (picked.planAt < 0) return null;
     return {
-      endpoints: Array.from(picked.endpoints.subarray(0, picked.count), nameOf),
+      endpoints: Array.from(picked.endpoints.subarray(0, picked.count), readEndpointName),
       scope: picked.scope,
       region: picked.region,
       allDown: picked.allDown !== 0,
@@ -77,8 +84,11 @@ export function createSelector(k: Kernel): Selector {
   };
 }
 
-/** Queries in wire form. Their last octets are the client, so that one serves for all clients. */
-function createQuestions() {
+/**
+ * Returns a function that builds queries in wire form and caches them. The client subnet is at the
+ * end of a query, so one cached query serves all clients.
+ */
+function createQueryBuilder() {
   const questions = new Map<string, Uint8Array>();
   return (name: string, type: string, client: Uint8Array | null): Uint8Array => {
     const bits = (client?.length ?? 0) * 8;
@@ -90,6 +100,7 @@ function createQuestions() {
       if (questions.size >= QUESTIONS_MAX) questions.clear();
       questions.set(key, query);
     }
+
     if (client !== null) query.set(client, query.length - client.length);
     return query;
   };

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A kernel's own copy of the settings, renewed between batches.
+ * Keeps a kernel's private copy of the shared settings, and renews it between batches of queries.
  *
  * Why a copy: a query must not see half of a change, and the loads of the hot path are then plain.
  *
  * Invariants
- *   S1  The copy is whole: the words between two equal, even values of the sequence.
+ *   S1  The copy is consistent. The writer uses a sequence lock, and a copy is kept only if the
+ *       sequence was even and did not change meanwhile.
  *   S2  While the writer is at work, the old copy stays in use; nothing waits.
  *
  * Writer: src/runtime/dataplane/settings.ts. Twin: native/src/kernel/settings.cc.
@@ -22,14 +23,14 @@ import { COOKIE_SECRETS_MAX, IDENTITY_SIZE_MAX, NAME_SIZE_MAX } from "../../base
 
 export const SETTINGS_WORDS = SETTINGS_SIZE / 4;
 
-/** One kernel's copy. Word 0 is the sequence of what was copied. */
+/** One kernel's copy, in three views. Word 0 is the sequence number that it was copied at. */
 export interface Settings {
   /** The shared memory. */
   readonly shared: Int32Array;
   readonly i32: Int32Array;
   readonly u8: Uint8Array;
   readonly u16: Uint16Array;
-  /** Where a copy is made until it is known to be whole. */
+  /** Holds a new copy until it is known to be consistent. */
   readonly draft: Int32Array;
 }
 
@@ -55,15 +56,16 @@ function renew(settings: Settings, sequence: number): void {
   const { shared, draft, i32, u8 } = settings;
   for (let i = 0; i < SETTINGS_WORDS; i += 1) draft[i] = Atomics.load(shared, i);
   if (Atomics.load(shared, 0) !== sequence) return;
+
   i32.set(draft);
-  // What is read with these sizes lies in the copy, whatever was written.
-  bound(u8, SETTINGS_COOKIE_SECRET_COUNT, COOKIE_SECRETS_MAX);
-  bound(u8, SETTINGS_NSID_SIZE, IDENTITY_SIZE_MAX);
-  bound(u8, SETTINGS_SERVER_ID_SIZE, IDENTITY_SIZE_MAX);
-  bound(u8, SETTINGS_VERSION_SIZE, IDENTITY_SIZE_MAX);
-  bound(u8, SETTINGS_AGENT_SIZE, NAME_SIZE_MAX);
+  // Clamp the sizes, so that no later read leaves its field, whatever the writer has stored.
+  clampOctet(u8, SETTINGS_COOKIE_SECRET_COUNT, COOKIE_SECRETS_MAX);
+  clampOctet(u8, SETTINGS_NSID_SIZE, IDENTITY_SIZE_MAX);
+  clampOctet(u8, SETTINGS_SERVER_ID_SIZE, IDENTITY_SIZE_MAX);
+  clampOctet(u8, SETTINGS_VERSION_SIZE, IDENTITY_SIZE_MAX);
+  clampOctet(u8, SETTINGS_AGENT_SIZE, NAME_SIZE_MAX);
 }
 
-function bound(u8: Uint8Array, at: number, max: number): void {
+function clampOctet(u8: Uint8Array, at: number, max: number): void {
   if (u8[at]! > max) u8[at] = max;
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Answers slow requests when no transfer thread can take them. Without an answer, the client would
- * assume a lost packet (RFC 8906 §3).
+ * Refuses the requests that the kernel leaves to the transfer thread (the verdict SLOW), when no
+ * such thread can take them. Without an answer, the client would assume a lost packet (RFC 8906
+ * §3).
  *
  * NOTIFY and UPDATE get NOTIMP without the question, because their format defines its meaning.
  * Transfers and requests with TSIG get REFUSED. OPT is as in other answers, with cookie and NSID
@@ -31,9 +32,13 @@ import { begin, finish, writeOpt } from "./writer.ts";
 
 const MASK_OPCODE = 0x78;
 
-/** Answers the request at `slot`, whose verdict is SLOW, in its place; gives the octets. */
+/**
+ * Overwrites the slow request at `slot` with a refusal, and counts it. Returns the size of the
+ * answer.
+ */
 export function refuseSlow(k: Kernel, slab: TableViews, slot: number): number {
   const sizeOut = writeRefusal(k, slab, slot);
+
   const { out, counters: c } = k;
   const counter = out.rcode === RCODE_NOTIMP ? COUNTER_NOTIMP : COUNTER_REFUSED;
   c[counter] = c[counter]! + 1;
@@ -42,17 +47,18 @@ export function refuseSlow(k: Kernel, slab: TableViews, slot: number): number {
   return sizeOut;
 }
 
-/** The same without counting it as an answer; gives the octets that stand in place of the request. */
+/** Writes the refusal without counting it. Returns its size. */
 export function writeRefusal(k: Kernel, slab: TableViews, slot: number): number {
   const { name, question: q, out } = k;
   const packet = slab.u8;
   const start = slot + PACKET_SLOT_SIZE;
   const size = slab.u32[(slot + PACKET_SLOT_SIZE_IN) >> 2]!;
   parse(packet, start, size, name, q);
-  const foreign = (packet[start + 2]! & MASK_OPCODE) !== 0;
-  if (foreign) parseForeign(packet, start, start + size, q);
+  const hasOtherOpcode = (packet[start + 2]! & MASK_OPCODE) !== 0;
+  if (hasOtherOpcode) parseForeign(packet, start, start + size, q);
+
   begin(out, packet, start, q.end);
-  out.rcode = foreign ? RCODE_NOTIMP : RCODE_REFUSED;
+  out.rcode = hasOtherOpcode ? RCODE_NOTIMP : RCODE_REFUSED;
   if (q.edns !== 0) {
     out.limit = slab.u32[(slot + PACKET_SLOT_ROOM) >> 2]!;
     k.picked.scope = 0;
@@ -60,5 +66,6 @@ export function writeRefusal(k: Kernel, slab: TableViews, slot: number): number 
     writeOpt(out, q, 0, k.udpSizeMax, 0);
     appendOptions(k);
   }
+
   return finish(out, q);
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * TCP framing as a state machine: chunks in, whole messages out (RFC 1035 §4.2.2, RFC 7766 §8).
+ * Splits the bytes of a TCP or TLS connection into DNS messages. A frame is one message after its
+ * two-octet length (RFC 1035 §4.2.2, RFC 7766 §8).
  *
  * A connection holds no buffer while nothing is pending: thousands of idle ones cost only their
  * sockets. A frame that arrives in one chunk, which is nearly every frame, is handed on in place.
@@ -14,11 +15,11 @@
  */
 import { HEADER_SIZE } from "../../base/layout/limits.ts";
 
-/** Room for a partial frame, at first. */
+/** Initial size of the buffer for a partial frame. */
 const PARTIAL_SIZE_MIN = 64;
 
 export interface Framer {
-  /** Octets of a frame that is not whole, its length in front; null if there is none. */
+  /** The octets of an incomplete frame, including its length prefix. Null if there is none. */
   partial: Uint8Array | null;
   /** Octets of `partial` in use. */
   filled: number;
@@ -29,56 +30,62 @@ export function createFramer(): Framer {
 }
 
 /**
- * Takes a chunk; calls `onFrame(octets, at, size)` for each whole message in it, in order, until it
- * gives false. The octets are only lent. Gives how many of the chunk were taken, or -1 if a frame is
- * too short to be a message, which is malformed: the connection is to be closed, since its frames
- * can no longer be told apart from noise.
+ * Calls `onFrame(octets, at, size)` for each message that `chunk` completes, in order, until it
+ * returns false. `onFrame` must not keep the octets. Returns the number of octets consumed from
+ * `chunk`, or -1 if a frame is too short to be a message. The caller must then close the
+ * connection, because the framing is lost.
  */
 export function pushChunk(
   framer: Framer,
   chunk: Uint8Array,
   onFrame: (octets: Uint8Array, at: number, size: number) => boolean,
 ): number {
-  let at = 0;
+  let consumed = 0;
   if (framer.partial !== null) {
-    at = complete(framer, chunk);
-    if (at < 0) return chunk.length;
+    consumed = completePartial(framer, chunk);
+    if (consumed < 0) return chunk.length;
     const frame = framer.partial;
     const size = framer.filled - 2;
     framer.partial = null;
     framer.filled = 0;
     if (size < HEADER_SIZE) return -1;
-    if (!onFrame(frame, 2, size)) return at;
+    if (!onFrame(frame, 2, size)) return consumed;
   }
-  while (chunk.length - at >= 2) {
-    const size = (chunk[at]! << 8) | chunk[at + 1]!;
+
+  while (chunk.length - consumed >= 2) {
+    const size = (chunk[consumed]! << 8) | chunk[consumed + 1]!;
     if (size < HEADER_SIZE) return -1;
-    if (at + 2 + size > chunk.length) break;
-    const goOn = onFrame(chunk, at + 2, size);
-    at += 2 + size;
-    if (!goOn) return at;
+    if (consumed + 2 + size > chunk.length) break;
+    const wantsMore = onFrame(chunk, consumed + 2, size);
+    consumed += 2 + size;
+    if (!wantsMore) return consumed;
   }
-  if (at < chunk.length) add(framer, chunk.subarray(at));
+
+  if (consumed < chunk.length) appendToPartial(framer, chunk.subarray(consumed));
   return chunk.length;
 }
 
-/** Adds to the partial frame; gives the octets of `chunk` used if it is whole now, else -1. */
-function complete(framer: Framer, chunk: Uint8Array): number {
-  let at = 0;
+/**
+ * Adds to the partial frame. Returns the octets used from `chunk` if the frame is now complete, or
+ * else -1.
+ */
+function completePartial(framer: Framer, chunk: Uint8Array): number {
+  let consumed = 0;
   if (framer.filled < 2) {
     if (chunk.length === 0) return -1;
-    add(framer, chunk.subarray(0, 1));
-    at = 1;
+    appendToPartial(framer, chunk.subarray(0, 1));
+    consumed = 1;
   }
+
   const partial = framer.partial!;
   const end = 2 + ((partial[0]! << 8) | partial[1]!);
-  const size = Math.min(end - framer.filled, chunk.length - at);
-  add(framer, chunk.subarray(at, at + size));
-  return framer.filled === end ? at + size : -1;
+  const size = Math.min(end - framer.filled, chunk.length - consumed);
+  appendToPartial(framer, chunk.subarray(consumed, consumed + size));
+  return framer.filled === end ? consumed + size : -1;
 }
 
-/** Keeps octets of a frame that is not whole; the room is doubled as they come. */
-function add(framer: Framer, octets: Uint8Array): void {
+/** Appends octets to the partial frame, and doubles its buffer when it is full. */
+function appendToPartial(framer: Framer, octets: Uint8Array): void {
   const size = framer.filled + octets.length;
   if (framer.partial === null || framer.partial.length < size) {
     const grown = new Uint8Array(Math.max(PARTIAL_SIZE_MIN, 2 * framer.filled, size));

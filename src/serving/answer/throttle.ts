@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides about requests and answers over a rate limit (limit.ts).
+ * Applies the rate limits of limit.ts to a request and to its answer, and decides what a client
+ * over a limit gets: a truncated answer, an error, or nothing.
  *
  * By default the answer is truncated: a flood gains nothing from it, and a real client asks again
  * over TCP, which proves its address. A client that uses cookies gets BADCOOKIE with a valid
@@ -62,7 +63,7 @@ import { clear } from "./writer.ts";
 /** The verdict of an answer that is not sent. */
 export const DROPPED = -1;
 
-/** Whether there is any limit: most servers have none, and then nothing here is to be called. */
+/** Whether any rate limit is on. Most servers have none, and then skip the rest of this file. */
 export function isLimited({ settings }: Kernel): boolean {
   return (
     (settings.u8[SETTINGS_ANSWER_MODE]! | settings.u8[SETTINGS_REQUEST_MODE]!) !== LIMIT_MODE_OFF
@@ -70,24 +71,34 @@ export function isLimited({ settings }: Kernel): boolean {
 }
 
 /**
- * Notes what the answer will be about while the name that was asked for is at hand: aliases load
- * others. What a wildcard or a DNAME makes is about its owner, whatever the chain comes to.
+ * Notes the subject of the answer while `k.name` is still the queried name, which aliases
+ * overwrite. An answer synthesized from a wildcard or a DNAME is counted for the source, however
+ * the chain ends.
  */
 export function noteSubject(k: Kernel, result: number): void {
   const { about, name, found } = k;
-  const isMade = found.synthesized !== 0 || result === SUBTREE_ALIAS;
-  about.kind = isMade ? CLASS_WILDCARD : result === REFERRAL ? CLASS_REFERRAL : CLASS_POSITIVE;
+  const isSynthesized = found.synthesized !== 0 || result === SUBTREE_ALIAS;
+  about.kind = isSynthesized
+    ? CLASS_WILDCARD
+    : result === REFERRAL
+      ? CLASS_REFERRAL
+      : CLASS_POSITIVE;
   // The name itself, its closest encloser, the owner of the DNAME, or the cut.
   about.name = name.hash[found.label]!;
   about.apex = name.hash[name.labelCount - found.apexLabels]!;
 }
 
-/** True if the request is over the limit of its address or network: then the answer is made here. */
+/**
+ * Returns true if the request is over the limit of its address or network. Then the RCODE or TC is
+ * already set, and no lookup follows.
+ */
 export function throttleRequest(k: Kernel, slab: TableViews, slot: number): boolean {
   const { out, settings, about } = k;
   about.kind = CLASS_POSITIVE;
   about.name = k.name.hash[0]!;
-  if (settings.u8[SETTINGS_REQUEST_MODE] === LIMIT_MODE_OFF || isProved(slab, slot)) return false;
+  if (settings.u8[SETTINGS_REQUEST_MODE] === LIMIT_MODE_OFF || hasValidCookie(slab, slot))
+    return false;
+
   const limited = limitRequest(
     k.limiter,
     settings,
@@ -98,6 +109,7 @@ export function throttleRequest(k: Kernel, slab: TableViews, slot: number): bool
     readMs(slab.i32, slot + PACKET_SLOT_NOW_MS),
   );
   if (limited === PASS) return false;
+
   k.counters[COUNTER_LIMITED_SLIPPED] = k.counters[COUNTER_LIMITED_SLIPPED]! + 1;
   const action = settings.u8[SETTINGS_REQUEST_ACTION]!;
   if (action === REQUEST_ACTION_REFUSE) out.rcode = RCODE_REFUSED;
@@ -107,12 +119,15 @@ export function throttleRequest(k: Kernel, slab: TableViews, slot: number): bool
 }
 
 /**
- * Looks whether the answer that was made may be sent; `verdict` is that of the request. Gives the
- * verdict to go on with, perhaps of a shorter answer, or DROPPED.
+ * Checks the finished answer against the rate limit. Returns the verdict to continue with, or
+ * DROPPED. Over the limit, one answer in `slip` is sent without its records, and the rest are
+ * dropped.
  */
 export function throttleAnswer(k: Kernel, slab: TableViews, slot: number, verdict: number): number {
   const { out, settings, question: q, counters: c } = k;
-  if (settings.u8[SETTINGS_ANSWER_MODE] === LIMIT_MODE_OFF || isProved(slab, slot)) return verdict;
+  if (settings.u8[SETTINGS_ANSWER_MODE] === LIMIT_MODE_OFF || hasValidCookie(slab, slot))
+    return verdict;
+
   const kind = classOf(k);
   const limited = limitAnswer(
     k.limiter,
@@ -126,11 +141,13 @@ export function throttleAnswer(k: Kernel, slab: TableViews, slot: number, verdic
     subjectOf(k, kind),
   );
   if (limited === PASS) return verdict;
+
   const slip = settings.u8[SETTINGS_SLIP]!;
   if (slip === 0 || slab.u32[(slot + PACKET_SLOT_RANDOM) >> 2]! % slip !== 0) {
     c[COUNTER_DROPPED_LIMITED] = c[COUNTER_DROPPED_LIMITED]! + 1;
     return DROPPED;
   }
+
   c[COUNTER_LIMITED_SLIPPED] = c[COUNTER_LIMITED_SLIPPED]! + 1;
   clear(out, q.end);
   out.aa = 0;
@@ -138,6 +155,7 @@ export function throttleAnswer(k: Kernel, slab: TableViews, slot: number, verdic
   out.rcode = RCODE_NOERROR;
   k.picked.scope = 0;
   k.opt.error = 0;
+
   if (q.edns !== 0 && k.opt.cookie !== 0) {
     out.rcode = RCODE_BADCOOKIE;
     return VERDICT_BADCOOKIE;
@@ -146,12 +164,12 @@ export function throttleAnswer(k: Kernel, slab: TableViews, slot: number, verdic
   return verdict;
 }
 
-/** The client has shown a cookie that only its address can have got. */
-function isProved(slab: TableViews, slot: number): boolean {
+/** Whether the client has proved its address with a valid server cookie. */
+function hasValidCookie(slab: TableViews, slot: number): boolean {
   return (slab.u8[slot + PACKET_SLOT_FLAGS]! & SLOT_FLAG_VALID_COOKIE) !== 0;
 }
 
-/** What the answer is accounted to: one of CLASS_. */
+/** The CLASS_ constant that the answer is counted under. */
 function classOf({ out, question: q, about }: Kernel): number {
   if (q.class !== CLASS_IN) return CLASS_ERROR;
   if (out.rcode === RCODE_NXDOMAIN) return CLASS_DENIAL;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Adds the signatures to an RRset that depends on the client. Every RRset that a policy can give was
- * signed ahead (layout/table.ts T10), so this is a lookup by the records that were just written.
+ * Adds the signatures to an RRset that depends on the client. Every RRset that a policy can give, a
+ * "variant", was signed in advance (layout/table.ts T10). So this file only looks the signatures
+ * up, by a hash of the records that were just written.
  *
  * Invariants
  *   VA1  In a signed zone, a client that sets DO never gets such an RRset without its signatures.
@@ -39,7 +40,7 @@ export const VARIANT_FULL = 1;
 /** The RRset was never signed. */
 export const VARIANT_MISSING = 2;
 
-/** Where the original TTL stands in the RDATA of an RRSIG. */
+/** Offset of the original TTL in the RDATA of an RRSIG. */
 const ORIGINAL_TTL_AT = 4;
 
 /** Whether the answer from the zone that was found needs signatures. */
@@ -53,30 +54,35 @@ export function hasVariants({ table, found }: Kernel): boolean {
 }
 
 /**
- * Signs the RRset that was found, and written from message offset `from` on. For a question of type
- * RRSIG the signatures take its place.
+ * Appends the signatures of the RRset written at message offset `from`, and returns a VARIANT_
+ * outcome. For a query of type RRSIG they replace the RRset.
  */
 export function signVariant(k: Kernel, from: number): number {
   if (!hasVariants(k)) return VARIANT_MISSING;
+
   const { out, table, found, variantHash: sum } = k;
   const block = variantsAt(table, found.node, found.rrset);
   const seed = table.i32[(block + VARIANTS_SEED) >> 2]!;
+
   sum[0] = 0;
   sum[1] = 0;
   let count = 0;
-  for (let at = from; at < out.at; count += 1) {
-    const size = get16(out.packet, out.start + at + 10);
-    addRecord(sum, seed, out.packet, out.start + at + RR_HEAD_SIZE, size);
-    at += RR_HEAD_SIZE + size;
+  for (let recordAt = from; recordAt < out.at; count += 1) {
+    const size = get16(out.packet, out.start + recordAt + 10);
+    addRecord(sum, seed, out.packet, out.start + recordAt + RR_HEAD_SIZE, size);
+    recordAt += RR_HEAD_SIZE + size;
   }
+
   const entry = findEntry(table, block, sum);
   if (entry === 0) return VARIANT_MISSING;
+
   lowerTtls(
     out,
     from,
     get32(table.u8, block + VARIANTS_SIZE + VARIANT_KEY_FIELDS + ORIGINAL_TTL_AT),
   );
   const ttl = ttlAt(out, from);
+
   if (k.question.type === TYPE_RRSIG) {
     out.at = from;
     out.answers -= count;
@@ -84,11 +90,12 @@ export function signVariant(k: Kernel, from: number): number {
   return putSignatures(k, block, entry, ttl) ? VARIANT_WRITTEN : VARIANT_FULL;
 }
 
-/** An RRSIG for each key of the block; false if they do not fit. */
+/** Writes an RRSIG for each key of the block. Returns false if they do not fit. */
 function putSignatures(k: Kernel, block: number, entry: number, ttl: number): boolean {
   const { out, table, found } = k;
   const apex = found.zone + table.u32[(found.zone + SEGMENT_SIZE + ZONE_APEX) >> 2]!;
   const keyCount = table.u16[(block + VARIANTS_KEY_COUNT) >> 1]!;
+
   let signature = entry + VARIANT_ENTRY_SIZE;
   for (let i = 0; i < keyCount; i += 1) {
     const key = block + VARIANTS_SIZE + i * VARIANT_KEY_SIZE;
@@ -105,7 +112,7 @@ function putSignatures(k: Kernel, block: number, entry: number, ttl: number): bo
   return true;
 }
 
-/** From the table into the packet; gives the end. */
+/** Copies octets from the table into the packet. Returns the packet offset after them. */
 function copy(k: Kernel, to: number, from: number, size: number): number {
   const { packet } = k.out;
   const { u8 } = k.table;
@@ -113,7 +120,10 @@ function copy(k: Kernel, to: number, from: number, size: number): number {
   return to + size;
 }
 
-/** Where the NODATA record of the steered RRset that was found lies; 0 if it has none. */
+/**
+ * Returns the ref of the NSEC or NSEC3 that denies the steered RRset that was found (denial.ts
+ * DE4), or 0.
+ */
 export function findNodata(k: Kernel): number {
   if (!hasVariants(k)) return 0;
   const block = variantsAt(k.table, k.found.node, k.found.rrset);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes the answer behind the question, in place: records copied from the table, then OPT.
+ * Writes the wire format of an answer over its request, after the question: records copied from the
+ * table, then OPT, then the header. A "pos" is an offset from the start of the message.
  *
  * Why copy and patch instead of composing: an RRset is stored in the table as whole RRs in wire
  * form (layout/table.ts T4). Only pointers have to be written for each answer: that of the owner,
@@ -34,7 +35,7 @@ export const RR_HEAD_SIZE = 12;
 const OPT_SIZE = 11;
 const ECS_SIZE = 8;
 
-/** Begins an answer behind the question at `end`, with room for `limit` octets. */
+/** Begins an answer to the message at `start` of `packet`, whose question ends at `end`. */
 export function begin(out: Writer, packet: Uint8Array, start: number, end: number): void {
   out.packet = packet;
   out.start = start;
@@ -47,7 +48,7 @@ export function begin(out: Writer, packet: Uint8Array, start: number, end: numbe
   out.aa = 0;
 }
 
-/** Drops every record: what is left is the question. */
+/** Removes all records, and keeps only the question. */
 export function clear(out: Writer, end: number): void {
   out.at = end;
   out.answers = 0;
@@ -66,8 +67,9 @@ export function fits(out: Writer, size: number): boolean {
 }
 
 /**
- * Copies the RRset at absolute ref `rrset`. `ownerPos` is where its owner stands in the message,
- * `apexPos` where the apex does. Gives the number of RRs; 0 if they do not fit.
+ * Copies the RRset at absolute ref `rrset` and patches its compression pointers. `ownerPos` and
+ * `apexPos` are the message offsets of its owner and of the zone's apex. Returns the number of RRs,
+ * or 0 if they do not fit.
  */
 export function copyRRset(
   out: Writer,
@@ -78,11 +80,14 @@ export function copyRRset(
 ): number {
   const size = table.u16[(rrset + RRSET_LENGTH) >> 1]!;
   if (!fits(out, size)) return 0;
+
   const packet = out.packet;
   const from = rrset + RRSET_SIZE;
   const to = out.start + out.at;
   for (let i = 0; i < size; i += 1) packet[to + i] = table.u8[from + i]!;
 
+  // A fixup is the offset of a pointer whose target is the apex, the owner, or a place in the
+  // RRset.
   const fixups = table.u16[(rrset + RRSET_FIXUP_COUNT) >> 1]!;
   if (fixups !== 0) {
     const list = (from + size + (size & 1)) >> 1;
@@ -95,30 +100,33 @@ export function copyRRset(
       writePointer(packet, at, pos);
     }
   }
+
   if (ownerPos !== HEADER_SIZE) patchOwners(packet, to, to + size, ownerPos);
   out.at += size;
   return table.u16[(rrset + RRSET_COUNT) >> 1]!;
 }
 
 /**
- * Compresses the names of the NS RRset that was copied last, to `from`, against the question. Its
- * template knows only apex and owner, but the question may have more labels in common with a
- * server's name. The octets that this saves decide whether glue fits.
+ * Compresses the server names of the NS RRset that was just copied to `from` against the question.
+ * The stored RRset points only to apex and owner, but the question may have more labels in common
+ * with a server's name. The saved octets can decide whether glue fits.
  */
 export function shortenServers(out: Writer, from: number, name: NameScratch): void {
-  // Behind an alias the name is not in one piece. PLACE_MAX bounds the work.
+  // After an alias, the name is not contiguous in the message. PLACE_MAX bounds the work.
   if (name.labelPos[0] !== HEADER_SIZE || out.at - from > PLACE_MAX) return;
+
   const { packet, start } = out;
   const root = HEADER_SIZE + name.size - 1;
   for (let rr = from; rr < out.at; rr = nextRR(out, rr)) {
     let at = rr + RR_HEAD_SIZE;
     const end = endOfLabels(out, rr);
     if (end === 0) continue;
-    const rest = packet[start + end] === 0 ? root : get16(packet, start + end) & POINTER_MAX;
-    if (rest > root) continue;
-    // Both sides drop labels at the front until the same number of octets is left.
-    for (let pos = HEADER_SIZE; at < end && pos < rest; ) {
-      const surplus = end - at - (rest - pos);
+    const suffixPos = packet[start + end] === 0 ? root : get16(packet, start + end) & POINTER_MAX;
+    if (suffixPos > root) continue;
+
+    // Drop leading labels from both names until they have the same length, and compare them.
+    for (let pos = HEADER_SIZE; at < end && pos < suffixPos; ) {
+      const surplus = end - at - (suffixPos - pos);
       if (surplus === 0 && sameLabels(out, at, pos, end - at)) {
         replaceEnd(out, rr, at, pos);
         break;
@@ -133,7 +141,10 @@ function nextRR({ packet, start }: Writer, rr: number): number {
   return rr + RR_HEAD_SIZE + get16(packet, start + rr + 10);
 }
 
-/** Where the name in the RR at `rr` has its pointer or root label; 0 if that does not end the RR. */
+/**
+ * Returns the offset of the pointer or root label that ends the name in the RR at `rr`, or 0 if the
+ * RR does not end there.
+ */
 function endOfLabels(out: Writer, rr: number): number {
   const next = nextRR(out, rr);
   for (let at = rr + RR_HEAD_SIZE; at < next; ) {
@@ -152,17 +163,22 @@ function sameLabels({ packet, start }: Writer, a: number, b: number, size: numbe
   return true;
 }
 
-/** Ends the name in the RR at `rr` at offset `at`, with a pointer to `pos`; later RRs move up. */
+/**
+ * Replaces the name's suffix at offset `at`, in the RR at `rr`, by a pointer to `pos`. Later RRs
+ * move up, and their pointers are corrected.
+ */
 function replaceEnd(out: Writer, rr: number, at: number, pos: number): void {
   const { packet, start } = out;
   const next = nextRR(out, rr);
   const saved = next - (at + 2);
+
   for (let later = next; later < out.at; later = nextRR(out, later)) {
     const end = endOfLabels(out, later);
     if (end === 0 || packet[start + end] === 0) continue;
     const to = get16(packet, start + end) & POINTER_MAX;
     if (to >= at) writePointer(packet, start + end, to < next ? pos + to - at : to - saved);
   }
+
   writePointer(packet, start + at, pos);
   put16(packet, start + rr + 10, at + 2 - (rr + RR_HEAD_SIZE));
   packet.copyWithin(start + at + 2, start + next, start + out.at);
@@ -192,8 +208,8 @@ export function pointable(pos: number): boolean {
 }
 
 /**
- * Begins one RR of `dataSize` octets at the write position; `ttl` as a little-endian word whose
- * octets are in wire order. Gives where RDATA is to be written in `packet`, or -1 if it does not fit.
+ * Writes the header of an RR with `dataSize` octets of RDATA. `ttl` is the four wire octets, read
+ * as a little-endian word. Returns the packet offset of the RDATA, or -1 if the RR does not fit.
  */
 export function beginRR(
   out: Writer,
@@ -203,6 +219,7 @@ export function beginRR(
   dataSize: number,
 ): number {
   if (!fits(out, RR_HEAD_SIZE + dataSize)) return -1;
+
   const packet = out.packet;
   const at = out.start + out.at;
   writePointer(packet, at, ownerPos);
@@ -216,6 +233,7 @@ export function beginRR(
   packet[at + 9] = ttl >>> 24;
   packet[at + 10] = dataSize >> 8;
   packet[at + 11] = dataSize & 0xff;
+
   out.at += RR_HEAD_SIZE + dataSize;
   return at + RR_HEAD_SIZE;
 }
@@ -223,8 +241,8 @@ export function beginRR(
 /** TTL word of the RR that begins at message offset `pos`, as beginRR takes it. */
 export function ttlAt(out: Writer, pos: number): number {
   const at = out.start + pos + 6;
-  const p = out.packet;
-  return p[at]! | (p[at + 1]! << 8) | (p[at + 2]! << 16) | (p[at + 3]! << 24);
+  const packet = out.packet;
+  return packet[at]! | (packet[at + 1]! << 8) | (packet[at + 2]! << 16) | (packet[at + 3]! << 24);
 }
 
 /** Lowers the TTL of the RRs from message offset `from` on to `secs`. Their owners are pointers. */
@@ -237,29 +255,34 @@ export function lowerTtls(out: Writer, from: number, secs: number): void {
   }
 }
 
-/** Takes a name of our own answer apart, following its pointers, as parse does for the question. */
+/**
+ * Loads the name at message offset `pos` of our own answer into `name`, following compression
+ * pointers.
+ */
 export function loadName(out: Writer, pos: number, name: NameScratch): void {
   const packet = out.packet;
-  let at = pos;
+  let offset = pos;
   let size = 0;
   let labels = 0;
   for (;;) {
-    const length = packet[out.start + at]!;
+    const length = packet[out.start + offset]!;
     if (length >= 0xc0) {
-      at = ((length & 0x3f) << 8) | packet[out.start + at + 1]!;
+      offset = ((length & 0x3f) << 8) | packet[out.start + offset + 1]!;
       continue;
     }
+
     name.labelAt[labels] = size;
-    name.labelPos[labels] = at;
+    name.labelPos[labels] = offset;
     name.octets[size] = length;
     if (length === 0) break;
     for (let i = 1; i <= length; i += 1) {
-      name.octets[size + i] = LOWER[packet[out.start + at + i]!]!;
+      name.octets[size + i] = LOWER[packet[out.start + offset + i]!]!;
     }
     size += length + 1;
-    at += length + 1;
+    offset += length + 1;
     labels += 1;
   }
+
   name.size = size + 1;
   name.labelCount = labels;
   hashName(name);
@@ -270,12 +293,12 @@ export function apexPosOf(name: NameScratch, found: Found): number {
   return name.labelPos[name.labelCount - found.apexLabels]!;
 }
 
-/** Writes the header; gives the size of the message. */
+/** Writes the header. Returns the size of the message. */
 export function finish(out: Writer, q: Question): number {
   const { packet, start } = out;
   packet[start + 2] = 0x80 | (packet[start + 2]! & 0x79) | (out.aa << 2) | (out.truncated << 1);
   packet[start + 3] = out.rcode;
-  // The question stays as it is: counted if it can be repeated.
+  // The question is left in place. QDCOUNT is 0 if it could not be parsed.
   packet[start + 4] = 0;
   packet[start + 5] = q.end > HEADER_SIZE ? 1 : 0;
   packet[start + 6] = out.answers >> 8;
@@ -291,36 +314,38 @@ export function finish(out: Writer, q: Question): number {
 export function writeOpt(
   out: Writer,
   q: Question,
-  extended: number,
+  extendedRcode: number,
   udpSize: number,
   scope: number,
 ): void {
-  const p = out.packet;
+  const packet = out.packet;
   const at = out.start + out.at;
   const octets = (q.ecsSource + 7) >> 3;
   const dataSize = q.ecsFamily === 0 ? 0 : ECS_SIZE + octets;
-  p[at] = 0;
-  p[at + 1] = 0;
-  p[at + 2] = 41;
-  p[at + 3] = udpSize >> 8;
-  p[at + 4] = udpSize & 0xff;
-  p[at + 5] = extended;
-  p[at + 6] = 0;
-  p[at + 7] = q.dnssecOk >> 8;
-  p[at + 8] = 0;
-  p[at + 9] = 0;
-  p[at + 10] = dataSize;
+
+  packet[at] = 0;
+  packet[at + 1] = 0;
+  packet[at + 2] = 41;
+  packet[at + 3] = udpSize >> 8;
+  packet[at + 4] = udpSize & 0xff;
+  packet[at + 5] = extendedRcode;
+  packet[at + 6] = 0;
+  packet[at + 7] = q.dnssecOk >> 8;
+  packet[at + 8] = 0;
+  packet[at + 9] = 0;
+  packet[at + 10] = dataSize;
   if (dataSize !== 0) {
-    p[at + 11] = 0;
-    p[at + 12] = 8;
-    p[at + 13] = 0;
-    p[at + 14] = 4 + octets;
-    p[at + 15] = 0;
-    p[at + 16] = q.ecsFamily;
-    p[at + 17] = q.ecsSource;
-    p[at + 18] = scope;
-    for (let i = 0; i < octets; i += 1) p[at + 19 + i] = q.ecsAddress[i]!;
+    packet[at + 11] = 0;
+    packet[at + 12] = 8;
+    packet[at + 13] = 0;
+    packet[at + 14] = 4 + octets;
+    packet[at + 15] = 0;
+    packet[at + 16] = q.ecsFamily;
+    packet[at + 17] = q.ecsSource;
+    packet[at + 18] = scope;
+    for (let i = 0; i < octets; i += 1) packet[at + 19 + i] = q.ecsAddress[i]!;
   }
+
   out.at += OPT_SIZE + dataSize;
   out.additionals += 1;
 }
