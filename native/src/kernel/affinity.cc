@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/affinity.ts: the picker `name`. Its invariants N1 to N5 hold here too.
+// The picker `name`: it answers each name with the same few machines of a group, so that their
+// caches hold its content. Each of a name's places has a home machine, and a substitute if the home
+// cannot take all clients. Twin: src/serving/answer/affinity.ts, whose invariants N1 to N5 hold
+// here too.
 #include <algorithm>
 
 #include "src/hash.hh"
@@ -20,21 +23,22 @@ uint32_t place_key(uint32_t name, uint32_t place) noexcept {
   return mix_hash(name ^ (place + 1) * golden);
 }
 
-// The weight of a member in the configuration; it is one of the endpoints.
+// The member's weight in the configuration. The caller has checked that it is a valid endpoint.
 uint32_t full_weight_of(const Kernel& k, Ref endpoints, uint32_t member) noexcept {
   const uint32_t index = k.plans.word(member + offsetof(GroupMember, endpoint) / 4);
   const Ref at = endpoints + index * static_cast<uint32_t>(sizeof(Endpoint));
   return std::max<uint32_t>(1, k.table.at<Endpoint>(at).weight);
 }
 
-// Steps of its weight that a member takes in whatever family; all steps if it answers in none.
+// The member's current fraction of its full weight, in steps of 1/ramp_steps, for any family.
+// Returns all steps if it answers in none.
 uint32_t steps_of(const Kernel& k, Ref endpoints, uint32_t member) noexcept {
   const uint32_t full = full_weight_of(k, endpoints, member);
   const uint32_t steps = ((share_of(k, member) & weight_mask) + full - 1) / full;
   return steps == 0 || steps > ramp_steps ? ramp_steps : steps;
 }
 
-// The same for the family asked for; 0 if it does not answer, or there is none.
+// Like `steps_of`, but 0 if the member does not answer for the queried family, or is 0.
 uint32_t ramp_of(const Kernel& k, Ref endpoints, uint32_t member) noexcept {
   if (member == 0 || (share_of(k, member) >> (answers_shift + k.picked.kind) & 1) == 0) return 0;
   return steps_of(k, endpoints, member);
@@ -46,24 +50,29 @@ bool is_free(const Kernel& k, uint32_t member, uint32_t taken, uint32_t shift) n
   return is_endpoint(k, member) && std::find(k.members.begin(), end, member) == end;
 }
 
-// The member that wins for `key` and is not among the first `taken` of `k.members`; 0 if there is none.
-// With own_shift of all members by their full weights, with answers_shift of those that work.
+// Returns the member that wins for `key` and is not among the first `taken` of `k.members`, or 0.
+// If `shift` is own_shift, all members compete with their full weights. If it is answers_shift,
+// only the working members compete.
 uint32_t find_member(const Kernel& k, Ref endpoints, uint32_t key, uint32_t taken,
                      uint32_t shift) noexcept {
   const GroupView group = group_at(k, k.groups[0]);
   const uint32_t members = (group.slots - group.first) / member_words;
   const uint32_t bits = members > compared_max ? group.slot_bits : 0;
+
   for (uint32_t n = 0; bits != 0 && n < group_draws_max; n += 1) {
     const uint32_t point = mix_hash(key ^ (n + 1) * golden);
     const uint32_t slot = point >> (32 - bits);
-    const uint32_t number = k.plans.word(group.slots + (slot >> 1)) >> ((slot & 1) * 16) & 0xffff;
-    const uint32_t member = group.first + (number - 1) * member_words;
-    if (number == 0 || number > members || !is_free(k, member, taken, shift)) continue;
+    const uint32_t member_number =
+        k.plans.word(group.slots + (slot >> 1)) >> ((slot & 1) * 16) & 0xffff;
+    const uint32_t member = group.first + (member_number - 1) * member_words;
+    if (member_number == 0 || member_number > members || !is_free(k, member, taken, shift))
+      continue;
     // `accept` includes the slow start (draw.cc), which is taken out again for a home.
     const uint32_t steps = shift == own_shift ? steps_of(k, endpoints, member) : ramp_steps;
     const uint32_t accept = k.plans.word(member + offsetof(GroupMember, accept) / 4) & accept_mask;
     if ((point << bits >> 17) * steps < accept * ramp_steps) return member;
   }
+
   uint32_t best = 0;
   uint64_t best_cost = 0;
   uint64_t best_weight = 0;
@@ -80,15 +89,17 @@ uint32_t find_member(const Kernel& k, Ref endpoints, uint32_t key, uint32_t take
   return best;
 }
 
-// Takes the client's place and those behind it; nothing if that place has no machine.
+// Picks the machines of the client's place and of the following places. Picks nothing if the
+// client's place has no machine.
 void take_places(Kernel& k, uint32_t machines, uint32_t answers, Ref endpoints, uint32_t key,
                  uint32_t name) noexcept {
-  // The homes, and behind them their substitutes; 0 is none.
+  // `members` gets the homes, followed by their substitutes. 0 means none.
   auto& members = k.members;
   Picked& picked = k.picked;
   for (uint32_t place = 0; place < machines; place += 1) {
     members[place] = find_member(k, endpoints, place_key(name, place), place, own_shift);
   }
+
   picked.choices = machines;
   for (uint32_t place = 0; place < machines; place += 1) {
     const uint32_t ramp = ramp_of(k, endpoints, members[place]);
@@ -98,47 +109,51 @@ void take_places(Kernel& k, uint32_t machines, uint32_t answers, Ref endpoints, 
     members[taken] = find_member(k, endpoints, place_key(name, place), taken, answers_shift);
     if (ramp != 0) picked.choices = choices_many;
   }
-  const uint32_t client = mix_hash(key ^ name);
-  const uint32_t first = (client >> 16) * machines >> 16;
+
+  const uint32_t client_hash = mix_hash(key ^ name);
+  const uint32_t first = (client_hash >> 16) * machines >> 16;
   for (uint32_t n = 0; n < machines && picked.count < answers; n += 1) {
     const uint32_t place = (first + n) % machines;
     const uint32_t home = members[place];
     const uint32_t substitute = members[machines + place];
-    const bool stays =
-        (client & 0xffff) * ramp_of(k, endpoints, substitute) < ramp_of(k, endpoints, home) << 16;
-    const uint32_t member = stays ? home : substitute;
-    if (member != 0) take(k, endpoints, member);
+    const bool stays_at_home = (client_hash & 0xffff) * ramp_of(k, endpoints, substitute) <
+                               ramp_of(k, endpoints, home) << 16;
+    const uint32_t member = stays_at_home ? home : substitute;
+    if (member != 0) take_member(k, endpoints, member);
     else if (n == 0) return;
   }
 }
 
 }  // namespace
 
-// As `choose`. `setting` has the number of answers and that of machines; `key` is the client's,
-// `hash` the name's.
+// Picks endpoints into `k.picked`, like `choose`. `setting` packs the number of answers and the
+// number of machines. `key` is the hash of the client, and `hash` that of the name.
 void choose_by_name(Kernel& k, uint32_t setting, Ref endpoints, uint32_t key, uint32_t hash,
                     bool bundled) noexcept {
   constexpr auto by_client = static_cast<uint32_t>(Picker::Rendezvous);
   Picked& picked = k.picked;
   const uint32_t machines = std::min(setting >> machines_shift, answers_max);
-  const uint32_t most = bundled ? 1 : std::max(1u, machines);
-  const uint32_t answers = std::min(setting & ((1u << machines_shift) - 1), most);
+  const uint32_t answers_limit = bundled ? 1 : std::max(1u, machines);
+  const uint32_t answers = std::min(setting & ((1u << machines_shift) - 1), answers_limit);
+
   const bool has_groups = picked.groups > 1;
   if (has_groups) {
     choose(k, by_client, 1, endpoints, key);
     if (picked.count == 0) return;
     keep_group(k);
   }
+
   picked.count = 0;
   const GroupView group = group_at(k, k.groups[0]);
-  bool is_keyed = has_groups;
+  bool depends_on_client = has_groups;
   if ((group.slots - group.first) / member_words > machines) {
     take_places(k, machines, answers, endpoints, key, mix_hash(hash));
-    is_keyed |= picked.choices == choices_many;
+    depends_on_client |= picked.choices == choices_many;
   }
-  // The name has all machines that work.
+
+  // The group is small, or the client's place has no machine: choose among all working members.
   if (picked.count == 0) choose(k, by_client, answers, endpoints, key);
-  if (is_keyed) picked.choices = choices_many;
+  if (depends_on_client) picked.choices = choices_many;
 }
 
 }  // namespace azimuth

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Read this first: one request in a slot, its answer in the same slot. Twin of
-// src/serving/answer/answer.ts, whose invariants E1 to E3 hold here too, and of resolve.ts, alias.ts,
-// conclude.ts and count.ts beside it. Callees come first, so start at `answer` at the end.
+// Read this first: how a DNS request becomes an answer. The answer overwrites the request in its
+// slot, the buffer of one packet. A lane holds one parsed request, and its verdict is the outcome
+// so far. Twin of src/serving/answer/answer.ts, whose invariants E1 to E3 hold here too, and of
+// resolve.ts, alias.ts, conclude.ts and count.ts beside it. Callees come first, so start at
+// `answer` at the end.
 //
-// The one difference in order: `accept` is called separately, so that a group of requests can be
-// parsed before the first of them is answered. It changes nothing but its own lane and counters, so
-// no octet depends on the order.
+// One difference from the twin: `accept` is called separately, so that several requests can
+// be parsed before the first is answered. It changes only its own lane and the counters, so the
+// answers do not depend on the order.
 #include <algorithm>
 
 #include "src/kernel/cached.hh"
@@ -24,15 +26,15 @@ constexpr std::array<size_t, 7> rcode_counters = {
 };
 static_assert(rcode_counters[rcode_yxdomain] == offsetof(Counters, yxdomain));
 
-// How a chain goes on; `pos` is the message offset of the next name.
+// How an alias chain continues. `pos` is the message offset of the next name.
 enum class Step : uint32_t { next, ended, concluded };
 struct Followed {
   Step step;
   uint32_t pos;
 };
-// The chain ends with what was written.
+// The chain ends here, and the records written so far are the answer.
 constexpr Followed ended = {Step::ended, 0};
-// The chain came to another end than data, which is counted.
+// The chain has ended in a negative answer or an error, which is already counted.
 constexpr Followed concluded = {Step::concluded, 0};
 
 uint32_t rcode_of(Verdict verdict) noexcept {
@@ -41,7 +43,8 @@ uint32_t rcode_of(Verdict verdict) noexcept {
   return verdict == Verdict::Badvers || verdict == Verdict::Probe ? rcode_noerror : rcode_formerr;
 }
 
-// RFC 6891 §6.2.3: the client's offer, but no more than we send; 512 without EDNS.
+// Sets the size limit of the answer. For UDP it is the client's payload size, capped by ours, or
+// 512 without EDNS (RFC 6891 §6.2.3).
 void set_limit(Kernel& k, bool udp, uint32_t room) noexcept {
   const Question& q = *k.question;
   uint32_t limit = room;
@@ -62,6 +65,7 @@ void count_answer(Kernel& k, Verdict verdict, uint32_t size_out) noexcept {
   } else {
     k.count(rcode_counters[k.out.rcode]);
   }
+
   k.count(offsetof(Counters, octets_out), size_out);
   if (q.edns != 0) k.count(offsetof(Counters, edns));
   if (q.ecs_family != 0) {
@@ -73,13 +77,13 @@ void count_answer(Kernel& k, Verdict verdict, uint32_t size_out) noexcept {
 
 // Counts the answer for the zone of the question.
 void count_zone(Kernel& k) noexcept {
-  const size_t at = zone_tallies_at + k.table.segment<Zone>(k.found.zone).tally;
-  if (at < k.counters.size()) k.counters[at] += 1;
+  const size_t counter = zone_tallies_at + k.table.segment<Zone>(k.found.zone).tally;
+  if (counter < k.counters.size()) k.counters[counter] += 1;
 }
 
 void count_hit(Kernel& k) noexcept { k.count(offsetof(Counters, hit)); }
 
-// TC, and nothing but the question: the client retries over TCP (RFC 2181 §9).
+// Sets TC and removes all records, so that the client retries over TCP (RFC 2181 §9).
 void truncate(Kernel& k) noexcept {
   clear(k.out, k.question->end);
   k.out.truncated = 1;
@@ -91,7 +95,7 @@ void note_expansion(Kernel& k) noexcept {
   if (k.found.synthesized != 0 && k.question->dnssec_ok != 0) note_wildcard(k);
 }
 
-// Writes the proofs of expansions; false if they do not fit, and TC is set.
+// Writes the proofs for expanded wildcards. If they do not fit, it sets TC and returns false.
 bool prove_or_truncate(Kernel& k) noexcept {
   if (prove_wildcards(k)) return true;
   truncate(k);
@@ -105,17 +109,17 @@ inline bool prove_expansions(Kernel& k) noexcept {
   return prove_or_truncate(k);
 }
 
-// The proof of a negative answer, if the client wants one; false if it does not fit.
-bool proved(Kernel& k, Lookup result) noexcept {
+// Writes the proof of a negative answer, if the client set DO. Returns false if it does not fit.
+bool prove_if_wanted(Kernel& k, Lookup result) noexcept {
   return k.question->dnssec_ok == 0 || prove_negative(k, result);
 }
 
-void negative(Kernel& k, Lookup result) noexcept {
+void conclude_negative(Kernel& k, Lookup result) noexcept {
   k.count(result == Lookup::nxdomain ? offsetof(Counters, nxdomain) : offsetof(Counters, nodata));
-  if (!authority_soa(k) || !proved(k, result)) truncate(k);
+  if (!authority_soa(k) || !prove_if_wanted(k, result)) truncate(k);
 }
 
-// SERVFAIL, and nothing but the question.
+// Makes the answer SERVFAIL and removes all its records.
 void fail(Kernel& k) noexcept {
   clear(k.out, k.question->end);
   k.out.aa = 0;
@@ -140,7 +144,7 @@ inline void negative_capped(Kernel& k, uint32_t ttl_secs_max) noexcept {
   const uint32_t from = k.out.at;
   const bool fitted = authority_soa(k);
   lower_ttls(k.out, from, ttl_secs_max);
-  if (!fitted || !proved(k, Lookup::nodata)) truncate(k);
+  if (!fitted || !prove_if_wanted(k, Lookup::nodata)) truncate(k);
 }
 
 // NODATA for a steered name that has nothing for this client. The policy caps its TTL, so that caches
@@ -155,6 +159,7 @@ void negative_steered(Kernel& k) noexcept {
       return;
     }
   }
+
   negative_capped(k, ttl);
 }
 
@@ -173,12 +178,14 @@ inline Variant sign_tailored(Kernel& k, uint32_t from) noexcept {
   return outcome;
 }
 
-// Picks for the steered RRset found. A denial has scope 0, unless it depends on the client (pick.ts D8).
+// Picks endpoints for the steered RRset that was found. A denial has ECS scope 0, unless it depends
+// on the client (pick.ts D8).
 Pick steer(Kernel& k, uint32_t type) noexcept {
   k.count(offsetof(Counters, steered));
   const Pick outcome = pick(k, k.table.at<RRsetRef>(k.found.rrset).data, type, false);
   mark_stage(k, Stage::picked);
   if (k.picked.all_down != 0) k.count(offsetof(Counters, steered_all_down));
+
   if (outcome == Pick::ok) {
     count_pop(k);
     return outcome;
@@ -188,7 +195,8 @@ Pick steer(Kernel& k, uint32_t type) noexcept {
   return outcome;
 }
 
-// All that follows the RRset written from message offset `from` on; false if the answer is SERVFAIL.
+// Adds signatures, proofs and additional addresses for the RRset written at message offset `from`.
+// Returns false if the answer is SERVFAIL.
 inline bool conclude_tailored(Kernel& k, uint32_t from, uint32_t target_at) noexcept {
   const uint32_t to = k.out.at;
   const Variant outcome = sign_tailored(k, from);
@@ -198,7 +206,7 @@ inline bool conclude_tailored(Kernel& k, uint32_t from, uint32_t target_at) noex
   return true;
 }
 
-// An RRset whose hints are filled in; false if the answer is SERVFAIL.
+// Writes an SVCB or HTTPS RRset with its hints. Returns false if the answer is SERVFAIL.
 bool conclude_hinted(Kernel& k) noexcept {
   const uint32_t from = k.out.at;
   if (answer_hinted(k)) return conclude_tailored(k, from, service_target_at);
@@ -206,7 +214,7 @@ bool conclude_hinted(Kernel& k) noexcept {
   return true;
 }
 
-// The records of the picked endpoints; false if the answer is SERVFAIL.
+// Writes the records of the picked endpoints. Returns false if the answer is SERVFAIL.
 bool conclude_picked(Kernel& k, uint32_t type) noexcept {
   const uint32_t from = k.out.at;
   uint32_t target_at = no_target;
@@ -220,8 +228,9 @@ bool conclude_picked(Kernel& k, uint32_t type) noexcept {
   return true;
 }
 
-// ANY and RRSIG take any RRset that has signatures, so they pass over steered types that have nothing
-// for this client. False if that has led to a static RRset, which is then the one found.
+// Picks endpoints for a steered RRset and writes the answer. Queries for ANY and RRSIG accept any
+// signed RRset, so they skip steered types that have no endpoint for this client. Returns false if
+// that leads to an RRset that is not steered, which is then in `found.rrset`.
 bool conclude_steered(Kernel& k) noexcept {
   const Question& q = *k.question;
   do {
@@ -229,6 +238,7 @@ bool conclude_steered(Kernel& k) noexcept {
     const Pick outcome = steer(k, type);
     if (outcome == Pick::ok && conclude_picked(k, type)) count_hit(k);
     if (outcome != Pick::none) return true;
+
     const bool takes_any = q.type == type_rrsig || (q.type == type_any && q.dnssec_ok != 0);
     const Ref next = takes_any ? find_signed(k.table, k.found.node, k.found.rrset) : 0;
     if (next == 0) {
@@ -240,14 +250,16 @@ bool conclude_steered(Kernel& k) noexcept {
   return false;
 }
 
-// The depth at which the DNAME of the node found was followed before; `depth` for the first time.
-uint32_t passed_at(const Kernel& k, uint32_t depth) noexcept {
+// Returns the depth at which the chain has already followed the DNAME of `found.node`, or `depth`
+// if it has not.
+uint32_t find_earlier_visit(const Kernel& k, uint32_t depth) noexcept {
   uint32_t i = 0;
   while (i < depth && k.visited_nodes[i] != k.found.node) i += 1;
   return i;
 }
 
-// What was asked for, unless it is a DNAME that led here: an RRset stands once (RFC 2181 §5).
+// Writes the RRset that was found. A DNAME that the chain has already written is not repeated (RFC
+// 2181 §5).
 void conclude_hit(Kernel& k, uint32_t depth) noexcept {
   // ANY: a synthesized record cannot be signed, so a signed RRset is returned (RFC 8482 §4.1).
   if (k.found.rrset == 0 && k.question->dnssec_ok != 0) {
@@ -256,14 +268,14 @@ void conclude_hit(Kernel& k, uint32_t depth) noexcept {
   if (k.found.rrset == 0) {
     if (!answer_any(k)) truncate(k);
   } else if (is_tailored(k, k.found.rrset) && depth > 0 && k.question->ecs_family != 0) {
-    // One scope cannot hold for a chain, so a tailored end is left to a query of its own
-    // (RFC 7871 §7.2.1).
+    // Write nothing. One ECS scope cannot hold for a whole chain, so the resolver must query a
+    // tailored target separately (RFC 7871 §7.2.1).
   } else if (is_steered(k, k.found.rrset) && conclude_steered(k)) {
     return;
   } else if (is_tailored(k, k.found.rrset)) {
     if (!conclude_hinted(k)) return;
   } else if (k.question->type != type_dname || k.found.synthesized != 0 ||
-             passed_at(k, depth) == depth) {
+             find_earlier_visit(k, depth) == depth) {
     const uint32_t from = k.out.at;
     if (!answer_static(k)) {
       truncate(k);
@@ -272,59 +284,68 @@ void conclude_hit(Kernel& k, uint32_t depth) noexcept {
       if (prove_expansions(k)) additional_of(k, from);
     }
   }
+
   count_hit(k);
 }
 
-// The addresses of the query, or NODATA if they are of the other family.
+// Answers with the addresses of the query itself (reflect.ts), or NODATA if they are of the other
+// family.
 [[gnu::cold, gnu::noinline]] void conclude_reflected(Kernel& k, uint32_t depth) noexcept {
   const uint32_t from = k.out.at;
-  // As in conclude_hit: a tailored end of a chain is left to a query of its own.
-  const bool is_left = depth > 0 && k.question->ecs_family != 0;
-  if (!is_left && !answer_reflected(k)) truncate(k);
+  // As in conclude_hit: with a client subnet, the resolver must query a tailored target separately.
+  const bool is_omitted = depth > 0 && k.question->ecs_family != 0;
+  if (!is_omitted && !answer_reflected(k)) truncate(k);
   // The next query may come in the other family, so a denial lasts no longer than an answer.
-  if (!is_left && k.out.truncated == 0 && k.out.at == from)
+  if (!is_omitted && k.out.truncated == 0 && k.out.at == from)
     negative_capped(k, read_reflect_ttl_secs(k));
   else count_hit(k);
 }
 
-// The end of the chain: data, NODATA, NXDOMAIN or a referral.
+// Writes data, NODATA, NXDOMAIN or a referral. `result` comes from `lookup`, and `depth` is the
+// number of aliases followed.
 void conclude(Kernel& k, Lookup result, uint32_t depth) noexcept {
   if (k.found.synthesized != 0) k.count(offsetof(Counters, synthesized));
+
   if (result == Lookup::hit) {
     conclude_hit(k, depth);
     return;
   }
+
   if (result == Lookup::referral) {
     k.count(offsetof(Counters, referral));
-    // Before the first record of the additional section.
+    // The proofs must be written before the first record of the additional section.
     if (prove_expansions(k) && !authority_referral(k)) truncate(k);
     return;
   }
+
   if (result == Lookup::nxdomain) k.out.rcode = rcode_nxdomain;
   if (result == Lookup::nodata && find_reflect(k)) conclude_reflected(k, depth);
-  else negative(k, result);
+  else conclude_negative(k, result);
 }
 
 Followed follow_steered(Kernel& k) noexcept {
-  const uint32_t at = k.out.at;
+  const uint32_t record_at = k.out.at;
   const Pick outcome = steer(k, type_cname);
   if (outcome == Pick::none) negative_steered(k);
   if (outcome != Pick::ok) return concluded;
+
   if (!answer_steered(k, type_cname)) {
     truncate(k);
     return ended;
   }
-  const Variant signing = sign_tailored(k, at);
+
+  const Variant signing = sign_tailored(k, record_at);
   if (signing == Variant::missing) return concluded;
-  // RFC 7871 §7.2.1: with a client subnet only the first CNAME of a tailored chain.
+  // With a client subnet, the answer stops at the first steered CNAME (RFC 7871 §7.2.1).
   if (signing == Variant::full || k.question->ecs_family != 0) return ended;
-  return {Step::next, at + rr_head_size};
+  return {Step::next, record_at + rr_head_size};
 }
 
 Followed follow_subtree(Kernel& k, uint32_t depth) noexcept {
-  const uint32_t passed = passed_at(k, depth);
-  k.visited_at[depth] = passed == depth ? k.out.at : k.visited_at[passed];
+  const uint32_t earlier_depth = find_earlier_visit(k, depth);
+  k.visited_at[depth] = earlier_depth == depth ? k.out.at : k.visited_at[earlier_depth];
   const Synthesis outcome = answer_subtree(k, k.visited_at[depth]);
+
   if (outcome == Synthesis::too_long) {
     k.out.rcode = rcode_yxdomain;
     return concluded;
@@ -335,38 +356,41 @@ Followed follow_subtree(Kernel& k, uint32_t depth) noexcept {
     // RDATA of the CNAME that was written last: the kept labels and a pointer.
     return {Step::next, k.out.at - (k.name->label_at[k.found.label] + 2u)};
   }
-  // Else the synthesised CNAME is itself what was asked for.
+  // If the query is for CNAME or ANY, the synthesized CNAME is the final answer.
   return ended;
 }
 
-// Writes the alias and says how the answer goes on. A name that was met before is a loop: what was
-// written so far is the answer, without SERVFAIL. The node alone is not enough: one wildcard or
-// DNAME may well stand behind several names.
+// Writes the alias and returns how the chain continues. A name that was visited before is a loop:
+// the records written so far are the answer, without SERVFAIL. Names are compared by node and hash,
+// because one wildcard or DNAME may match several names.
 Followed follow_alias(Kernel& k, Lookup result, uint32_t depth) noexcept {
   const Question& q = *k.question;
   const bool steered = result == Lookup::alias && is_steered(k, k.found.rrset);
-  // As in conclude_hit: a tailored alias is left to a query of its own.
+  // As in conclude_hit: with a client subnet, the resolver must query a steered alias separately.
   if (steered && depth > 0 && q.ecs_family != 0) return ended;
+
   const uint32_t hash = k.name->hash[0];
   for (uint32_t i = 0; i < depth; i += 1) {
     if (k.visited_nodes[i] == k.found.node && k.visited_hashes[i] == hash) return ended;
   }
+
   k.visited_nodes[depth] = k.found.node;
   k.visited_hashes[depth] = hash;
   k.count(offsetof(Counters, alias));
   if (k.found.synthesized != 0) k.count(offsetof(Counters, synthesized));
-  const uint32_t at = k.out.at;
+
+  const uint32_t record_at = k.out.at;
   if (result == Lookup::subtree_alias) return follow_subtree(k, depth);
   if (steered) return follow_steered(k);
   if (answer_static(k)) {
     note_expansion(k);
-    return {Step::next, at + rr_head_size};
+    return {Step::next, record_at + rr_head_size};
   }
   truncate(k);
   return ended;
 }
 
-// Another class than that of our zones, or a transfer in datagrams.
+// Handles a query of a class other than IN or ANY, or an AXFR over UDP.
 void resolve_foreign(Kernel& k) noexcept {
   const Question& q = *k.question;
   if (q.class_ == class_chaos && q.type != type_axfr) {
@@ -394,19 +418,20 @@ void prohibit(Kernel& k) noexcept {
   k.opt.error = ExtendedError::prohibited;
 }
 
-// Lookup, and again for every alias inside our zones.
-void follow(Kernel& k) noexcept {
+// Looks up the name, and then the target of each alias. `depth` counts the aliases followed.
+void follow_chain(Kernel& k) noexcept {
   const Question& q = *k.question;
   if ((q.class_ != class_in && q.class_ != class_any) || q.type == type_axfr) {
     resolve_foreign(k);
     return;
   }
+
   for (uint32_t depth = 0;; depth += 1) {
     if (depth > 0) k.zone = find_zone(k.table, k.root, *k.name, q.type);
     const Lookup result = lookup(k.table, k.root, k.zone, *k.name, q.type, k.found);
     mark_stage(k, Stage::found);
     if (result != Lookup::refused && is_private_zone(k) && !may_query(k)) [[unlikely]] {
-      // A chain ends in front of a private zone as it does in front of a foreign one.
+      // A chain stops before a private zone, as it does before a zone that is not ours.
       if (depth == 0) {
         prohibit(k);
       } else {
@@ -414,9 +439,11 @@ void follow(Kernel& k) noexcept {
       }
       return;
     }
+
     if (result == Lookup::expired) {
       if (has(k.settings.flags, SettingsFlag::Forward)) {
-        // Nothing is written yet. At the end of a chain the rest is left to a query of its own.
+        // After an alias, the resolver must query the forwarded target separately. Otherwise
+        // nothing is written yet, so the request can take the slow path.
         if (depth > 0) {
           count_hit(k);
           return;
@@ -429,6 +456,7 @@ void follow(Kernel& k) noexcept {
       k.picked.scope = 0;
       return;
     }
+
     if (result == Lookup::refused) {
       // At the end of a chain this only means that the rest is outside our zones.
       // Before the first table the answer is SERVFAIL, so that clients try another server (RFC 8906 §3).
@@ -439,6 +467,7 @@ void follow(Kernel& k) noexcept {
       }
       return;
     }
+
     if (depth == 0) {
       count_zone(k);
       k.opt.zone = k.found.zone;
@@ -446,10 +475,12 @@ void follow(Kernel& k) noexcept {
       if (is_limited(k)) note_subject(k, result);
     }
     if (depth == 0 && result != Lookup::referral && q.class_ == class_in) k.out.aa = 1;
+
     if (result < Lookup::alias) {
       conclude(k, result, depth);
       return;
     }
+
     const Followed next = follow_alias(k, result, depth);
     if (next.step == Step::concluded) return;
     if (next.step == Step::ended || depth == alias_depth_max - 1 || k.out.at > alias_size_max) {
@@ -460,13 +491,13 @@ void follow(Kernel& k) noexcept {
   }
 }
 
-// From the question to the sections.
+// Looks the question up and writes the sections of the answer.
 void resolve(Kernel& k) noexcept {
   if (k.question->dnssec_ok != 0) {
     k.proof.count = 0;
     k.proof.nodata = 0;
   }
-  follow(k);
+  follow_chain(k);
   prove_expansions(k);
 }
 
@@ -479,13 +510,16 @@ void accept(Kernel& k, Lane& lane) noexcept {
   static_assert(offsetof(Counters, queries_https) == offsetof(Counters, queries_udp) + 3 * 8);
   k.count(offsetof(Counters, queries_udp) + (lane.slot->transport & 3u) * sizeof(double));
   k.count(offsetof(Counters, octets_in), size);
+
   lane.verdict = parse({lane.message, size}, lane.name, lane.question);
   const uint32_t type = lane.question.type;
   k.counters[type_words[type < type_words_size ? type : 0]] += 1;
+
   lane.verdict =
       judge(k, lane.question, lane.verdict, static_cast<Transport>(lane.slot->transport));
   lane.slot->verdict = static_cast<uint8_t>(lane.verdict);
   lane.slot->flags = 0;
+
   if (lane.verdict == Verdict::Slow) k.count(offsetof(Counters, slow));
   if (lane.verdict == Verdict::Drop) {
     k.count(size < header_size ? offsetof(Counters, dropped_short)
@@ -493,13 +527,14 @@ void accept(Kernel& k, Lane& lane) noexcept {
   }
 }
 
-// Answers the request of a lane that was accepted, in its slot; size_out 0 sends nothing.
+// Answers the parsed request of a lane, in its slot. If `size_out` ends up 0, nothing is sent.
 void answer(Kernel& k, Lane& lane) noexcept {
   PacketSlot& slot = *lane.slot;
   if (lane.verdict == Verdict::Drop || lane.verdict == Verdict::Slow) {
     slot.size_out = 0;
     return;
   }
+
   k.name = &lane.name;
   k.zone = lane.zone;
   k.question = &lane.question;
@@ -509,13 +544,14 @@ void answer(Kernel& k, Lane& lane) noexcept {
   if (lane.question.edns != 0) lane.verdict = begin_opt(k, lane.verdict);
   const bool udp = slot.transport == static_cast<uint8_t>(Transport::Udp);
   set_limit(k, udp, slot.room);
+
   const bool limited = udp && is_limited(k);
   if (lane.verdict == Verdict::Ok && !(limited && throttle_request(k))) {
     resolve(k);
     if (k.out.rcode == rcode_refused) slot.verdict = static_cast<uint8_t>(Verdict::Refused);
     if (k.out.rcode == rcode_servfail) {
       if (slot.verdict == static_cast<uint8_t>(Verdict::Slow)) {
-        // A forwarded zone: the octets of the request are as they came.
+        // The zone may be a forwarded one. The request is still unchanged.
         if (answer_cached(k, lane.question)) return;
         k.count(offsetof(Counters, slow));
         slot.size_out = 0;
@@ -526,24 +562,27 @@ void answer(Kernel& k, Lane& lane) noexcept {
   } else if (lane.verdict != Verdict::Ok) {
     slot.verdict = static_cast<uint8_t>(lane.verdict);
     if (lane.verdict == Verdict::Slow) {
-      // No answer from here, and the octets of the request as they came.
+      // The transfer thread answers it, so the request stays unchanged.
       k.count(offsetof(Counters, slow));
       slot.size_out = 0;
       return;
     }
     k.out.rcode = rcode_of(lane.verdict);
   }
+
   if (limited && !throttle_answer(k, lane.verdict)) {
     slot.verdict = static_cast<uint8_t>(Verdict::Drop);
     slot.size_out = 0;
     return;
   }
+
   if (lane.question.edns != 0) {
     // Both codes that need more than four bits are between 16 and 31.
     const bool extended = lane.verdict == Verdict::Badvers || lane.verdict == Verdict::Badcookie;
     write_opt(k.out, lane.question, extended ? 1 : 0, k.answer_size_max, k.picked.scope);
     append_options(k);
   }
+
   const uint32_t size_out = finish(k.out, lane.question);
   count_answer(k, lane.verdict, size_out);
   slot.size_out = size_out;

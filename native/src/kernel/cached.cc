@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/cached.ts and src/serving/table/cache-entries.ts: answers for forwarded zones from their
-// cache. An entry may be overwritten while it is read, so its head is copied once, and nothing of it
-// is used for an answer before is_intact.
+// Answers queries for forwarded zones from their cache. The transfer thread may overwrite an entry
+// while it is read. So its header is copied once, and no answer is sent until `is_intact` has
+// confirmed the entry. Twin of src/serving/answer/cached.ts and src/serving/table/cache-entries.ts.
 #include "src/kernel/cached.hh"
 
 #include <algorithm>
@@ -14,7 +14,7 @@ namespace azimuth {
 
 namespace {
 
-// In the fourth octet of a message.
+// Header flags in the fourth octet of a message.
 constexpr uint32_t flag_ra = 0x80;
 constexpr uint32_t flag_cd = 0x10;
 
@@ -37,6 +37,7 @@ Entry find_entry(std::span<uint8_t> cache, const EntryKey& key) noexcept {
     if (load(way.tag) != hash >> 16) continue;
     const uint32_t place = load(way.place, std::memory_order_acquire);
     if (place == 0) continue;
+
     const uint8_t* at = &cache[forward_entries_at + (place & (forward_octets - 4))];
     ForwardEntry head;
     std::memcpy(&head, at, sizeof head);
@@ -44,21 +45,22 @@ Entry find_entry(std::span<uint8_t> cache, const EntryKey& key) noexcept {
     if (head.question != key.question || head.variant != key.variant) continue;
     if (head.name_size != key.name.size()) continue;
     if (std::memcmp(name, key.name.data(), key.name.size()) != 0) continue;
-    // A store for each query would move the line from processor to processor.
+
+    // Store only if needed: a store for each query would bounce the cache line between processors.
     if (load(way.used) == 0) std::atomic_ref(way.used).store(1, std::memory_order_relaxed);
     return {place, head, name + key.name.size()};
   }
   return {};
 }
 
-// Whether all that was read of the entry is valid (C2).
+// Whether the entry was not overwritten while it was read (cache-entries.ts C2).
 bool is_intact(std::span<uint8_t> cache, const Entry& entry) noexcept {
   std::atomic_thread_fence(std::memory_order_acquire);
   const uint32_t oldest = load(reinterpret_cast<ForwardRing*>(cache.data())->oldest);
   return static_cast<int32_t>(entry.place - oldest) > 0;
 }
 
-bool matches(const ForwardRule& rule, const PacketSlot& slot) noexcept {
+bool matches_rule(const ForwardRule& rule, const PacketSlot& slot) noexcept {
   if (rule.family != 0 && rule.family != slot.family) return false;
   if (rule.tls != 0 && slot.transport != static_cast<uint8_t>(Transport::Tls)) return false;
   const int bits = std::min<int>(rule.bits, 128);
@@ -72,13 +74,14 @@ std::span<const uint8_t> name_from(const NameScratch& name, uint32_t label) noex
   return std::span(name.octets).first(name.size).subspan(name.label_at[label]);
 }
 
+// Whether the client matches an access rule of the forwarded zone. The rules are a cache entry too.
 bool is_allowed(Kernel& k) noexcept {
   const auto apex = name_from(*k.name, k.name->label_count - k.found.apex_labels);
   const Entry rules = find_entry(k.forwarded, {apex, 0, static_cast<uint32_t>(ForwardFlag::Rules)});
   for (size_t i = 0; i < rules.head.data_size / sizeof(ForwardRule); i += 1) {
     ForwardRule rule;
     std::memcpy(&rule, rules.data + i * sizeof rule, sizeof rule);
-    if (matches(rule, *k.slot)) return is_intact(k.forwarded, rules);
+    if (matches_rule(rule, *k.slot)) return is_intact(k.forwarded, rules);
   }
   return false;
 }
@@ -91,7 +94,8 @@ Entry find_answer(Kernel& k, uint32_t cd) noexcept {
   return find_entry(k.forwarded, {name_from(*k.name, 0), q.type << 16 | q.class_, variant});
 }
 
-// False if the records are not as many as `out` has counted.
+// Subtracts `age_secs` from the TTL of each record. Returns false if the number of records differs
+// from the counts in `out`.
 bool lower_ttls(const Writer& out, std::span<uint8_t> records, uint32_t age_secs) noexcept {
   uint32_t at = 0;
   for (uint32_t left = out.answers + out.authorities + out.additionals; left > 0; left -= 1) {
@@ -105,30 +109,35 @@ bool lower_ttls(const Writer& out, std::span<uint8_t> records, uint32_t age_secs
   return at == records.size();
 }
 
-// Writes the records of a fresh entry behind the question, or truncates.
+// Writes the records of a fresh entry after the question, or sets TC if they do not fit. Returns
+// false if the entry cannot be used.
 bool copy_answer(Kernel& k, Question& q, const Entry& entry) noexcept {
   Writer& out = k.out;
   const PacketSlot& slot = *k.slot;
   const uint32_t age_secs = slot.now_ms.since(entry.head.stored_ms) / 1000;
   if (entry.head.data_size < q.end || age_secs >= entry.head.ttl_secs) return false;
+
   const uint32_t size = entry.head.data_size - q.end;
   out.rcode = entry.data[3] & 15u;
   if (q.edns != 0) {
-    // Only our own zones have these options, so they need no room.
+    // Only our own zones have these options, so no space is reserved for them.
     q.options &= ~(has_zoneversion | has_expire);
     out.reserve = reserve_opt(k);
   }
+
   if (!fits(out, size)) {
     clear(out, q.end);
     out.truncated = 1;
     return is_intact(k.forwarded, entry);
   }
+
   if (slot.size_in + size > slot.room) return false;
   uint8_t* draft = out.message + slot.size_in;
   std::memcpy(draft, entry.data + q.end, size);
   out.answers = read_u16(entry.data + 6);
   out.authorities = read_u16(entry.data + 8);
   out.additionals = read_u16(entry.data + 10);
+
   if (!is_intact(k.forwarded, entry) || !lower_ttls(out, {draft, size}, age_secs)) return false;
   std::memmove(out.message + q.end, draft, size);
   out.at = q.end + size;
@@ -144,15 +153,18 @@ uint32_t hash_of(std::span<const uint8_t> cache, const EntryKey& key) noexcept {
 
 bool answer_cached(Kernel& k, Question& q) noexcept {
   if (k.forwarded.size() < forward_memory_size || !is_allowed(k)) return false;
+
   Writer& out = k.out;
   const uint32_t cd = out.message[3] & flag_cd;
   const Entry entry = find_answer(k, cd);
   if (entry.place == 0 || !copy_answer(k, q, entry)) return false;
+
   if (q.edns != 0) {
     k.opt.error = ExtendedError::none;
     write_opt(out, q, 0, k.answer_size_max, 0);
     append_options(k);
   }
+
   k.slot->size_out = finish(out, q);
   out.message[3] = static_cast<uint8_t>(flag_ra | cd | out.rcode);
   k.slot->verdict = static_cast<uint8_t>(Verdict::Ok);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The memory of the cache of forwarded zones. src/serving/table/cache-entries.ts says how it is read while the
-// transfer thread writes it; its invariants C1 to C3 hold here too.
+// Declares the reader of the cache of forwarded zones, and the size of its shared memory.
+// src/serving/table/cache-entries.ts explains how it is read while the transfer thread writes it.
+// Its invariants C1 to C3 hold here too.
 #pragma once
 #include "src/kernel/kernel.hh"
 
@@ -21,8 +22,8 @@ struct EntryKey {
 
 uint32_t hash_of(std::span<const uint8_t> cache, const EntryKey& key) noexcept;
 
-// Answers a name whose zone has no data, in k.slot. False leaves the request as it came. Not inlined,
-// so that the path of other queries stays short.
+// Tries the cache for a name whose zone has no data. If it returns false, the request in `k.slot`
+// is unchanged. It is not inlined, so that the path of other queries stays short.
 [[gnu::noinline]] bool answer_cached(Kernel& k, Question& q) noexcept;
 
 }  // namespace azimuth

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/cookie.ts: server cookies (RFC 7873, RFC 9018). Its invariants C1 to C3 hold
-// here too.
+// Checks and creates DNS server cookies (RFC 7873, RFC 9018). Twin of src/serving/answer/cookie.ts,
+// whose invariants C1 to C3 hold here too.
 #include <bit>
 #include <cstring>
 
@@ -16,7 +16,7 @@ constexpr uint32_t time_at = 12;
 constexpr uint32_t hash_at = 16;
 constexpr uint8_t version = 1;
 
-// Client cookie, version and time, client address: 20 or 32 octets.
+// The input of the hash: client cookie, version and time, client address. It has 20 or 32 octets.
 struct Hashed {
   uint8_t octets[32];
   uint32_t size;
@@ -65,34 +65,38 @@ uint64_t sip_hash(const Settings& settings, uint32_t secret, const Hashed& hashe
   const uint64_t k1 = word_at(key + 8);
   Sip s = {k0 ^ 0x736f6d6570736575u, k1 ^ 0x646f72616e646f6du, k0 ^ 0x6c7967656e657261u,
            k1 ^ 0x7465646279746573u};
+
   const uint32_t whole = hashed.size / 8;
   for (uint32_t i = 0; i < whole; i += 1) s.mix(word_at(hashed.octets + i * 8));
   uint32_t rest = 0;
   if (hashed.size % 8 != 0) std::memcpy(&rest, hashed.octets + whole * 8, sizeof rest);
   s.mix(uint64_t{hashed.size} << 56 | rest);
+
   s.v2 ^= 0xff;
   for (uint32_t i = 0; i < 4; i += 1) s.round();
   return s.v0 ^ s.v1 ^ s.v2 ^ s.v3;
 }
 
-// Seconds since the cookie was made: differences are what counts (RFC 1982).
+// Seconds since the cookie was made, in serial number arithmetic (RFC 1982).
 int32_t age_of(const Question& q, uint32_t now) noexcept {
   return static_cast<int32_t>(now - read_u32(q.cookie.data() + time_at));
 }
 
-// Which secret made the cookie of the request; negative if none did, or too long ago.
-int32_t secret_of(const Settings& settings, const Question& q, uint32_t now,
-                  Hashed& hashed) noexcept {
+// Returns the index of the secret that made the request's cookie, or -1 if the cookie is invalid or
+// expired.
+int32_t find_cookie_secret(const Settings& settings, const Question& q, uint32_t now,
+                           Hashed& hashed) noexcept {
   if (q.cookie_size != cookie_size) return -1;
   const int32_t age = age_of(q, now);
   if (q.cookie[version_at] != version) return -1;
   if (age > static_cast<int32_t>(cookie_age_max_secs)) return -1;
   if (age < -static_cast<int32_t>(cookie_ahead_max_secs)) return -1;
-  // The reserved octets are hashed as they came (RFC 9018 §4.4).
+
+  // The reserved octets are hashed as received (RFC 9018 §4.4).
   std::memcpy(hashed.octets, q.cookie.data(), hash_at);
-  const uint64_t told = word_at(q.cookie.data() + hash_at);
+  const uint64_t received_hash = word_at(q.cookie.data() + hash_at);
   for (uint32_t i = 0; i < settings.cookie_secret_count; i += 1) {
-    if (sip_hash(settings, i, hashed) == told) return static_cast<int32_t>(i);
+    if (sip_hash(settings, i, hashed) == received_hash) return static_cast<int32_t>(i);
   }
   return -1;
 }
@@ -104,6 +108,7 @@ void make_cookie(Kernel& k, uint32_t now, Hashed& hashed) noexcept {
   hashed.octets[version_at] = version;
   write_u16(hashed.octets + time_at, now >> 16);
   write_u16(hashed.octets + time_at + 2, now);
+
   const uint64_t hash = sip_hash(k.settings, 0, hashed);
   std::memcpy(out + version_at, hashed.octets + version_at, hash_at - version_at);
   std::memcpy(out + hash_at, &hash, sizeof hash);
@@ -113,7 +118,7 @@ void make_cookie(Kernel& k, uint32_t now, Hashed& hashed) noexcept {
 
 bool is_valid_cookie(const Settings& settings, const Question& q, const PacketSlot& slot) noexcept {
   Hashed hashed = hashed_for(slot);
-  return secret_of(settings, q, slot.unix_secs, hashed) >= 0;
+  return find_cookie_secret(settings, q, slot.unix_secs, hashed) >= 0;
 }
 
 bool check_cookie(Kernel& k) noexcept {
@@ -122,13 +127,15 @@ bool check_cookie(Kernel& k) noexcept {
   Hashed hashed = hashed_for(*k.slot);
   std::memcpy(k.opt.cookie_out.data(), q.cookie.data(), client_cookie_size);
   k.opt.cookie = true;
-  const int32_t secret = secret_of(k.settings, q, now, hashed);
+
+  const int32_t secret = find_cookie_secret(k.settings, q, now, hashed);
   if (secret < 0) {
     k.count(q.cookie_size == client_cookie_size ? offsetof(Counters, cookie_none)
                                                 : offsetof(Counters, cookie_invalid));
     make_cookie(k, now, hashed);
     return false;
   }
+
   k.count(offsetof(Counters, cookie_valid));
   k.slot->flags = static_cast<uint8_t>(SlotFlag::ValidCookie);
   if (secret == 0 && age_of(q, now) <= static_cast<int32_t>(cookie_renew_secs)) {

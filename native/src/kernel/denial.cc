@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/denial.ts and src/serving/table/denial-key.ts: which NSEC or NSEC3 records prove an
-// absence, and how they are found. The invariants DE1 to DE4 hold here too.
+// Writes the DNSSEC proofs of non-existence: it selects the NSEC or NSEC3 records that an answer
+// needs, and copies them into the authority section. Twin of src/serving/answer/denial.ts and
+// src/serving/table/denial-key.ts. The invariants DE1 to DE4 hold here too.
 #include <algorithm>
 #include <cstring>
 
@@ -17,10 +18,10 @@ constexpr uint8_t star = 0x2a;
 constexpr uint8_t digits[] = "0123456789abcdefghijklmnopqrstuv";
 static_assert(sha1_size == nsec3_hash_size);
 
-// A step of a proof: the record stands in the answer, is not in the zone, does not fit.
+// Outcomes of a step of a proof: the record is in the answer, is not in the zone, or does not fit.
 enum class Step : uint32_t { written, missing, full };
 
-// How a record's owner is written: labels in front of the apex, or where it stands already.
+// A record's owner name: its labels in front of the apex, or else its message offset.
 struct Owner {
   const uint8_t* labels;
   uint32_t size;
@@ -28,8 +29,8 @@ struct Owner {
 };
 constexpr uint32_t no_pos = ~uint32_t{0};
 
-// Begins a proof in `zone`; false if the zone proves nothing, or is not signed.
-bool enter(Kernel& k, Ref zone) noexcept {
+// Begins a proof in `zone`. Returns false if the zone is not signed or has no NSEC or NSEC3 chain.
+bool begin_proof(Kernel& k, Ref zone) noexcept {
   const auto& header = k.table.segment<Zone>(zone);
   Proof& p = k.proof;
   p.hashed = has(header.flags, ZoneFlag::Nsec3);
@@ -41,6 +42,8 @@ bool enter(Kernel& k, Ref zone) noexcept {
   return true;
 }
 
+// Writes the search key of labels [from, to) of a name, from the apex outwards, and returns its
+// size. In a key, 0 ends a label and 1 escapes the next octet.
 uint32_t put_name_key(uint8_t* out, const NameScratch& name, uint32_t from, uint32_t to) noexcept {
   uint32_t size = 0;
   for (uint32_t label = to; label > from; label -= 1) {
@@ -60,13 +63,15 @@ const DenialEntry& entry_of(const Kernel& k) noexcept {
   return denial_entry(k, k.proof.segment, k.proof.entry);
 }
 
-// RFC 5155 §5: H(H(… H(name || salt) … || salt) || salt).
+// Computes the NSEC3 hash of a suffix into `proof.hash`: H(H(… H(name || salt) … || salt) || salt)
+// (RFC 5155 §5).
 void hash_suffix(Kernel& k, const NameScratch& name, uint32_t label, uint32_t stars) noexcept {
   Proof& p = k.proof;
   const auto& zone = k.table.segment<Zone>(p.found.zone);
   const uint8_t* salt = k.table.octets + p.found.zone + zone.nsec3_salt;
   const uint32_t salt_size = zone.nsec3_salt_size;
   uint8_t* input = p.input.data();
+
   uint32_t size = 0;
   if (stars != 0) {
     input[0] = 1;
@@ -76,6 +81,7 @@ void hash_suffix(Kernel& k, const NameScratch& name, uint32_t label, uint32_t st
   const uint32_t from = name.label_at[label];
   std::memcpy(input + size, name.octets.data() + from, name.size - from);
   size += name.size - from;
+
   std::memcpy(input + size, salt, salt_size);
   sha1({input, size + salt_size}, p.hash);
   for (uint32_t round = 0; round < zone.nsec3_iterations; round += 1) {
@@ -85,13 +91,15 @@ void hash_suffix(Kernel& k, const NameScratch& name, uint32_t label, uint32_t st
   }
 }
 
-// The node of the owner whose key the entry has, or 0; its shard in `proof.found`.
-Ref owner_node(Kernel& k, const NameScratch& name) noexcept {
+// Decodes the key of `proof.entry` into an owner name and returns its node, or 0. Leaves the node's
+// shard in `proof.found`.
+Ref find_owner_node(Kernel& k, const NameScratch& name) noexcept {
   Proof& p = k.proof;
   const DenialEntry& entry = entry_of(k);
   const uint8_t* at = k.table.octets + p.segment + entry.key;
   const uint8_t* end = at + entry.key_size;
-  // From the apex outwards, so the name grows to the front of the memory.
+
+  // The key lists the labels from the apex outwards, so the name is built back to front.
   uint32_t start = name_size_max - p.found.apex_size;
   uint32_t hash = name.hash[name.label_count - p.found.apex_labels];
   while (at < end) {
@@ -106,13 +114,15 @@ Ref owner_node(Kernel& k, const NameScratch& name) noexcept {
       p.label[size++] = octet;
     }
     at += 1;
+
     if (size == 0 || size + 1 > start) return 0;
     start -= size + 1;
     p.owner.octets[start] = static_cast<uint8_t>(size);
     std::memcpy(&p.owner.octets[start + 1], p.label.data(), size);
     hash = hash_label(hash, {p.label.data(), size});
   }
-  // As find_node takes it: only the octets in front of the apex are compared.
+
+  // find_node compares only the octets in front of the apex, so the apex need not be copied.
   p.owner.size = name_size_max;
   p.owner.label_at[0] = static_cast<uint8_t>(start);
   p.owner.hash[0] = hash;
@@ -131,23 +141,25 @@ void put_base32(Proof& p, const uint8_t* octets) noexcept {
   }
 }
 
-// Copies an RRset whose owner is written out in its first RR; the others point there.
+// Copies an RRset and spells out its owner in the first RR. The other RRs point to that name.
 uint32_t copy_owned(Kernel& k, Ref rrset, const Owner& owner, uint32_t apex) noexcept {
   Writer& out = k.out;
   const uint32_t owner_pos = out.at;
-  // Beyond 2^14 nothing can point at it (writer.ts W3).
+  // A compression pointer cannot reach an offset beyond 2^14 (writer.ts W3).
   if (!pointable(owner_pos)) return 0;
   if (!fits(out, owner.size + k.table.at<RRset>(rrset).length)) return 0;
+
   std::memcpy(out.message + owner_pos, owner.labels, owner.size);
   out.at += owner.size;
   uint8_t* first = out.message + out.at;
   const uint32_t count = copy_rrset(out, k.table, rrset, owner_pos, apex);
-  // The first RR goes on where the labels end: its pointer closes them.
+  // The first RR follows the labels directly, so its owner pointer ends the name with the apex.
   if (count != 0) write_pointer(first, apex);
   return count;
 }
 
-// DE3. `from`: message offset of the first RR, behind the labels of its owner.
+// Caps the TTLs of a proof at that of the negative SOA (DE3). `from` is the message offset of the
+// first RR, after the labels of its owner.
 void cap_ttls(Kernel& k, uint32_t from) noexcept {
   const Ref zone = k.proof.found.zone;
   const Ref soa = zone + k.table.segment<Zone>(zone).negative_soa;
@@ -156,11 +168,12 @@ void cap_ttls(Kernel& k, uint32_t from) noexcept {
 }
 
 // Writes a record with its signatures into the authority section, if it is not there yet.
-Step write(Kernel& k, const NameScratch& name, Ref rrset, uint32_t flags,
-           const Owner& owner) noexcept {
+Step write_denial_record(Kernel& k, const NameScratch& name, Ref rrset, uint32_t flags,
+                         const Owner& owner) noexcept {
   Proof& p = k.proof;
   const auto written = std::span(p.written).first(p.count);
   if (std::ranges::find(written, rrset) != written.end()) return Step::written;
+
   const uint32_t apex = apex_pos_of(name, p.found);
   const uint32_t from = k.out.at;
   uint32_t owner_pos = owner.pos == no_pos ? apex : owner.pos;
@@ -172,28 +185,31 @@ Step write(Kernel& k, const NameScratch& name, Ref rrset, uint32_t flags,
     count = copy_owned(k, rrset, owner, apex);
   }
   if (count == 0) return Step::full;
+
   if (has(flags, RRsetFlag::Signed)) {
     const uint32_t signatures =
         copy_rrset(k.out, k.table, signatures_at(k.table, rrset), owner_pos, apex);
     if (signatures == 0) return Step::full;
     count += signatures;
   }
+
   cap_ttls(k, from + owner.size);
   k.out.authorities += count;
   if (p.count < denial_proofs_max) p.written[p.count++] = rrset;
   return Step::written;
 }
 
-// DE4: the NODATA record, in place of the chain's record of that owner.
+// Writes the NSEC or NSEC3 that denies a steered type, in place of the owner's usual one (DE4).
 Step write_nodata(Kernel& k, const NameScratch& name, const Owner& owner) noexcept {
   constexpr auto flags = static_cast<uint32_t>(RRsetFlag::Signed);
-  return write(k, name, k.proof.nodata + nsec3_hash_size, flags, owner);
+  return write_denial_record(k, name, k.proof.nodata + nsec3_hash_size, flags, owner);
 }
 
-// Writes the NSEC at a node. `pos`: where its owner stands in the message, or no_pos.
+// Writes the NSEC of the node at `at`. `pos` is the message offset of its owner name, or no_pos.
 Step write_nsec(Kernel& k, const NameScratch& name, Ref at, Ref shard, uint32_t pos) noexcept {
   const Ref ref = find_rrset(k.table, at, type_nsec);
   if (ref == 0) return Step::missing;
+
   const auto& nsec = k.table.at<RRsetRef>(ref);
   const auto& node = k.table.at<Node>(at);
   const Ref labels = at + static_cast<uint32_t>(sizeof(Node)) +
@@ -201,10 +217,10 @@ Step write_nsec(Kernel& k, const NameScratch& name, Ref at, Ref shard, uint32_t 
   const uint32_t size = pos == no_pos ? node.owner_size : 0;
   const Owner owner = {k.table.octets + labels, size, pos};
   if (k.proof.nodata != 0 && at == k.found.node) return write_nodata(k, name, owner);
-  return write(k, name, shard + nsec.data, nsec.flags, owner);
+  return write_denial_record(k, name, shard + nsec.data, nsec.flags, owner);
 }
 
-// Writes the NSEC3 of the entry.
+// Writes the NSEC3 of `proof.entry`.
 Step write_nsec3(Kernel& k, const NameScratch& name) noexcept {
   Proof& p = k.proof;
   const DenialEntry& entry = entry_of(k);
@@ -214,56 +230,61 @@ Step write_nsec3(Kernel& k, const NameScratch& name) noexcept {
   if (p.nodata != 0 && std::memcmp(hash, k.table.octets + p.nodata, nsec3_hash_size) == 0) {
     return write_nodata(k, name, owner);
   }
-  return write(k, name, p.segment + entry.data, entry.flags, owner);
+  return write_denial_record(k, name, p.segment + entry.data, entry.flags, owner);
 }
 
-// The record that matches or covers the suffix at `label` of `name`, with `stars` 1 the `*` below.
-Step cover(Kernel& k, const NameScratch& name, uint32_t label, uint32_t stars) noexcept {
+// Writes the record that matches or covers the suffix of `name` at `label`. If `stars` is 1, it
+// does so for the wildcard below that suffix.
+Step write_covering(Kernel& k, const NameScratch& name, uint32_t label, uint32_t stars) noexcept {
   Proof& p = k.proof;
   if (p.hashed) {
     hash_suffix(k, name, label, stars);
     search_denial(k, p.hash);
     return write_nsec3(k, name);
   }
+
   const uint32_t apex = name.label_count - p.found.apex_labels;
   uint32_t size = put_name_key(p.key.data(), name, label, apex);
   if (stars != 0) {
-    // The name that was asked for is not shorter than this, so there is room.
+    // The queried name is at least as long as the wildcard, so the key has room.
     p.key[size] = star;
     p.key[size + 1] = 0;
     size += 2;
   }
+
   search_denial(k, {p.key.data(), size});
-  const Ref node = owner_node(k, name);
+  const Ref node = find_owner_node(k, name);
   return node == 0 ? Step::missing : write_nsec(k, name, node, p.found.shard, no_pos);
 }
 
-// The NSEC3 of the suffix at `label` of `name`.
-Step match(Kernel& k, const NameScratch& name, uint32_t label) noexcept {
+// Writes the NSEC3 that matches the suffix of `name` at `label`, if there is one.
+Step write_matching(Kernel& k, const NameScratch& name, uint32_t label) noexcept {
   hash_suffix(k, name, label, 0);
   search_denial(k, k.proof.hash);
   return k.proof.exact ? write_nsec3(k, name) : Step::missing;
 }
 
-// The closest encloser proof (RFC 5155 §7.2.1): the first name from label `from` upwards that has
-// an NSEC3, and what covers the next closer name.
+// Writes the closest encloser proof (RFC 5155 §7.2.1): the first NSEC3 that matches a suffix from
+// label `from` upwards, and the NSEC3 that covers the next closer name.
 Step prove_closest(Kernel& k, uint32_t from) noexcept {
   const NameScratch& name = *k.name;
   const uint32_t apex = name.label_count - k.proof.found.apex_labels;
   for (uint32_t label = from; label <= apex; label += 1) {
-    const Step at = match(k, name, label);
-    if (at == Step::missing) continue;
-    if (at == Step::full) return at;
+    const Step outcome = write_matching(k, name, label);
+    if (outcome == Step::missing) continue;
+    if (outcome == Step::full) return outcome;
     k.proof.closest = label;
-    return cover(k, name, label - 1, 0) == Step::full ? Step::full : Step::written;
+    return write_covering(k, name, label - 1, 0) == Step::full ? Step::full : Step::written;
   }
   return Step::missing;
 }
 
-// RFC 5155 §7.2.3, §7.2.4: the record of the name at `label`, or that it lies in an opt-out span.
+// Writes the NSEC3 of the name at `label`, or proves that it is in an opt-out span (RFC 5155
+// §7.2.3, §7.2.4).
 bool prove_hashed(Kernel& k, uint32_t label) noexcept {
-  const Step at = match(k, *k.name, label);
-  return at == Step::missing ? prove_closest(k, label + 1) != Step::full : at != Step::full;
+  const Step outcome = write_matching(k, *k.name, label);
+  return outcome == Step::missing ? prove_closest(k, label + 1) != Step::full
+                                  : outcome != Step::full;
 }
 
 bool prove_negative_hashed(Kernel& k, Lookup result) noexcept {
@@ -271,56 +292,64 @@ bool prove_negative_hashed(Kernel& k, Lookup result) noexcept {
   if (result != Lookup::nxdomain && found.synthesized == 0) return prove_hashed(k, 0);
   const Step closest = prove_closest(k, found.label);
   if (closest != Step::written) return closest != Step::full;
-  // Of a wildcard without data its own NSEC3, if opt-out has not left it out.
-  return cover(k, *k.name, k.proof.closest, 1) != Step::full;
+  // Add the NSEC3 that covers the wildcard, or, for NODATA from a wildcard, the one that matches
+  // it, unless opt-out has left that out.
+  return write_covering(k, *k.name, k.proof.closest, 1) != Step::full;
 }
 
 }  // namespace
 
-// Keeps in mind that an expansion of a wildcard was answered, which wants a proof of its own.
+// Remembers that the answer has a wildcard expansion, which `prove_wildcards` proves later.
 void note_wildcard(Kernel& k) noexcept {
   Proof& p = k.proof;
   if (p.wildcards == p.wildcard.size()) return;
   p.wildcard[p.wildcards++] = {k.name->label_pos[0], k.found.label, k.found.zone};
 }
 
-// That nothing closer than the wildcard exists, for each expansion (RFC 4035 §3.1.3.3).
+// Proves for each wildcard expansion that no closer name exists (RFC 4035 §3.1.3.3). Returns false
+// if a proof does not fit.
 bool prove_wildcards(Kernel& k) noexcept {
   Proof& p = k.proof;
   const uint32_t count = p.wildcards;
   p.wildcards = 0;
   for (uint32_t i = 0; i < count; i += 1) {
-    const Proof::Wildcard& one = p.wildcard[i];
-    if (!enter(k, one.zone)) continue;
-    load_name(k.out, one.pos, k.target);
-    if (one.label == 0) continue;
-    if (cover(k, k.target, one.label - 1, 0) == Step::full) return false;
+    const Proof::Wildcard& expansion = p.wildcard[i];
+    if (!begin_proof(k, expansion.zone)) continue;
+    load_name(k.out, expansion.pos, k.target);
+    if (expansion.label == 0) continue;
+    if (write_covering(k, k.target, expansion.label - 1, 0) == Step::full) return false;
   }
   return true;
 }
 
-// What proves the NODATA or NXDOMAIN that was found; false if it does not fit.
+// Proves the NODATA or NXDOMAIN that was found. Returns false if the proof does not fit.
 bool prove_negative(Kernel& k, Lookup result) noexcept {
   const Found& found = k.found;
   const NameScratch& name = *k.name;
-  if (!enter(k, found.zone)) return true;
+  if (!begin_proof(k, found.zone)) return true;
   if (k.proof.hashed) return prove_negative_hashed(k, result);
+
   if (result == Lookup::nxdomain) {
-    return cover(k, name, 0, 0) != Step::full && cover(k, name, found.label, 1) != Step::full;
+    return write_covering(k, name, 0, 0) != Step::full &&
+           write_covering(k, name, found.label, 1) != Step::full;
   }
+
   const uint32_t pos = found.synthesized == 0 ? name.label_pos[0] : no_pos;
-  const Step at = write_nsec(k, name, found.node, found.shard, pos);
-  if (at == Step::full) return false;
-  // An empty non-terminal has none: what covers it does (RFC 4035 §3.1.3.1).
-  if (found.synthesized == 0) return at == Step::written || cover(k, name, 0, 0) != Step::full;
-  if (at == Step::missing && cover(k, name, found.label, 1) == Step::full) return false;
-  return cover(k, name, 0, 0) != Step::full;
+  const Step outcome = write_nsec(k, name, found.node, found.shard, pos);
+  if (outcome == Step::full) return false;
+  // An empty non-terminal has no NSEC, so the covering NSEC is its proof (RFC 4035 §3.1.3.1).
+  if (found.synthesized == 0)
+    return outcome == Step::written || write_covering(k, name, 0, 0) != Step::full;
+  if (outcome == Step::missing && write_covering(k, name, found.label, 1) == Step::full)
+    return false;
+  return write_covering(k, name, 0, 0) != Step::full;
 }
 
-// That a delegation has no DS (RFC 4035 §3.1.4, RFC 5155 §7.2.7).
+// Proves that a delegation has no DS (RFC 4035 §3.1.4, RFC 5155 §7.2.7). Returns false if the proof
+// does not fit.
 bool prove_insecure(Kernel& k) noexcept {
   const Found& found = k.found;
-  if (!enter(k, found.zone)) return true;
+  if (!begin_proof(k, found.zone)) return true;
   if (k.proof.hashed) return prove_hashed(k, found.label);
   const uint32_t pos = k.name->label_pos[found.label];
   return write_nsec(k, *k.name, found.node, found.shard, pos) != Step::full;

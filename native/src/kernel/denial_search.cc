@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/denial-search.ts: the search of what covers a name. Its invariants DS1 and DS2
-// hold here too.
+// Finds the NSEC or NSEC3 record that matches or covers a name. A zone's records are sorted by key
+// and split into segments. The search selects a segment, and then an entry in it. Twin of
+// src/serving/answer/denial-search.ts, whose invariants DS1 and DS2 hold here too.
 #include <algorithm>
 #include <cstring>
 
@@ -12,14 +13,14 @@ namespace azimuth {
 
 namespace {
 
-// What is searched.
+// The key to search for, with its prefix.
 struct Key {
   std::span<const uint8_t> octets;
   uint32_t prefix;
 };
 
-// Compares the key of entry `i` of the segment with `sought`: as a rule by their prefixes, which
-// spares the way to the key.
+// Compares the key of entry `i` of the segment with `sought`. Usually their prefixes decide, which
+// saves reading the key.
 int compare_entry(const Kernel& k, uint32_t i, const Key& sought) noexcept {
   const DenialEntry& entry = denial_entry(k, k.proof.segment, i);
   if (entry.prefix != sought.prefix) return entry.prefix < sought.prefix ? -1 : 1;
@@ -30,12 +31,13 @@ int compare_entry(const Kernel& k, uint32_t i, const Key& sought) noexcept {
   return static_cast<int>(entry.key_size) - static_cast<int>(key.size());
 }
 
-// How many segments begin with a key that is not behind the sought one. Hashes are spread evenly, so
-// where one lies is guessed from its value; what the guesses leave over is halved.
+// Returns the number of segments whose first key is at most `sought`. Hashes are evenly
+// distributed, so the first steps interpolate. The rest is a binary search.
 uint32_t search_segments(Kernel& k, const Key& sought) noexcept {
   Proof& p = k.proof;
   const auto& zone = k.table.segment<Zone>(p.found.zone);
   const Ref list = p.found.zone + zone.denials;
+
   uint32_t low = 0;
   uint32_t high = zone.denial_count;
   // No prefix before `low` is greater than `from`, none from `high` on is less than `to`.
@@ -47,6 +49,7 @@ uint32_t search_segments(Kernel& k, const Key& sought) noexcept {
       const uint64_t guess = low + (sought.prefix - from) * (high - low) / (to - from);
       middle = static_cast<uint32_t>(std::min<uint64_t>(guess, high - 1));
     }
+
     p.segment = k.table.word(list, middle);
     const uint32_t prefix = denial_entry(k, p.segment, 0).prefix;
     if (compare_entry(k, 0, sought) <= 0) {
@@ -62,17 +65,19 @@ uint32_t search_segments(Kernel& k, const Key& sought) noexcept {
 
 }  // namespace
 
-// Finds the last entry whose key is not behind `key`; before the first it is the very last.
+// Finds the last entry whose key is at most `key`. If there is none, it takes the last entry of the
+// zone, because the chain is a ring.
 void search_denial(Kernel& k, std::span<const uint8_t> key) noexcept {
   Proof& p = k.proof;
   const Key sought = {key, key_prefix(key)};
   uint32_t low = search_segments(k, sought);
   const auto& zone = k.table.segment<Zone>(p.found.zone);
   const Ref list = p.found.zone + zone.denials;
-  const bool before = low == 0;
-  p.segment = k.table.word(list, (before ? zone.denial_count : low) - 1);
+  const bool wraps_around = low == 0;
+  p.segment = k.table.word(list, (wraps_around ? zone.denial_count : low) - 1);
+
   const uint32_t entries = k.table.segment<Denial>(p.segment).entry_count;
-  low = before ? entries : 1;
+  low = wraps_around ? entries : 1;
   uint32_t high = entries;
   for (uint32_t step = 0; step < denial_search_steps_max && low < high; step += 1) {
     const uint32_t middle = (low + high) >> 1;
@@ -82,6 +87,7 @@ void search_denial(Kernel& k, std::span<const uint8_t> key) noexcept {
       high = middle;
     }
   }
+
   p.entry = low - 1;
   p.exact = compare_entry(k, p.entry, sought) == 0;
 }

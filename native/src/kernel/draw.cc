@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/draw.ts: picks from a group that is too large to compare its members one by one.
-// Its invariants V1 to V3 hold here too.
+// Picks endpoints from a group that is too large to compare its members one by one. It draws slots
+// of a weighted table until one has a working member. Twin of src/serving/answer/draw.ts, whose
+// invariants V1 to V3 hold here too.
 #include <algorithm>
 
 #include "src/hash.hh"
@@ -11,53 +12,57 @@ namespace azimuth {
 
 namespace {
 
-// Keeps the choice of a group apart from that of its first member, whose seed it may borrow.
+// Makes the choice of a group independent of the choice of its first member, whose seed it may use.
 constexpr uint32_t group_salt = 0x67726f75;
-// The octet above a sum of weights is a part of the group's seed.
+// A sum of weights has 24 bits. The top octet of its word holds a part of the group's seed.
 constexpr uint32_t sum_mask = 0xffffff;
 
-// A group whose members come and go has a seed of its own.
+// Returns the group's own seed, which it has if its members change often, or else that of its first
+// member.
 uint32_t seed_of(const Kernel& k, const GroupView& group) noexcept {
   const size_t at = group.first - first_member + offsetof(Group, weight_v4) / 4;
-  const uint32_t own =
+  const uint32_t own_seed =
       k.plans.word(at) >> 24 | k.plans.word(at + 1) >> 24 << 8 | k.plans.word(at + 2) >> 24 << 16;
-  return own != 0 ? own : k.plans.word(group.first + offsetof(GroupMember, hash_seed) / 4);
+  return own_seed != 0 ? own_seed
+                       : k.plans.word(group.first + offsetof(GroupMember, hash_seed) / 4);
 }
 
 bool is_taken(Kernel& k, Ref endpoints, uint32_t member) noexcept {
-  // The endpoint is written behind the last one, where take will put it.
+  // Take the member tentatively, to get its endpoint just after the picked ones.
   const uint32_t count = k.picked.count;
-  take(k, endpoints, member);
+  take_member(k, endpoints, member);
   k.picked.count = count;
   const auto end = k.picked.endpoints.begin() + count;
   return std::find(k.picked.endpoints.begin(), end, *end) != end;
 }
 
-// V3: takes the best of all members that live and are not taken; false if there is none.
-bool compare_all(Kernel& k, const GroupView& group, uint32_t living, Ref endpoints,
+// Takes the best eligible member that is not yet taken, when the draws have failed (V3). Returns
+// false if there is none.
+bool compare_all(Kernel& k, const GroupView& group, uint32_t eligible_bit, Ref endpoints,
                  uint32_t key) noexcept {
   uint32_t best = 0;
   uint64_t best_cost = 0;
   uint64_t best_weight = 0;
   for (uint32_t member = group.first; member < group.slots; member += member_words) {
     const uint32_t share = k.plans.word(member + offsetof(GroupMember, share) / 4);
-    if ((share >> living & 1) == 0 || !is_endpoint(k, member)) continue;
+    if ((share >> eligible_bit & 1) == 0 || !is_endpoint(k, member)) continue;
     if (is_taken(k, endpoints, member)) continue;
-    const uint64_t weight = living < own_shift ? share & weight_mask : 1;
+    const uint64_t weight = eligible_bit < own_shift ? share & weight_mask : 1;
     const uint64_t cost = cost_at(k, member, key);
     if (best != 0 && cost * best_weight >= best_cost * weight) continue;
     best = member;
     best_cost = cost;
     best_weight = weight;
   }
+
   if (best == 0) return false;
-  take(k, endpoints, best);
+  take_member(k, endpoints, best);
   return true;
 }
 
 }  // namespace
 
-// Whether the endpoints of `k.groups` are drawn, and not all compared.
+// Whether the groups in `k.groups` are so large that endpoints are drawn rather than compared.
 bool is_drawn(const Kernel& k, Picker picker) noexcept {
   bool has_slots = false;
   uint32_t members = 0;
@@ -69,7 +74,7 @@ bool is_drawn(const Kernel& k, Picker picker) noexcept {
   return has_slots && (picker != Picker::Rendezvous || members > compared_max);
 }
 
-// Leaves one of several groups, in proportion to what lives of them: a rendezvous, like members.
+// Reduces `k.groups` to one group, by a rendezvous hash weighted by each group's working members.
 void pick_group(Kernel& k, uint32_t key) noexcept {
   uint32_t best = 0;
   uint64_t best_cost = 0;
@@ -86,40 +91,46 @@ void pick_group(Kernel& k, uint32_t key) noexcept {
     best_cost = cost;
     best_weight = weight;
   }
+
   k.groups[0] = k.groups[best];
   k.picked.groups = 1;
 }
 
-// Picks `answers` endpoints of the one group that is left; with `dead` as if all of it lived.
+// Draws `answers` endpoints from `k.groups[0]`. With `dead`, members that are down count as
+// working.
 void draw(Kernel& k, Picker picker, uint32_t answers, Ref endpoints, uint32_t key,
           bool dead) noexcept {
   Picked& picked = k.picked;
   const GroupView group = group_at(k, k.groups[0]);
   const uint32_t bits = group.slot_bits;
   const uint32_t members = (group.slots - group.first) / member_words;
-  const uint32_t living = (dead ? own_shift : answers_shift) + picked.kind;
-  const bool in_turn = picker == Picker::Wrr;
-  uint32_t step = in_turn ? next_step(k) : 0;
+  const uint32_t eligible_bit = (dead ? own_shift : answers_shift) + picked.kind;
+  const bool is_round_robin = picker == Picker::Wrr;
+  uint32_t step = is_round_robin ? next_step(k) : 0;
+
   for (uint32_t n = 0; n < group_draws_max && picked.count < answers; n += 1) {
-    const uint32_t point = in_turn ? step * golden : mix_hash(key ^ (n + 1) * golden);
+    const uint32_t point = is_round_robin ? step * golden : mix_hash(key ^ (n + 1) * golden);
     const uint32_t slot = point >> (32 - bits);
-    const uint32_t number = k.plans.word(group.slots + (slot >> 1)) >> ((slot & 1) * 16) & 0xffff;
-    const uint32_t member = group.first + (number - 1) * member_words;
-    if (number != 0 && number <= members &&
-        (k.plans.word(member + offsetof(GroupMember, share) / 4) >> living & 1) != 0) {
-      // The 15 bits behind those that named the slot say where in it the point lies.
+    const uint32_t member_number =
+        k.plans.word(group.slots + (slot >> 1)) >> ((slot & 1) * 16) & 0xffff;
+    const uint32_t member = group.first + (member_number - 1) * member_words;
+    if (member_number != 0 && member_number <= members &&
+        (k.plans.word(member + offsetof(GroupMember, share) / 4) >> eligible_bit & 1) != 0) {
+      // The next 15 bits of `point` decide whether the member accepts this draw.
       const uint32_t accept = k.plans.word(member + offsetof(GroupMember, accept) / 4);
       const bool accepted = dead || point << bits >> 17 < (accept & accept_mask);
       if (accepted && is_endpoint(k, member) &&
           (picked.count == 0 || !is_taken(k, endpoints, member))) {
-        take(k, endpoints, member);
+        take_member(k, endpoints, member);
       }
     }
-    // The step that ended it is the one that other hints of the answer see.
-    if (in_turn && picked.count < answers) step = k.cursors[picked.row] += 1;
+
+    // Advance the stored cursor too, so that other hints of this answer start at the final step.
+    if (is_round_robin && picked.count < answers) step = k.cursors[picked.row] += 1;
   }
-  while (picked.count < answers && compare_all(k, group, living, endpoints, key)) {
-    // One after the other.
+
+  while (picked.count < answers && compare_all(k, group, eligible_bit, endpoints, key)) {
+    // Each call takes one more endpoint.
   }
 }
 

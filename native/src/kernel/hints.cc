@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/hints.ts: SVCB and HTTPS whose hints are filled in. Its invariants H1 to H4 hold
-// here too.
+// Fills in the address hints of SVCB and HTTPS records with the addresses that an A or AAAA query
+// for the target would return to this client. Twin of src/serving/answer/hints.ts, whose invariants
+// H1 to H4 hold here too.
 #include <algorithm>
 #include <cstring>
 
@@ -16,7 +17,8 @@ constexpr uint32_t param_head_size = 4;
 
 constexpr uint32_t width_of(uint32_t key) noexcept { return key == key_ipv4hint ? 4 : 16; }
 
-// Key and size of a parameter; false if it does not fit with `size` octets of value.
+// Writes the key and length of a parameter. Returns false if it does not fit with `size` octets of
+// value.
 bool put_head(Kernel& k, uint32_t key, uint32_t size) noexcept {
   if (!fits(k.out, param_head_size + size)) return false;
   write_u16(k.out.message + k.out.at, key);
@@ -25,20 +27,21 @@ bool put_head(Kernel& k, uint32_t key, uint32_t size) noexcept {
   return true;
 }
 
-// Octets of the table; there is room.
+// Copies octets of the table into the answer. The caller has checked the space.
 void put_octets(Kernel& k, const uint8_t* from, uint32_t size) noexcept {
   std::memcpy(k.out.message + k.out.at, from, size);
   k.out.at += size;
 }
 
-// The same; false if they do not fit.
+// Like `put_octets`, but returns false if they do not fit.
 bool copy(Kernel& k, const uint8_t* from, uint32_t size) noexcept {
   if (!fits(k.out, size)) return false;
   put_octets(k, from, size);
   return true;
 }
 
-// The node of the target whose name stands at message offset `pos`; `.` is the owner (§2.5.2).
+// Sets `hints.node` to the node of the target name at message offset `pos`. The target `.` means
+// the owner (RFC 9460 §2.5.2).
 void find_target(Kernel& k, uint32_t pos) noexcept {
   Hints& hints = k.hints;
   hints.known = true;
@@ -46,13 +49,15 @@ void find_target(Kernel& k, uint32_t pos) noexcept {
   hints.shard = hints.home;
   hints.name = k.name->hash[0];
   if (k.out.message[pos] == 0) return;
+
   load_name(k.out, pos, k.target);
   hints.name = k.target.hash[0];
   hints.node = ends_in_apex(k) ? find_node(k.table, k.found, k.target, 0) : 0;
   hints.shard = k.found.shard;
   k.found.shard = hints.home;
   if (hints.node == 0) return;
-  // What is there is glue, or nothing that anybody could ask for.
+
+  // Data at or below a zone cut is glue or occluded, so no query would return it.
   const uint32_t flags = k.table.at<Node>(hints.node).flags;
   if (has(flags, NodeFlag::Cut) || has(flags, NodeFlag::Occluded)) hints.node = 0;
 }
@@ -62,6 +67,7 @@ bool put_static(Kernel& k, Ref ref, uint32_t key) noexcept {
   const uint32_t count = k.table.at<RRset>(rrset).count;
   const uint8_t* rr = k.table.octets + rrset + sizeof(RRset);
   k.hints.ttl = std::min(k.hints.ttl, read_u32(rr + 6));
+
   if (!put_head(k, key, count * width_of(key))) return false;
   for (uint32_t i = 0; i < count; i += 1) {
     put_octets(k, rr + rr_head_size, width_of(key));
@@ -70,11 +76,12 @@ bool put_static(Kernel& k, Ref ref, uint32_t key) noexcept {
   return true;
 }
 
-// Picks for the steered RRsetRef at `ref`, and notes what that means for the answer (H2).
+// Picks for the steered RRsetRef at `ref`, and updates the TTL and the scope of the answer (H2).
 Pick pick_for(Kernel& k, Ref ref, uint32_t type, bool is_single) noexcept {
   Hints& hints = k.hints;
   const Picked& picked = k.picked;
   const Pick outcome = pick(k, k.table.at<RRsetRef>(ref).data, type, is_single);
+
   hints.picks += 1;
   hints.scope = std::max(hints.scope, picked.scope);
   if (picked.all_down != 0) hints.all_down = true;
@@ -84,7 +91,7 @@ Pick pick_for(Kernel& k, Ref ref, uint32_t type, bool is_single) noexcept {
   return outcome;
 }
 
-// The address of an endpoint for the hint `key`; there is room.
+// Writes the address of an endpoint for the hint `key`. The caller has checked the space.
 void put_endpoint(Kernel& k, Ref at, uint32_t key) noexcept {
   const auto& endpoint = k.table.at<Endpoint>(at);
   put_octets(k, key == key_ipv4hint ? endpoint.v4 : endpoint.v6, width_of(key));
@@ -94,6 +101,7 @@ bool put_picked(Kernel& k, Ref ref, uint32_t key) noexcept {
   const Picked& picked = k.picked;
   const uint32_t type = key == key_ipv4hint ? type_a : type_aaaa;
   if (pick_for(k, ref, type, false) != Pick::ok) return true;
+
   uint32_t count = 0;
   for (uint32_t i = 0; i < picked.count; i += 1) {
     if (!repeats_address(k, i, type)) count += 1;
@@ -105,11 +113,13 @@ bool put_picked(Kernel& k, Ref ref, uint32_t key) noexcept {
   return true;
 }
 
-// H4. Each family is picked for once, so that a plan that changes meanwhile cannot mix two variants.
+// Writes a hint with a single endpoint, for an RRset that is signed in advance (H4). Each family is
+// picked only once, so that a concurrent change of the plan cannot mix two variants.
 bool put_single(Kernel& k, Ref ref, uint32_t key) noexcept {
   Hints& hints = k.hints;
   if (hints.steered_node == 0) hints.steered_node = hints.node;
   if (hints.node != hints.steered_node) return true;
+
   const uint32_t family = key == key_ipv4hint ? 1 : 2;
   if ((hints.asked & family) == 0) {
     hints.asked |= family;
@@ -119,47 +129,54 @@ bool put_single(Kernel& k, Ref ref, uint32_t key) noexcept {
       if (hints.endpoint == k.picked.endpoints[i]) hints.given |= family;
     }
   }
+
   if ((hints.given & family) == 0) return true;
   if (!put_head(k, key, width_of(key))) return false;
   put_endpoint(k, hints.endpoint, key);
   return true;
 }
 
-// The hint `key` of the record that was begun at message offset `at`, if there is one to give.
-bool put_hint(Kernel& k, uint32_t at, uint32_t key) noexcept {
+// Writes the hint `key` of the record at message offset `record_at`, if the target has addresses.
+// Returns false if it does not fit.
+bool put_hint(Kernel& k, uint32_t record_at, uint32_t key) noexcept {
   Hints& hints = k.hints;
   if (hints.looked == hints_max) return true;
   hints.looked += 1;
-  if (!hints.known) find_target(k, at + rr_head_size + service_target_at);
+
+  if (!hints.known) find_target(k, record_at + rr_head_size + service_target_at);
   // AliasMode has no parameters (RFC 9460 §2.4.2).
-  if (hints.node == 0 || read_u16(k.out.message + at + rr_head_size) == 0) return true;
+  if (hints.node == 0 || read_u16(k.out.message + record_at + rr_head_size) == 0) return true;
+
   const Ref ref = find_rrset(k.table, hints.node, key == key_ipv4hint ? type_a : type_aaaa);
   if (ref == 0) return true;
   if (!is_steered(k, ref)) return put_static(k, ref, key);
   return has_variants(k) ? put_single(k, ref, key) : put_picked(k, ref, key);
 }
 
-// One RR of the template [rr, end), with its hints.
+// Writes the RR that the table has in [rr, end), and fills in its hints. Returns false if it does
+// not fit.
 bool put_record(Kernel& k, const uint8_t* rr, const uint8_t* end) noexcept {
-  const uint32_t at = k.out.at;
+  const uint32_t record_at = k.out.at;
   const uint8_t* from = rr + rr_head_size + service_target_at;
   while (*from != 0) from += 1 + *from;
   from += 1;
   if (!copy(k, rr, static_cast<uint32_t>(from - rr))) return false;
+
   k.hints.known = false;
   while (from < end) {
     const uint32_t key = read_u16(from);
     const uint32_t size = read_u16(from + 2);
     if (size == 0 && (key == key_ipv4hint || key == key_ipv6hint)) {
-      if (!put_hint(k, at, key)) return false;
+      if (!put_hint(k, record_at, key)) return false;
     } else if (!copy(k, from, param_head_size + size)) {
       return false;
     }
     from += param_head_size + size;
   }
-  uint8_t* written = k.out.message + at;
+
+  uint8_t* written = k.out.message + record_at;
   write_pointer(written, k.name->label_pos[0]);
-  write_u16(written + 10, k.out.at - at - rr_head_size);
+  write_u16(written + 10, k.out.at - record_at - rr_head_size);
   return true;
 }
 
@@ -172,6 +189,7 @@ bool answer_hinted(Kernel& k) noexcept {
   const uint32_t count = k.table.at<RRset>(rrset).count;
   const uint32_t before = k.out.at;
   const uint8_t* rr = k.table.octets + rrset + sizeof(RRset);
+
   hints.active = true;
   hints.home = k.found.shard;
   hints.looked = 0;
@@ -184,17 +202,20 @@ bool answer_hinted(Kernel& k) noexcept {
   hints.asked = 0;
   hints.given = 0;
   hints.ttl = read_u32(rr + 6);
-  bool whole = true;
-  for (uint32_t i = 0; i < count && whole; i += 1) {
+
+  bool has_fitted = true;
+  for (uint32_t i = 0; i < count && has_fitted; i += 1) {
     const uint8_t* end = rr + rr_head_size + read_u16(rr + 10);
-    whole = put_record(k, rr, end);
+    has_fitted = put_record(k, rr, end);
     rr = end;
   }
+
   hints.active = false;
   k.picked.scope = hints.scope;
   if (hints.picks != 0) k.count(offsetof(Counters, steered));
   if (hints.all_down) k.count(offsetof(Counters, steered_all_down));
-  if (!whole) {
+
+  if (!has_fitted) {
     k.out.at = before;
     return false;
   }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/identity.ts: who answers, as NSID and `id.server` tell it. Its invariant ID1
-// holds here too.
+// Writes the server's identity for NSID and `id.server`. Placeholder octets (marks) in the
+// configured text are replaced by the number of the thread and the revision of its table. Twin of
+// src/serving/answer/identity.ts, whose invariant ID1 holds here too.
 #include <algorithm>
 
 #include "src/kernel/kernel.hh"
@@ -15,7 +16,8 @@ bool is_mark(uint8_t octet) noexcept {
          octet == static_cast<uint8_t>(IdentityMark::Revision);
 }
 
-// The low half of the revision is enough: who compares two servers does not wait for 2^32 changes.
+// The number that replaces a mark. The low half of the revision is enough, because two servers are
+// never 2^32 changes apart.
 uint32_t number_of(const Kernel& k, uint8_t mark) noexcept {
   if (mark == static_cast<uint8_t>(IdentityMark::Worker)) return k.worker;
   return k.root == 0 ? 0 : k.table.segment<Directory>(k.root).revision_low;
@@ -39,21 +41,22 @@ uint32_t identity_size(const Kernel& k, std::span<const uint8_t> identity) noexc
 
 void put_identity(const Kernel& k, std::span<const uint8_t> identity, uint8_t* to,
                   uint32_t size) noexcept {
-  uint32_t at = 0;
+  uint32_t written = 0;
   for (const uint8_t octet : identity) {
-    if (at >= size) return;
+    if (written >= size) return;
     if (!is_mark(octet)) {
-      to[at] = octet;
-      at += 1;
+      to[written] = octet;
+      written += 1;
       continue;
     }
+
     uint32_t left = number_of(k, octet);
     const uint32_t digits = digits_of(left);
     for (uint32_t d = digits; d > 0; left /= 10) {
       d -= 1;
-      if (at + d < size) to[at + d] = static_cast<uint8_t>('0' + left % 10);
+      if (written + d < size) to[written + d] = static_cast<uint8_t>('0' + left % 10);
     }
-    at += digits;
+    written += digits;
   }
 }
 

@@ -1,22 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The kernel as the pumps see it: a batch of slots in, a batch of slots out. Twin of
-// src/serving/answer/kernel.ts.
+// The entry point of the kernel for the pumps, the loops that receive and send packets. One call
+// answers a batch of slots, each of which holds one request. Twin of src/serving/answer/kernel.ts.
 //
-// Why in groups: a look-up in a large table misses the caches three or four times in a row, each
-// time waiting for the address of the next. Within a group the misses of all requests are under way
-// together: every request is parsed, then the next line of every request is asked for, and so on.
+// Requests are handled in groups of up to `lanes_max`. A lookup in a large table misses the CPU
+// cache three or four times in a row, and each miss waits for the one before. In a group the misses
+// overlap: all requests are parsed, then the next cache line of each is prefetched, and so on.
 #include "src/kernel/kernel.hh"
 
 namespace azimuth {
 
 namespace {
 
-// The least room: a question and an OPT fit it, so that an error always can be told (kernel.hh K4).
+// The smallest buffer of a slot. A question and an OPT fit into it, so that an error can always be
+// answered (kernel.hh K4).
 constexpr uint32_t room_min = udp_plain_size_max;
 static_assert(header_size + name_size_max + 4 + opt_size_max <= room_min);
 
-// The slot at `at`, if it lies in the slab and holds what it says; else null.
+// Returns the slot at offset `at`, or null if it exceeds the slab or its sizes are inconsistent.
 PacketSlot* slot_at(std::span<uint8_t> slab, size_t at) noexcept {
   if (slab.size() < sizeof(PacketSlot) || at > slab.size() - sizeof(PacketSlot)) return nullptr;
   auto* slot = reinterpret_cast<PacketSlot*>(slab.data() + at);
@@ -25,18 +26,20 @@ PacketSlot* slot_at(std::span<uint8_t> slab, size_t at) noexcept {
   return slot;
 }
 
+// For names that have no node, prefetches the first step of the walk from the apex.
 void fetch_ancestors(const Table& table, std::span<Lane> lanes) noexcept {
-  std::array<Lane*, lanes_max> room;
+  std::array<Lane*, lanes_max> storage;
   size_t count = 0;
   for (Lane& lane : lanes) {
-    if (fetch_ancestor_shard(table, lane)) room[count++] = &lane;
+    if (fetch_ancestor_shard(table, lane)) storage[count++] = &lane;
   }
 
-  const std::span<Lane*> missed(room.data(), count);
+  const std::span<Lane*> missed(storage.data(), count);
   for (const Lane* lane : missed) fetch_slot(table, *lane);
   for (Lane* lane : missed) fetch_node(table, *lane);
 }
 
+// Prefetches the RRsets, and the map entries of the clients whose answers are steered.
 void fetch_answers(const Kernel& k, std::span<const Lane> lanes) noexcept {
   std::array<const Lane*, lanes_max> tailored;
   size_t count = 0;
@@ -46,7 +49,8 @@ void fetch_answers(const Kernel& k, std::span<const Lane> lanes) noexcept {
   }
   if (count == 0) return;
 
-  // Most policies share one map, and the way from a name to its map would be more reads that miss.
+  // Assume the map that was used last. Most policies share one, and finding a name's own map would
+  // cause more cache misses.
   const auto& directory = k.table.segment<Directory>(k.root);
   if (k.last_map >= directory.map_count) return;
   fetch_clients(k.table, k.table.word(k.root + directory.maps, k.last_map),
@@ -81,10 +85,12 @@ void answer_batch(Kernel& k, Ref root, std::span<uint8_t> slab, size_t first, si
                   uint32_t count) noexcept {
   k.root = root;
   observe_settings(k);
+
   uint32_t filled = 0;
   for (uint32_t i = 0; i < count; i += 1) {
     PacketSlot* slot = slot_at(slab, first + i * stride);
     if (slot == nullptr) continue;
+
     Lane& lane = k.lanes[filled];
     lane.slot = slot;
     lane.message = reinterpret_cast<uint8_t*>(slot) + sizeof(PacketSlot);
@@ -93,6 +99,7 @@ void answer_batch(Kernel& k, Ref root, std::span<uint8_t> slab, size_t first, si
     answer_group(k, filled);
     filled = 0;
   }
+
   answer_group(k, filled);
 }
 

@@ -1,21 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The kernel: what it owns, and the functions that answer. The reference is src/serving/answer/*.ts: each
-// .cc file here mirrors the .ts file of its name, with the same checks in the same order.
+// Declares the state and the functions of the C++ kernel, the code that answers queries. The
+// reference is src/serving/answer/*.ts: each .cc file here mirrors the .ts file of its name, with
+// the same checks in the same order.
 //
 //   answer_batch ──► parse ──► lookup ──► pick ──► respond ──► finish      read answer.cc first
 //                                └── again for every alias ──┘
 //
-// Why the functions are few lines of arithmetic on octets and not on objects: a table is read in
-// place, and what is read was verified once (src/serving/table/open/open.ts O2), as was the plan memory
-// (src/serving/table/open/open-plans.ts). A bound is checked here where what is followed comes from a packet or
-// from words that somebody writes while we read.
+// The functions work on raw octets, because the table is read in place. It was verified once when
+// it was opened (src/serving/table/open/open.ts O2), and so was the plan memory
+// (src/serving/table/open/open-plans.ts). So bounds are checked here only for values that come from
+// a packet, or from memory that another thread writes meanwhile.
 //
 // Invariants
 //   K1  A kernel belongs to one thread. It writes its own counter block, its cursors and the slots.
-//   K2  `root` is set between batches alone, so a query sees one table.
+//   K2  `root` changes only between batches, so a query sees one table.
 //   K3  Nothing allocates, throws or locks; every loop has a named bound.
-//   K4  Whatever a slot says, only its own `room` octets are read and written.
+//   K4  Whatever a slot contains, only its own `room` octets are read and written.
 //
 // Twin: src/serving/answer/scratch.ts and src/serving/answer/kernel.ts.
 #pragma once
@@ -39,8 +40,8 @@ using Ref = uint32_t;
 // Where a segment's own fields begin.
 constexpr uint32_t segment_size = sizeof(Segment);
 
-// Table memory. What stands in it lies at a multiple of its width (src/base/layout/schema.ts S1), in the
-// machine's order.
+// Table memory. Each field is aligned to its width (src/base/layout/schema.ts S1), and is in the
+// machine's byte order.
 struct Table {
   const uint8_t* octets = nullptr;
 
@@ -58,7 +59,8 @@ struct Table {
   }
 };
 
-// Plan memory: other threads store its words one by one, so each is loaded once and whole.
+// Plan memory. Other threads write it word by word, so each word is loaded atomically, and only
+// once.
 class Plans {
  public:
   Plans() noexcept = default;
@@ -74,26 +76,26 @@ class Plans {
   std::span<int32_t> words_;
 };
 
-// A name taken apart: lower-case octets, where each label lies, the hash of every suffix.
+// A parsed name: its lower-case octets, the offset of each label, and the hash of every suffix.
 struct NameScratch {
   uint32_t size;         // Octets in use, root label included.
   uint32_t label_count;  // Labels, root not counted.
   std::array<uint8_t, name_size_max + 1> octets;
   std::array<uint8_t, labels_max + 1> label_at;    // Offset in `octets`; [label_count] is the root.
   std::array<uint16_t, labels_max + 1> label_pos;  // Offset in the message.
-  std::array<uint32_t, labels_max + 1> hash;       // Of the suffix that begins with that label.
+  std::array<uint32_t, labels_max + 1> hash;       // Hash of the suffix from that label.
 };
 
-// What parse found in the request. Offsets count from the start of the message.
+// The parsed request. Offsets count from the start of the message.
 struct Question {
   uint32_t type;
   uint32_t class_;
-  uint32_t end;  // First octet behind the question; 12 if there is none that can be repeated.
-  // Side by side, since each request begins with none of them.
+  uint32_t end;  // Offset after the question, or 12 if there is none that the answer can repeat.
+  // These five are adjacent, because each request resets them to 0.
   uint32_t edns;
   uint32_t dnssec_ok;    // 0x8000 if DO is set.
   uint32_t ecs_family;   // 0 without a client subnet option, else 1 or 2.
-  uint32_t options;      // Which options were there: has_nsid and the like.
+  uint32_t options;      // The options of the request: has_nsid and the like.
   uint32_t cookie_size;  // Octets of the cookie option: 0 without, 8, or 16 to 40.
   uint32_t version;
   uint32_t payload_size;
@@ -102,7 +104,8 @@ struct Question {
   std::array<uint8_t, 40> cookie;
 };
 
-// Bits of Question.options. A form that only some transport or setting makes wrong is noted.
+// Bits of Question.options. The bad_ bits mark forms that are invalid only with some transports or
+// settings (judge.cc).
 constexpr uint32_t has_nsid = 1;
 constexpr uint32_t has_cookie = 2;
 constexpr uint32_t bad_cookie = 4;
@@ -139,19 +142,19 @@ constexpr uint32_t client_cookie_size = 8;
 // Client cookie and server cookie of version 1.
 constexpr uint32_t cookie_size = 24;
 
-// What OPT of the answer will say beside the client subnet.
+// The content of the answer's OPT record, except the client subnet.
 struct Opt {
   bool cookie;
-  bool below_agent;  // The name lies at or below the agent domain.
-  bool stream;       // A stream that keepalive is for: TCP or TLS.
-  bool encrypted;    // The transport hides the octets but not their number.
+  bool below_agent;  // The name is at or below the agent domain.
+  bool stream;       // TCP or TLS, where the keepalive option applies.
+  bool encrypted;    // TLS or HTTPS, where padding hides the size.
   ExtendedError error;
-  Ref zone;  // Of the zone that encloses the question's name; 0 if none of ours does.
+  Ref zone;  // The zone that encloses the queried name; 0 if none of ours does.
   uint32_t zone_labels;
   std::array<uint8_t, cookie_size> cookie_out;
 };
 
-// What lookup found. Refs are absolute.
+// The result of `lookup`. Refs are absolute.
 struct Found {
   Ref zone;
   uint32_t apex_size;
@@ -159,11 +162,11 @@ struct Found {
   Ref node;              // The node that answers, or the closest encloser.
   Ref shard;             // Of the node found last: base of the refs of its RRsets (table.ts T1).
   uint32_t label;        // Where `node`'s name begins.
-  uint32_t synthesized;  // 1 if `node` is a source of synthesis.
+  uint32_t synthesized;  // 1 if `node` is a wildcard that the answer is synthesized from.
   Ref rrset;             // RRsetRef of the answer; 0 without.
 };
 
-// A proof of absence while it is made (denial.cc).
+// Scratch memory for a DNSSEC proof of non-existence (denial.ts).
 struct Proof {
   // An expansion of a wildcard in the answer.
   struct Wildcard {
@@ -174,15 +177,15 @@ struct Proof {
   bool hashed;  // The zone proves with NSEC3.
   bool exact;   // The key that was searched is that of the entry.
   Found found;  // The zone of the proof, and the shard of the node found last; no more is used.
-  Ref segment;  // What the search found.
+  Ref segment;  // The search result: a segment, and the index of an entry in it.
   uint32_t entry;
   uint32_t closest;  // Label of the closest encloser that has an NSEC3.
   uint32_t wildcards;
   uint32_t count;
   Ref nodata;           // The NODATA record of a steered name (denial.ts DE4), or 0.
-  uint32_t nodata_ttl;  // With it: the largest TTL of any proof. Seconds.
+  uint32_t nodata_ttl;  // If `nodata` is set: the largest TTL of any proof, in seconds.
   std::array<Wildcard, alias_depth_max> wildcard;
-  std::array<Ref, denial_proofs_max> written;  // RRsets.
+  std::array<Ref, denial_proofs_max> written;  // RRsets already in the answer.
   std::array<uint8_t, denial_key_size_max> key;
   std::array<uint8_t, nsec3_hash_size> hash;
   std::array<uint8_t, 2 + name_size_max + nsec3_salt_size_max> input;
@@ -190,51 +193,52 @@ struct Proof {
   NameScratch owner;
 };
 
-// What pick decided.
+// The result of `pick` (pick.ts).
 struct Picked {
   uint32_t policy;
   uint32_t region;
   uint32_t leaf;
   uint32_t row;
-  uint32_t branch;   // The number of the policy or branch whose row that is.
-  size_t plan_at;    // Of the plan row, in words.
-  uint32_t kind;     // What is asked for: 0 IPv4, 1 IPv6, 2 CNAME.
-  uint32_t groups;   // Groups that serve, in Kernel::groups.
+  uint32_t branch;   // The policy or branch that owns the row.
+  size_t plan_at;    // Offset of the plan row, in words.
+  uint32_t kind;     // The queried data: 0 IPv4, 1 IPv6, 2 any other type.
+  uint32_t groups;   // The number of groups in Kernel::groups.
   uint32_t choices;  // Endpoints to choose from, or choices_many.
   uint32_t endpoint_count;
   uint32_t scope;
   bool is_withheld;  // A denial would depend on the client.
   uint32_t ttl;      // In wire order.
   uint32_t count;
-  // In the order of the answer; one more than it has, for comparing the next one.
+  // The picked endpoints in the order of the answer, with one spare element for comparing the next
+  // one.
   std::array<Ref, answers_max + 1> endpoints;
-  uint32_t member;  // The one that was taken last, in words of plan memory.
+  uint32_t member;  // The member taken last, as a word offset in plan memory.
   uint32_t all_down;
 };
 
-// Hints while they are filled in (hints.cc).
+// Scratch memory for filling in the address hints of SVCB and HTTPS records (hints.ts).
 struct Hints {
-  bool active;         // While they are.
+  bool active;         // Hints are being filled in.
   Ref home;            // The shard of the RRset.
-  bool known;          // The target of the record at hand was looked for:
-  Ref node;            // 0 if none is ours,
-  Ref shard;           // and the shard that it is in.
-  uint32_t looked;     // Hints that were looked for,
-  uint32_t picks;      // and picks that were made.
-  uint32_t row_count;  // Plan rows that `wrr` has stepped on.
+  bool known;          // The current record's target has been looked up.
+  Ref node;            // Its node; 0 if the zone has none.
+  Ref shard;           // The shard of that node.
+  uint32_t looked;     // The number of hints looked up.
+  uint32_t picks;      // The number of picks made.
+  uint32_t row_count;  // Plan rows whose `wrr` cursor has advanced.
   std::array<uint32_t, hints_max> rows;
   uint32_t name;   // Hash of the target's name.
-  bool all_down;   // An all-down rule had a say.
+  bool all_down;   // An all-down rule was applied.
   uint32_t scope;  // ECS scope of all picks.
   uint32_t ttl;    // Of the RRset.
   // For an RRset with variants (hints.ts H4).
   Ref steered_node;  // The first steered target; 0 until it is known.
   Ref endpoint;      // Its one endpoint, likewise.
-  uint32_t asked;    // A bit for each family that was picked for,
-  uint32_t given;    // and for each whose pick had the endpoint.
+  uint32_t asked;    // A bit for each family that a pick was made for.
+  uint32_t given;    // A bit for each family whose pick included `endpoint`.
 };
 
-// Where a client is looked up: filled by locate.
+// The client's address as it is looked up in a map (locate.ts).
 struct Client {
   uint32_t family;      // 4 or 6, after embedded IPv4 was taken out.
   uint32_t high;        // IPv4 address, or bits 0..31 of IPv6.
@@ -256,14 +260,15 @@ struct Writer {
   uint32_t aa;
 };
 
-// One request of a group: parsed before any of them is answered, so that the memory that the
-// answers will read is on its way meanwhile.
+// One request of a group. All are parsed before any is answered, so that the memory that their
+// answers need can be prefetched.
 struct Lane {
   PacketSlot* slot;
   uint8_t* message;
   Verdict verdict;
-  Ref zone;   // Of the question; set if the verdict is Ok.
-  Ref shard;  // Where the name would be, for prefetching alone.
+  Ref zone;   // The zone of the question; set if the verdict is Ok.
+  Ref shard;  // The shard that would hold the name. Only for prefetching.
+  // The node that the name's hash leads to, or 0. Only for prefetching.
   Ref target;
   uint32_t hash;  // Of the name, or of the ancestor that is fetched in its place.
   uint32_t mixed;
@@ -286,7 +291,8 @@ struct KernelMemory {
   std::span<uint8_t> forwarded = {};  // The cache of forwarded zones (cached.hh); may be empty.
 };
 
-// Stages that a kernel tells of: STAGE_FOUND and STAGE_PICKED of src/serving/answer/scratch.ts.
+// Stages of a request that `Kernel::mark` is called with: STAGE_FOUND and STAGE_PICKED of
+// src/serving/answer/scratch.ts.
 enum class Stage : uint32_t { found, picked };
 
 struct Kernel {
@@ -303,11 +309,11 @@ struct Kernel {
   std::span<uint8_t> forwarded;
   Settings settings = {};    // The copy that is in force.
   uint32_t answer_size_max;  // Largest UDP answer, octets.
-  uint32_t worker;           // Number of this worker, to tell who answers.
+  uint32_t worker;           // Number of this worker, for the identity in answers.
   Ref root = 0;              // Of the Directory; 0 refuses everything.
   uint32_t last_map = 0;     // The number of the map that was used last, for prefetching alone.
 
-  // Of the request that is answered now.
+  // The current request.
   NameScratch* name = nullptr;
   Ref zone = 0;
   const Question* question = nullptr;
@@ -326,9 +332,10 @@ struct Kernel {
   std::array<uint32_t, limit_levels_max> limit_times = {};
   std::array<Ref, alias_depth_max> visited_nodes = {};
   std::array<uint32_t, alias_depth_max> visited_hashes = {};
-  // Where in the message the DNAME of each stands; what else was followed has no use for it.
+  // Message offset of the DNAME at each depth. Unused for a CNAME.
   std::array<uint32_t, alias_depth_max> visited_at = {};
-  // What the rate limiter accounts the answer to (throttle.cc): a class, and hashes of two names.
+  // The subject of the answer for the rate limiter (throttle.cc): its class, and the hashes of its
+  // name and its zone's apex.
   struct {
     uint32_t kind;
     uint32_t name;
@@ -336,14 +343,15 @@ struct Kernel {
   } about = {};
   std::array<Ref, additional_names_max> additional = {};
   std::array<uint32_t, plan_entries_max> groups = {};  // Entries that serve the family asked for.
-  // Working room of the pickers: members of small groups by their word in plan memory.
+  // Scratch memory of the pickers: the candidates, as word offsets in plan memory, with their costs
+  // and weights.
   std::array<uint32_t, plan_entries_max* group_scan_max> members = {};
   std::array<uint64_t, plan_entries_max* group_scan_max> cost = {};
   std::array<uint32_t, plan_entries_max* group_scan_max> weight = {};
   std::array<Lane, lanes_max> lanes = {};
   Proof proof = {};
 
-  // Hears that the first look-up or choice of a request is over; for samples only.
+  // Called when the first lookup or pick of a request is done. Only for samples.
   void (*mark)(void* context, Stage stage) noexcept = nullptr;
   void* mark_context = nullptr;
 
@@ -356,12 +364,12 @@ inline void mark_stage(Kernel& k, Stage stage) noexcept {
     k.mark(k.mark_context, stage);
 }
 
-// kernel.cc: answers `count` slots, the first at `first` of the slab. Slots with size_out 0 send
-// nothing. A slot that lies outside of the slab, or says more than it holds, is not touched.
+// kernel.cc: answers `count` slots, the first at offset `first` of the slab. A slot with size_out 0
+// sends nothing. A slot that exceeds the slab, or whose sizes are inconsistent, is not touched.
 void answer_batch(Kernel& k, Ref root, std::span<uint8_t> slab, size_t first, size_t stride,
                   uint32_t count) noexcept;
 
-// kernel.cc: answers those of the slots whose verdict is SLOW, when nobody takes them.
+// kernel.cc: refuses the slots whose verdict is Slow, when no transfer thread takes them.
 void refuse_slow_batch(Kernel& k, std::span<uint8_t> slab, size_t first, size_t stride,
                        uint32_t count) noexcept;
 
@@ -384,11 +392,12 @@ constexpr uint32_t class_referral = 4;
 constexpr uint32_t class_error = 5;
 // Whether the request in k.slot passes the buckets of its address and network.
 Limit limit_request(Kernel& k) noexcept;
-// Whether its answer, of one of the classes and about the name of that hash, may be sent.
-Limit limit_answer(Kernel& k, uint32_t kind, uint32_t what) noexcept;
+// Whether its answer may be sent. `kind` is a class_ constant, and `subject` the hash of a name.
+Limit limit_answer(Kernel& k, uint32_t kind, uint32_t subject) noexcept;
 // Whether a stream thread may begin work for a client, whose address is as in a slot.
 Limit limit_time(Kernel& k, const uint8_t* client, uint8_t family, WrappedMs now_ms) noexcept;
-// Charges work that was done for it; false if it does not pay.
+// Charges the client for `micros` of work. Returns false if there is no limit, or the client is
+// exempt.
 bool charge_time(Kernel& k, const uint8_t* client, uint8_t family, WrappedMs now_ms,
                  uint32_t micros) noexcept;
 
@@ -403,9 +412,10 @@ void answer(Kernel& k, Lane& lane) noexcept;
 // parse.cc
 extern const std::array<uint8_t, 256> lower;
 Verdict parse(std::span<const uint8_t> packet, NameScratch& name, Question& q) noexcept;
-// Looks for OPT in a request of an opcode that is not ours: if it is there, the answer has one.
+// Looks for OPT in a request whose opcode is not QUERY, so that the answer can have one too.
 void parse_foreign(std::span<const uint8_t> packet, Question& q) noexcept;
-// Offset behind a name that may be compressed; 0 if it leaves the message.
+// Returns the offset after a name that may be compressed, or 0 if it is malformed or runs past
+// `end`.
 uint32_t skip_name(std::span<const uint8_t> packet, uint32_t from) noexcept;
 void fold_case(std::span<const uint8_t> from, std::span<uint8_t> to) noexcept;
 void hash_name(NameScratch& name) noexcept;
@@ -416,7 +426,8 @@ Verdict parse_options(std::span<const uint8_t> packet, uint32_t from, uint32_t e
 
 // judge.cc
 Verdict judge(const Kernel& k, const Question& q, Verdict verdict, Transport transport) noexcept;
-// Prepares OPT of the answer; a cookie that is demanded and missing changes the verdict.
+// Prepares `k.opt` for the answer and returns the verdict. A missing or wrong cookie may change it,
+// and so may a browser's probe.
 Verdict begin_opt(Kernel& k, Verdict verdict) noexcept;
 
 // cookie.cc: true if the server cookie of the request is ours.
@@ -427,12 +438,13 @@ bool is_valid_cookie(const Settings& settings, const Question& q, const PacketSl
 // edns.cc
 // Octets to keep free for OPT (edns.ts E1); 0 without EDNS.
 uint32_t reserve_opt(const Kernel& k) noexcept;
-// Notes whether the question's name lies at or below the agent domain (RFC 9567 §6.2).
+// Notes whether the queried name is at or below the agent domain of error reports (RFC 9567 §6.2).
 void note_agent(Kernel& k) noexcept;
-// Writes the options behind the OPT that write_opt has just written.
+// Appends the options to the OPT record that write_opt has just written.
 void append_options(Kernel& k) noexcept;
 
-// identity.cc: octets of an identity of the settings with its marks made numbers, and to write them.
+// identity.cc: the size of an identity with its marks replaced by numbers, and the function that
+// writes it.
 uint32_t identity_size(const Kernel& k, std::span<const uint8_t> identity) noexcept;
 void put_identity(const Kernel& k, std::span<const uint8_t> identity, uint8_t* to,
                   uint32_t size) noexcept;
@@ -445,7 +457,7 @@ inline const DenialEntry& denial_entry(const Kernel& k, Ref denial, uint32_t i) 
                                  i * static_cast<uint32_t>(sizeof(DenialEntry)));
 }
 
-// chaos.cc: answers a question of class CH; false if there is nothing that we tell.
+// chaos.cc: answers a question of class CH. Returns false if the name is unknown or switched off.
 bool answer_chaos(Kernel& k) noexcept;
 
 // lookup.cc
@@ -462,22 +474,23 @@ enum class Lookup : uint32_t {
 
 // throttle.cc
 void note_subject(Kernel& k, Lookup result) noexcept;
-// Whether there is any limit: most servers have none, and then nothing of it is to be called.
+// Whether any rate limit is on. Most servers have none, and then skip throttle.cc.
 inline bool is_limited(const Kernel& k) noexcept {
   return (k.settings.answer_mode | k.settings.request_mode) != 0;
 }
 // Whether the client in the slot may query `k.found.zone`, which is private.
 bool may_query(const Kernel& k) noexcept;
-// The zone that knows about `type` of `name`; 0 if none of ours does.
+// Returns the zone that is authoritative for `type` of `name`, or 0.
 Ref find_zone(const Table& table, Ref root, const NameScratch& name, uint32_t type) noexcept;
 // Looks `name` up in `zone`, which find_zone gave.
 Lookup lookup(const Table& table, Ref root, Ref zone, const NameScratch& name, uint32_t type,
               Found& found) noexcept;
 Ref find_node(const Table& table, Found& found, const NameScratch& name, uint32_t label) noexcept;
 Ref find_rrset(const Table& table, Ref node, uint32_t type) noexcept;
-// The next RRsetRef of a node behind `after`, or its first for 0, that has signatures; else 0.
+// Returns the node's next signed RRsetRef after `after`, or 0. If `after` is 0, it starts at the
+// first.
 Ref find_signed(const Table& table, Ref node, Ref after) noexcept;
-// Steps that bring what a lookup will read nearer; they decide nothing.
+// These prefetch what a lookup will read. They do not change its result.
 void fetch_shard(const Table& table, Ref root, Lane& lane) noexcept;
 void fetch_slot(const Table& table, const Lane& lane) noexcept;
 void fetch_node(const Table& table, Lane& lane) noexcept;
@@ -493,7 +506,7 @@ void fetch_clients(const Table& table, Ref map, std::span<const Lane* const> lan
 
 // pick.cc
 enum class Pick : uint32_t { ok, none, servfail };
-Pick pick(Kernel& k, uint32_t local, uint32_t type, bool is_single) noexcept;
+Pick pick(Kernel& k, uint32_t local_policy, uint32_t type, bool is_single) noexcept;
 void count_pop(Kernel& k) noexcept;
 
 // members.cc
@@ -512,9 +525,9 @@ void choose_by_name(Kernel& k, uint32_t setting, Ref endpoints, uint32_t key, ui
 // respond.cc
 enum class Synthesis : uint32_t { ok, full, too_long };
 bool is_steered(const Kernel& k, Ref ref) noexcept;
-// True if what an RRsetRef gives to an answer may depend on the client: steered, or with hints.
+// Whether the RRset at `ref` may depend on the client: it is steered, or it has address hints.
 bool is_tailored(const Kernel& k, Ref ref) noexcept;
-// Does `k.target` lie in the zone that was found?
+// Whether `k.target` is at or below the apex of the zone that was found.
 bool ends_in_apex(const Kernel& k) noexcept;
 bool answer_static(Kernel& k) noexcept;
 bool answer_steered(Kernel& k, uint32_t type) noexcept;
@@ -525,9 +538,11 @@ bool authority_soa(Kernel& k) noexcept;
 uint32_t negative_ttl_of(const Kernel& k) noexcept;
 bool authority_referral(Kernel& k) noexcept;
 void additional_of(Kernel& k, uint32_t from) noexcept;
-// The same for RRs in message [from, to) whose targets begin at `target_at` of their RDATA.
+// Adds the addresses of the targets of the RRs in message [from, to). Each target begins at
+// `target_at` of its RDATA.
 void additional_in(Kernel& k, uint32_t from, uint32_t to, uint32_t target_at) noexcept;
-// `dname_pos`: where the DNAME is to stand; if that is not the end, it was written before.
+// `dname_pos` is the message offset of the DNAME. If it is before the write position, the DNAME is
+// already there.
 Synthesis answer_subtree(Kernel& k, uint32_t dname_pos) noexcept;
 
 // hints.cc
@@ -540,7 +555,7 @@ Ref find_records(const Table& table, Ref steering, const Endpoint& endpoint,
                  uint32_t type) noexcept;
 // The records do not fit; nothing is written.
 constexpr uint32_t records_full = ~0u;
-// The records are written, and name nobody whose addresses should follow.
+// The records are written, and have no target names that need additional addresses.
 constexpr uint32_t no_target = ~1u;
 uint32_t answer_records(Kernel& k, uint32_t type) noexcept;
 
@@ -583,11 +598,11 @@ void read_name(const Writer& out, uint32_t pos, NameScratch& name) noexcept;
 void load_name(const Writer& out, uint32_t pos, NameScratch& name) noexcept;
 uint32_t apex_pos_of(const NameScratch& name, const Found& found) noexcept;
 // OPT with the client subnet; append_options adds the rest.
-void write_opt(Writer& out, const Question& q, uint32_t extended, uint32_t udp_size,
+void write_opt(Writer& out, const Question& q, uint32_t extended_rcode, uint32_t udp_size,
                uint32_t scope) noexcept;
 uint32_t finish(Writer& out, const Question& q) noexcept;
 
-// Octets of packets are in network order, and lie anywhere.
+// These read and write big-endian numbers at any alignment.
 inline uint32_t read_u16(const uint8_t* at) noexcept {
   return static_cast<uint32_t>(at[0]) << 8 | at[1];
 }
@@ -599,7 +614,7 @@ inline void write_u16(uint8_t* at, uint32_t value) noexcept {
   at[1] = static_cast<uint8_t>(value);
 }
 
-// Where the RRset of signatures begins that follows the one at `rrset` (layout/table.ts T5).
+// The ref of the RRSIG set that follows the RRset at `rrset` (layout/table.ts T5).
 inline Ref signatures_at(const Table& table, Ref rrset) noexcept {
   const auto& head = table.at<RRset>(rrset);
   const uint32_t size = head.length + (head.length & 1u) + head.fixup_count * 2u;

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/limit.ts and limit-time.ts: their invariants hold here too. The buckets are
-// shared by all readers, so each word is loaded and stored whole.
+// Rate limits for requests, answers and the time of stream threads, for each client network. A
+// bucket is one word: the time at which it would be empty again (GCRA). It is "ahead" by the
+// distance of that time from now. All threads share the buckets, so each word is loaded and stored
+// atomically. Twin of src/serving/answer/limit.ts and limit-time.ts, whose invariants hold here
+// too.
 #include <algorithm>
 
 #include "src/kernel/kernel.hh"
@@ -20,13 +23,14 @@ constexpr auto mode_dry = static_cast<uint8_t>(LimitMode::Dry);
 constexpr uint32_t set_words = 2 * limit_ways;
 constexpr uint32_t set_mask = limit_sets - 1;
 static_assert((limit_sets & set_mask) == 0, "sets are found by a mask");
-// How far the clocks of two readers' batches may lie apart when they look at one bucket.
+// The largest difference between the clocks of two threads that use one bucket.
 constexpr uint32_t skew_micros = 1'000'000;
-// 2^32 over the golden ratio: tells prefix lengths apart in bits where prefixes themselves differ.
+// 2^32 divided by the golden ratio. It spreads the prefix length over all bits of the hash.
 constexpr uint32_t level_spread = 0x9e3779b9;
 constexpr uint32_t idle = 0x80000000u;
 constexpr int32_t stale = 2 * static_cast<int32_t>(limit_window_micros_max);
 
+// A prefix length, and its rate as a multiple of the rate of one address.
 struct Level {
   uint32_t bits;
   uint32_t times;
@@ -55,8 +59,8 @@ uint32_t mix(uint32_t h, uint32_t word) noexcept {
   return x ^ x >> 16;
 }
 
-// The first `bits` bits of a word, the rest zero. `bits` is 1 to 31 or more.
-uint32_t head_of(uint32_t word, uint32_t bits) noexcept {
+// The first `bits` bits of a word, with the rest zero. `bits` is at least 1.
+uint32_t keep_prefix(uint32_t word, uint32_t bits) noexcept {
   return bits >= 32 ? word : word & ~(0xffffffffu >> bits);
 }
 
@@ -68,8 +72,9 @@ void store(std::span<int32_t> words, uint32_t at, uint32_t value) noexcept {
   std::atomic_ref(words[at]).store(static_cast<int32_t>(value), std::memory_order_relaxed);
 }
 
-// The word of the tag of the bucket that can best be spared: never used, slept, else the idlest.
-uint32_t idlest_of(std::span<int32_t> words, uint32_t base, WrappedMicros now) noexcept {
+// Returns the index of the tag word of the bucket to replace: one that is unused or wrapped around,
+// or else the idlest.
+uint32_t find_idlest_bucket(std::span<int32_t> words, uint32_t base, WrappedMicros now) noexcept {
   uint32_t idlest = base;
   int32_t least = 0x7fffffff;
   for (uint32_t i = 0; i < limit_ways; i += 1) {
@@ -81,13 +86,15 @@ uint32_t idlest_of(std::span<int32_t> words, uint32_t base, WrappedMicros now) n
   return idlest;
 }
 
-// The word of the time of the bucket with that tag in the set at `base`; taken over if need be.
-uint32_t bucket_of(std::span<int32_t> words, uint32_t base, uint32_t tag,
-                   WrappedMicros now) noexcept {
+// Returns the index of the time word of the bucket with `tag` in the set at `base`. If there is
+// none, it replaces the idlest bucket.
+uint32_t claim_bucket(std::span<int32_t> words, uint32_t base, uint32_t tag,
+                      WrappedMicros now) noexcept {
   for (uint32_t i = 0; i < limit_ways; i += 1) {
     if (load(words, base + i) == tag) return base + limit_ways + i;
   }
-  const uint32_t idlest = idlest_of(words, base, now);
+
+  const uint32_t idlest = find_idlest_bucket(words, base, now);
   store(words, idlest, tag);
   store(words, idlest + limit_ways, now.word_after(0));
   return idlest + limit_ways;
@@ -100,68 +107,73 @@ void load_address(Kernel& k, const uint8_t* client, uint8_t family) noexcept {
   }
 }
 
-// Where a bucket is looked for. Places of all levels are made before the first is looked at, so that
-// the sets, which lie far apart, come from memory side by side.
+// The set and the tag of a bucket. The places of all levels are computed before the first is read,
+// so that their sets are fetched from memory in parallel.
 struct Place {
   uint32_t base;
   uint32_t tag;
 };
 
-// What the places of all levels have in common.
-uint32_t seed_of(const Kernel& k, uint32_t kind, uint32_t what) noexcept {
-  return mix(mix(k.settings.limit_key0, kind << 8 | k.limit_family), what);
+// The hash seed that the buckets of all levels share.
+uint32_t seed_of(const Kernel& k, uint32_t kind, uint32_t subject) noexcept {
+  return mix(mix(k.settings.limit_key0, kind << 8 | k.limit_family), subject);
 }
 
 Place place_of(const Kernel& k, uint32_t seed, uint32_t bits) noexcept {
   uint32_t h = seed ^ bits * level_spread;
   for (uint32_t i = 0; i * 32 < bits; i += 1) {
-    h = mix(h, head_of(k.limit_address[i], bits - i * 32));
+    h = mix(h, keep_prefix(k.limit_address[i], bits - i * 32));
   }
+
   const uint32_t base = (h & set_mask) * set_words;
   __builtin_prefetch(&k.limits[base]);
   return {base, mix(h, k.settings.limit_key1) | 1};
 }
 
-// Finds the bucket of one level, and gives the time that it holds. It is never filled beyond `most`.
+// Finds the bucket of one level, and returns how many microseconds it is ahead. It is never filled
+// beyond `ahead_max`.
 uint32_t content_of(Kernel& k, uint32_t level, const Place& at, WrappedMicros now,
-                    uint32_t most) noexcept {
-  k.limit_places[level] = bucket_of(k.limits, at.base, at.tag, now);
+                    uint32_t ahead_max) noexcept {
+  k.limit_places[level] = claim_bucket(k.limits, at.base, at.tag, now);
   const int32_t ahead = now.until(load(k.limits, k.limit_places[level]));
-  // Further ahead than it can have been filled, it slept for most of the circle.
-  const bool has_slept = ahead < 0 || ahead > static_cast<int32_t>(most + skew_micros);
-  return has_slept ? 0 : static_cast<uint32_t>(ahead);
+  // A bucket that seems further ahead than possible was idle until the clock nearly wrapped around.
+  const bool is_idle = ahead < 0 || ahead > static_cast<int32_t>(ahead_max + skew_micros);
+  return is_idle ? 0 : static_cast<uint32_t>(ahead);
 }
 
-// Finds what the bucket of one level will hold; false if it does not conform.
-bool look(Kernel& k, uint32_t level, const Place& at, WrappedMicros now, uint32_t interval,
-          uint32_t window) noexcept {
+// Notes the value of one level's bucket after one more `interval`. Returns false if the bucket is
+// over its limit.
+bool inspect_bucket(Kernel& k, uint32_t level, const Place& at, WrappedMicros now,
+                    uint32_t interval, uint32_t window) noexcept {
   const uint32_t ahead = content_of(k, level, at, now, window + interval);
   k.limit_times[level] = now.word_after(ahead + interval);
   return ahead <= window;
 }
 
-void fill(Kernel& k, uint32_t levels) noexcept {
+void fill_buckets(Kernel& k, uint32_t levels) noexcept {
   for (uint32_t i = 0; i < levels; i += 1) store(k.limits, k.limit_places[i], k.limit_times[i]);
 }
 
-// Asked only of what is over its limit, so a list is quick enough.
+// Whether the client is on the allow list. The rate limits check only clients that are over a
+// limit, so a linear scan is fast enough.
 bool is_allowed(const Kernel& k) noexcept {
   const uint32_t count = std::min<uint32_t>(k.settings.allow_count, limit_allow_max);
   for (uint32_t i = 0; i < count; i += 1) {
     const uint8_t* row = k.settings.allow + i * sizeof(AllowRow);
     if (row[offsetof(AllowRow, family)] != k.limit_family) continue;
     const uint32_t bits = row[offsetof(AllowRow, bits)];
-    bool same = true;
+    bool is_in_prefix = true;
     for (uint32_t w = 0; w * 32 < bits && w < 4; w += 1) {
       const uint32_t word = read_u32(row + offsetof(AllowRow, address) + w * 4);
-      if (head_of(word ^ k.limit_address[w], bits - w * 32) != 0) same = false;
+      if (keep_prefix(word ^ k.limit_address[w], bits - w * 32) != 0) is_in_prefix = false;
     }
-    if (same) return true;
+    if (is_in_prefix) return true;
   }
   return false;
 }
 
-Limit over(Kernel& k, uint32_t kind, uint8_t mode) noexcept {
+// Counts an exceeded limit. Returns `over`, or `pass` in a dry run.
+Limit count_over_limit(Kernel& k, uint32_t kind, uint8_t mode) noexcept {
   k.count(class_counters[kind]);
   if (mode != mode_dry) return Limit::over;
   k.count(offsetof(Counters, limited_dry));
@@ -170,41 +182,47 @@ Limit over(Kernel& k, uint32_t kind, uint8_t mode) noexcept {
 
 template <size_t Count>
 Limit limit_levels(Kernel& k, const std::array<Level, Count>& levels, uint32_t kind,
-                   uint32_t what) noexcept {
+                   uint32_t subject) noexcept {
   const WrappedMicros now = k.slot->now_ms.to_micros();
   std::array<Place, Count> places;
-  const uint32_t seed = seed_of(k, kind, what);
+  const uint32_t seed = seed_of(k, kind, subject);
   for (uint32_t i = 0; i < Count; i += 1) places[i] = place_of(k, seed, levels[i].bits);
+
   bool conforms = true;
   for (uint32_t i = 0; i < Count; i += 1) {
     const uint32_t share = std::max(1u, k.settings.answer_interval_micros / levels[i].times);
-    if (!look(k, i, places[i], now, share, k.settings.answer_window_micros)) conforms = false;
+    if (!inspect_bucket(k, i, places[i], now, share, k.settings.answer_window_micros))
+      conforms = false;
   }
+
   if (conforms) {
-    fill(k, Count);
+    fill_buckets(k, Count);
     return Limit::pass;
   }
+
   if (is_allowed(k)) return Limit::pass;
-  return over(k, kind, k.settings.answer_mode);
+  return count_over_limit(k, kind, k.settings.answer_mode);
 }
 
 std::span<const Level> levels_of(const Kernel& k) noexcept {
   return k.limit_family == 4 ? std::span<const Level>(v4_levels) : v6_levels;
 }
 
-// Whether a bucket of the client holds too much; finds what they hold after more work, for `fill`.
-bool is_ahead(Kernel& k, WrappedMs now_ms, uint32_t micros) noexcept {
+// Whether a bucket of the client is over its limit. It also notes in `k` their values after
+// `micros` of further work, which `fill_buckets` then writes.
+bool is_over_time_limit(Kernel& k, WrappedMs now_ms, uint32_t micros) noexcept {
   const std::span<const Level> levels = levels_of(k);
   const WrappedMicros now = now_ms.to_micros();
   const uint64_t rate = std::max(1u, k.settings.stream_micros_per_second);
-  const uint32_t most = k.settings.stream_window_micros + debt_micros_max;
+  const uint32_t ahead_max = k.settings.stream_window_micros + debt_micros_max;
   const uint32_t seed = seed_of(k, class_stream, 0);
+
   bool is_over = false;
   for (uint32_t i = 0; i < levels.size(); i += 1) {
-    const uint32_t ahead = content_of(k, i, place_of(k, seed, levels[i].bits), now, most);
+    const uint32_t ahead = content_of(k, i, place_of(k, seed, levels[i].bits), now, ahead_max);
     const uint64_t cost = uint64_t{micros} * 1'000'000 / (rate * levels[i].times);
     k.limit_times[i] =
-        now.word_after(static_cast<uint32_t>(std::min<uint64_t>(ahead + cost, most)));
+        now.word_after(static_cast<uint32_t>(std::min<uint64_t>(ahead + cost, ahead_max)));
     is_over = is_over || ahead > k.settings.stream_window_micros;
   }
   return is_over;
@@ -215,8 +233,8 @@ bool is_ahead(Kernel& k, WrappedMs now_ms, uint32_t micros) noexcept {
 Limit limit_time(Kernel& k, const uint8_t* client, uint8_t family, WrappedMs now_ms) noexcept {
   if (k.settings.stream_mode == mode_off) return Limit::pass;
   load_address(k, client, family);
-  if (!is_ahead(k, now_ms, 0) || is_allowed(k)) return Limit::pass;
-  return over(k, class_stream, k.settings.stream_mode);
+  if (!is_over_time_limit(k, now_ms, 0) || is_allowed(k)) return Limit::pass;
+  return count_over_limit(k, class_stream, k.settings.stream_mode);
 }
 
 bool charge_time(Kernel& k, const uint8_t* client, uint8_t family, WrappedMs now_ms,
@@ -224,35 +242,39 @@ bool charge_time(Kernel& k, const uint8_t* client, uint8_t family, WrappedMs now
   if (k.settings.stream_mode == mode_off) return false;
   load_address(k, client, family);
   if (is_allowed(k)) return false;
-  is_ahead(k, now_ms, micros);
-  fill(k, static_cast<uint32_t>(levels_of(k).size()));
+  is_over_time_limit(k, now_ms, micros);
+  fill_buckets(k, static_cast<uint32_t>(levels_of(k).size()));
   return true;
 }
 
 Limit limit_request(Kernel& k) noexcept {
   const Settings& s = k.settings;
   if (s.request_mode == mode_off) return Limit::pass;
+
   load_address(k, k.slot->client, k.slot->family);
   const bool v4 = k.slot->family == 4;
   const WrappedMicros now = k.slot->now_ms.to_micros();
   const uint32_t window = s.request_window_micros;
+
   const Place address = place_of(k, seed_of(k, class_address, 0), v4 ? 32 : 64);
   const Place network = place_of(k, seed_of(k, class_network, 0), v4 ? 24 : 48);
-  const bool first = look(k, 0, address, now, s.address_interval_micros, window);
-  const bool second = look(k, 1, network, now, s.network_interval_micros, window);
-  if (first && second) {
-    fill(k, 2);
+  const bool address_passes = inspect_bucket(k, 0, address, now, s.address_interval_micros, window);
+  const bool network_passes = inspect_bucket(k, 1, network, now, s.network_interval_micros, window);
+
+  if (address_passes && network_passes) {
+    fill_buckets(k, 2);
     return Limit::pass;
   }
+
   if (is_allowed(k)) return Limit::pass;
-  return over(k, first ? class_network : class_address, s.request_mode);
+  return count_over_limit(k, address_passes ? class_network : class_address, s.request_mode);
 }
 
-Limit limit_answer(Kernel& k, uint32_t kind, uint32_t what) noexcept {
+Limit limit_answer(Kernel& k, uint32_t kind, uint32_t subject) noexcept {
   if (k.settings.answer_mode == mode_off) return Limit::pass;
   load_address(k, k.slot->client, k.slot->family);
-  return k.slot->family == 4 ? limit_levels(k, v4_levels, kind, what)
-                             : limit_levels(k, v6_levels, kind, what);
+  return k.slot->family == 4 ? limit_levels(k, v4_levels, kind, subject)
+                             : limit_levels(k, v6_levels, kind, subject);
 }
 
 }  // namespace azimuth

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/locate.ts: client address → leaf of a map. Its invariants C1 and C2 hold here
-// too. Words are unsigned here and signed there, which no result shows.
+// Looks a client's address up in a geographic map. The result is a leaf: one word with the region,
+// the prefix length of the matching network, and the layer (the kind of data that placed it). Twin
+// of src/serving/answer/locate.ts, whose invariants C1 and C2 hold here too. Words are unsigned
+// here and signed there, which does not affect the results.
 #include "src/kernel/kernel.hh"
 #include "src/map_slices.hh"
 
@@ -9,15 +11,15 @@ namespace azimuth {
 
 namespace {
 
-void embed(Client& client, uint32_t address, uint32_t base) noexcept {
+void use_embedded_v4(Client& client, uint32_t address, uint32_t base) noexcept {
   client.family = 4;
   client.high = address;
   client.low = 0;
   client.scope_base = base;
 }
 
-// The networks that the addresses of a bucket or slice can lie in. `first` begins before its own first network,
-// and is −1 in front of the first network of all.
+// The networks that can contain an address of a bucket or slice. `first` is the last network that
+// begins before the bucket, or −1 if there is none.
 struct Range {
   uint32_t first;
   uint32_t count;
@@ -38,9 +40,9 @@ Range read_v6_range(const Table& table, Ref map, uint32_t high) noexcept {
                     count_slice_words(bucket.first + 1) + find_slice(high, slices));
 }
 
-// The last network for which `starts_at_or_before` holds; it holds for the first. It takes no branch that
-// depends on the client, since a processor guesses half of those wrong. Each step halves the range, so there
-// are at most 32.
+// Returns the last network for which `starts_at_or_before` holds. It must hold for the first. The
+// loop has no branch that depends on the client, since the processor would mispredict half of them.
+// Each step halves the range, so there are at most 32.
 template <typename Starts>
 uint32_t search(Range range, Starts starts_at_or_before) noexcept {
   while (range.count > 1) {
@@ -76,7 +78,8 @@ uint32_t locate_v6(const Table& table, Ref map, const Client& client) noexcept {
 
 }  // namespace
 
-// Takes an address of `family` 4 or 6 with `bits` known bits, zero behind them, into `client`.
+// Loads an address of `family` 4 or 6 into `client`. Its first `bits` bits are known, and the rest
+// are zero. An embedded IPv4 address is extracted (C2).
 void set_client(Client& client, std::span<const uint8_t, 16> octets, uint32_t family,
                 uint32_t bits) noexcept {
   client.scope_base = 0;
@@ -84,25 +87,28 @@ void set_client(Client& client, std::span<const uint8_t, 16> octets, uint32_t fa
   client.low = 0;
   client.family = family;
   if (family == 4) return;
+
   client.low = read_u32(&octets[4]);
   const uint32_t high = client.high;
   // 6to4, 2002::/16: the IPv4 address follows the first 16 bits.
   if (high >> 16 == 0x2002) {
-    if (bits >= 16) embed(client, high << 16 | client.low >> 16, 16);
+    if (bits >= 16) use_embedded_v4(client, high << 16 | client.low >> 16, 16);
     return;
   }
+
   if (bits < 96) return;
   const uint32_t third = read_u32(&octets[8]);
   const uint32_t last = read_u32(&octets[12]);
   if (high == 0 && client.low == 0 && (third == 0xffff || third == 0xffff0000)) {
     // IPv4-mapped ::ffff:0:0/96 and IPv4-translated ::ffff:0:0:0/96.
-    embed(client, last, 96);
+    use_embedded_v4(client, last, 96);
   } else if (high == 0x0064ff9b && client.low == 0 && third == 0) {
-    embed(client, last, 96);
+    // The NAT64 prefix 64:ff9b::/96.
+    use_embedded_v4(client, last, 96);
   } else if (high == 0x20010000) {
-    // Teredo, 2001::/32: the client's address with all bits turned; unknown bits stay zero.
+    // Teredo, 2001::/32, has the client's address with all bits inverted. Unknown bits stay zero.
     const uint32_t known = bits >= 128 ? ~0u : bits == 96 ? 0 : ~0u << (128 - bits);
-    embed(client, ~last & known, 96);
+    use_embedded_v4(client, ~last & known, 96);
   }
 }
 
@@ -111,8 +117,8 @@ uint32_t locate(const Table& table, Ref map, const Client& client) noexcept {
   return client.family == 4 ? locate_v4(table, map, client.high) : locate_v6(table, map, client);
 }
 
-// Brings nearer what the search for each client of `lanes` reads first, if it has an IPv4 address. It decides
-// nothing, so the rarer kinds of addresses need no care.
+// Prefetches what `locate` reads first, for each IPv4 client of `lanes`. It changes no result, so
+// it can ignore the rarer kinds of addresses.
 void fetch_clients(const Table& table, Ref map, std::span<const Lane* const> lanes) noexcept {
   const auto& head = table.segment<Map>(map);
   std::array<uint32_t, lanes_max> addresses;

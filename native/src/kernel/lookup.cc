@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/lookup.ts: zone, cut, node, closest encloser, wildcard. Its invariants L1 to
-// L4 hold here too. What the reference does not have is at the end: prefetching, which decides
-// nothing. The zone that it needs is kept, so that the lookup need not search for it again.
+// Finds the node (an owner name with its RRsets) that answers a query: the zone, and then a cut,
+// the name itself, its closest encloser or a wildcard. Twin of src/serving/answer/lookup.ts, whose
+// invariants L1 to L4 hold here too. The fetch_ functions at the end have no twin. They prefetch
+// memory, and keep the zone that they find, so that the lookup need not search for it again.
 #include <cstring>
 
 #include "src/hash.hh"
@@ -29,7 +30,7 @@ bool equal(const Table& table, Ref ref, const NameScratch& name, uint32_t name_a
   return std::memcmp(table.octets + ref, name.octets.data() + name_at, size) == 0;
 }
 
-// Octets of a node's owner: behind the node and its RRsetRefs.
+// The ref of a node's owner name, which follows the node and its RRsetRefs.
 Ref owner_of(Ref at, const Node& node) noexcept {
   return at + static_cast<uint32_t>(sizeof(Node)) +
          node.rrset_count * static_cast<uint32_t>(sizeof(RRsetRef));
@@ -63,7 +64,8 @@ Ref shard_of(const Table& table, Ref zone, uint32_t mixed) noexcept {
   return table.word(zone + header.shards, shard_number(mixed, header.shard_bits));
 }
 
-// As find_node; with `stars` 1 the owner is one label `*` in front of the suffix.
+// Searches the zone's hash table, as for `find_node`. If `stars` is 1, it looks for the wildcard
+// below the suffix.
 Ref probe_node(const Table& table, Found& found, uint32_t hash, const NameScratch& name,
                uint32_t name_at, uint32_t stars) noexcept {
   const uint32_t mixed = mix_hash(hash);
@@ -71,10 +73,12 @@ Ref probe_node(const Table& table, Found& found, uint32_t hash, const NameScratc
   const auto& header = table.segment<ZoneShard>(shard);
   const uint32_t mask = header.slot_count - 1;
   const uint32_t size = name.size - found.apex_size - name_at;
+
   for (uint32_t i = 0; i < header.probe_max; i += 1) {
     const auto& slot = table.at<Slot>(shard + slots_of_zone + ((mixed + i) & mask) * slot_size);
     if (slot.target == 0) return 0;
     if (slot.hash != hash) continue;
+
     const Ref at = shard + slot.target;
     const auto& node = table.at<Node>(at);
     if (node.owner_size != size + stars * 2) continue;
@@ -91,14 +95,16 @@ Ref probe_node(const Table& table, Found& found, uint32_t hash, const NameScratc
   return 0;
 }
 
-// The node is settled: is there an RRset of the type, or an alias in its stead?
+// Looks in the final node for an RRset of `type`, or else for a CNAME.
 Lookup answer_from(const Table& table, Ref node, uint32_t flags, uint32_t type,
                    Found& found) noexcept {
   if (type == type_any) {
-    // RFC 8482 §4: one RRset is enough; a CNAME speaks for all types, else `respond` makes HINFO.
+    // One RRset is enough (RFC 8482 §4): the CNAME if there is one. Otherwise respond.ts writes
+    // HINFO.
     found.rrset = has(flags, NodeFlag::Alias) ? find_rrset(table, node, type_cname) : 0;
     return table.at<Node>(node).rrset_count == 0 ? Lookup::nodata : Lookup::hit;
   }
+
   found.rrset = find_rrset(table, node, type);
   if (found.rrset != 0) return Lookup::hit;
   if (type == type_rrsig) {
@@ -106,26 +112,31 @@ Lookup answer_from(const Table& table, Ref node, uint32_t flags, uint32_t type,
     found.rrset = find_signed(table, node, 0);
     return found.rrset == 0 ? Lookup::nodata : Lookup::hit;
   }
-  // What may stand beside a CNAME is asked of the alias itself (RFC 2181 §10.1, RFC 4035 §2.5).
+
+  // A type that may exist beside a CNAME does not follow it (RFC 2181 §10.1, RFC 4035 §2.5).
   if (!has(flags, NodeFlag::Alias) || type == type_nsec) return Lookup::nodata;
   found.rrset = find_rrset(table, node, type_cname);
   return found.rrset == 0 ? Lookup::nodata : Lookup::alias;
 }
 
-// The name does not exist: the wildcard below its closest encloser, if there is one, answers.
+// For a name that does not exist: answers from the wildcard below its closest encloser, if there is
+// one.
 Lookup from_wildcard(const Table& table, const NameScratch& name, uint32_t type, uint32_t flags,
                      Found& found) noexcept {
   if (!has(flags, NodeFlag::WildcardChild)) return Lookup::nxdomain;
+
   const uint32_t hash = hash_label(name.hash[found.label], star);
   const Ref source = probe_node(table, found, hash, name, name.label_at[found.label], 1);
   if (source == 0) return Lookup::nxdomain;
+
   found.node = source;
   found.synthesized = 1;
   return answer_from(table, source, table.at<Node>(source).flags, type, found);
 }
 
-// From the apex towards the name: the first cut, DNAME or gap decides.
-Lookup walk(const Table& table, const NameScratch& name, uint32_t type, Found& found) noexcept {
+// Walks from the apex towards the name, until the first cut, DNAME or missing label.
+Lookup walk_from_apex(const Table& table, const NameScratch& name, uint32_t type,
+                      Found& found) noexcept {
   uint32_t label = name.label_count - found.apex_labels;
   Ref node = find_node(table, found, name, label);
   for (;;) {
@@ -137,6 +148,7 @@ Lookup walk(const Table& table, const NameScratch& name, uint32_t type, Found& f
       found.rrset = find_rrset(table, node, type_dname);
       return Lookup::subtree_alias;
     }
+
     if (label == 0) return answer_from(table, node, flags, type, found);
     const Ref next = find_node(table, found, name, label - 1);
     if (next == 0) return from_wildcard(table, name, type, flags, found);
@@ -150,6 +162,7 @@ Lookup lookup_in_zone(const Table& table, const NameScratch& name, uint32_t type
   found.rrset = 0;
   found.synthesized = 0;
   if (has(table.segment<Zone>(found.zone).flags, ZoneFlag::Expired)) return Lookup::expired;
+
   const Ref node = find_node(table, found, name, 0);
   if (node != 0) {
     found.node = node;
@@ -157,14 +170,15 @@ Lookup lookup_in_zone(const Table& table, const NameScratch& name, uint32_t type
     const uint32_t flags = table.at<Node>(node).flags;
     if (!has(flags, NodeFlag::Occluded)) {
       if (!has(flags, NodeFlag::Cut)) return answer_from(table, node, flags, type, found);
-      // The cut itself: its parent knows only where to go, and DS (RFC 4035 §3.1.4.1).
+      // The name is a zone cut. The parent has only the delegation and the DS (RFC 4035 §3.1.4.1).
       return type == type_ds ? answer_from(table, node, 0, type, found) : Lookup::referral;
     }
   }
-  return walk(table, name, type, found);
+
+  return walk_from_apex(table, name, type, found);
 }
 
-// For the suffix of the name that begins with label `label`.
+// Prefetches the shard of the name's suffix that begins with label `label`.
 void fetch_shard_of(const Table& table, Lane& lane, uint32_t label) noexcept {
   lane.hash = lane.name.hash[label];
   lane.mixed = mix_hash(lane.hash);
@@ -174,26 +188,28 @@ void fetch_shard_of(const Table& table, Lane& lane, uint32_t label) noexcept {
 
 }  // namespace
 
-// The zone with the longest apex that `name` ends in. DS is data of the parent's side, so a zone
-// whose apex is the name itself is passed over if we also serve an enclosing one. 0 for none.
+// Returns the zone with the longest apex that `name` ends in, or 0. DS belongs to the parent, so a
+// DS query skips the zone whose apex is the name itself, if we also serve an enclosing one.
 Ref find_zone(const Table& table, Ref root, const NameScratch& name, uint32_t type) noexcept {
   if (root == 0) return 0;
   const auto& directory = table.segment<Directory>(root);
   const Ref depths = root + segment_size + static_cast<uint32_t>(offsetof(Directory, apex_depths0));
-  Ref child = 0;
+
+  Ref best_zone = 0;
   for (uint32_t label = 0; label <= name.label_count; label += 1) {
     const uint32_t depth = name.label_count - label;
     if ((table.word(depths, depth >> 5) >> (depth & 31) & 1) == 0) continue;
+
     const uint32_t hash = name.hash[label];
     const uint32_t mixed = mix_hash(hash);
     const Ref shard =
         table.word(root + directory.index_shards, shard_number(mixed, directory.index_bits));
     const Ref zone = probe_zone(table, shard, hash, mixed, name, name.label_at[label]);
     if (zone == 0) continue;
-    child = zone;
+    best_zone = zone;
     if (type != type_ds || label != 0) break;
   }
-  return child;
+  return best_zone;
 }
 
 Lookup lookup(const Table& table, Ref root, Ref zone, const NameScratch& name, uint32_t type,
@@ -202,13 +218,14 @@ Lookup lookup(const Table& table, Ref root, Ref zone, const NameScratch& name, u
   enter_zone(table, zone, found);
   const Lookup result = lookup_in_zone(table, name, type, found);
   if (type != type_ds || result != Lookup::referral) return result;
-  // We serve an ancestor and the zone itself but not its parent: then the zone itself says that it
-  // holds no DS, which is better than a referral to where we are (RFC 4035 §3.1.4.1).
+
+  // We may serve an ancestor and the zone itself, but not its parent. Then the zone itself answers
+  // that it has no DS, which is better than a referral towards ourselves (RFC 4035 §3.1.4.1).
   enter_zone(table, find_zone(table, root, name, 0), found);
   return found.apex_labels == name.label_count ? lookup_in_zone(table, name, type, found) : result;
 }
 
-// RRsetRef of `type` at a node, or 0. A node has few, so a linear scan beats anything clever.
+// Returns the node's RRsetRef of `type`, or 0. A node has few, so a linear scan is fastest.
 Ref find_rrset(const Table& table, Ref node, uint32_t type) noexcept {
   const Ref end = owner_of(node, table.at<Node>(node));
   for (Ref at = node + static_cast<uint32_t>(sizeof(Node)); at < end;
@@ -218,7 +235,8 @@ Ref find_rrset(const Table& table, Ref node, uint32_t type) noexcept {
   return 0;
 }
 
-// The first RRsetRef of a node whose RRset is signed, or 0.
+// Returns the node's next signed RRsetRef after `after`, or 0. If `after` is 0, it starts at the
+// first.
 Ref find_signed(const Table& table, Ref node, Ref after) noexcept {
   constexpr uint32_t ref_size = sizeof(RRsetRef);
   const Ref end = owner_of(node, table.at<Node>(node));
@@ -235,8 +253,8 @@ Ref find_node(const Table& table, Found& found, const NameScratch& name, uint32_
   return probe_node(table, found, name.hash[label], name, name.label_at[label], 0);
 }
 
-// The zone of the question, and the shard where the whole name would be, whose header is on its way;
-// 0 if there is nothing to wait for.
+// Finds the zone of the question, and prefetches the header of the shard that would hold the name.
+// `lane.shard` is 0 if there is nothing to prefetch.
 void fetch_shard(const Table& table, Ref root, Lane& lane) noexcept {
   lane.shard = 0;
   if (lane.verdict != Verdict::Ok) return;
@@ -245,8 +263,8 @@ void fetch_shard(const Table& table, Ref root, Lane& lane) noexcept {
   fetch_shard_of(table, lane, 0);
 }
 
-// A name without a node is looked up from the apex down. The first step of that walk is the
-// delegation in a zone of delegations. False if there is no such step.
+// A name without a node is looked up from the apex down. This prefetches the shard of the first
+// step, which in a zone of delegations is the delegation. Returns false if there is no such step.
 bool fetch_ancestor_shard(const Table& table, Lane& lane) noexcept {
   if (lane.shard == 0 || lane.target != 0) return false;
   const uint32_t labels = lane.name.label_count - table.segment<Zone>(lane.zone).apex_labels;
@@ -266,12 +284,14 @@ void fetch_node(const Table& table, Lane& lane) noexcept {
   if (lane.shard == 0) return;
   const auto& header = table.segment<ZoneShard>(lane.shard);
   const uint32_t mask = header.slot_count - 1;
+
   lane.target = 0;
   for (uint32_t i = 0; i < header.probe_max; i += 1) {
     const auto& slot =
         table.at<Slot>(lane.shard + slots_of_zone + ((lane.mixed + i) & mask) * slot_size);
     if (slot.target == 0) return;
     if (slot.hash != lane.hash) continue;
+
     lane.target = lane.shard + slot.target;
     // Its RRsetRefs and its owner often reach into the next line.
     __builtin_prefetch(table.octets + lane.target);
@@ -283,7 +303,9 @@ void fetch_node(const Table& table, Lane& lane) noexcept {
 bool fetch_rrset(const Table& table, const Lane& lane) noexcept {
   if (lane.shard == 0 || lane.target == 0) return false;
   const Ref found = find_rrset(table, lane.target, lane.question.type);
-  // Without that type an alias or a delegation may answer, and they stand first as a rule.
+
+  // If the node lacks the type, an alias or a delegation may answer. That is usually its first
+  // RRset.
   if (found == 0 && table.at<Node>(lane.target).rrset_count == 0) return false;
   const auto& ref = table.at<RRsetRef>(found != 0 ? found : lane.target + uint32_t{sizeof(Node)});
   if (has(ref.flags, RRsetFlag::Steered)) return true;

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/members.ts: the endpoints of the groups that serve a client.
+// Lists the working members of the groups that serve a client, computes their rendezvous costs, and
+// adds a picked endpoint to `k.picked`. A member is one endpoint of a group with its current
+// weight, addressed by its word offset in plan memory. Twin of src/serving/answer/members.ts.
 //
-// Two bounds are checked here that need none there, where a read beside an array is no crash: a group
-// must lie in plan memory, and a member must be one of the endpoints. No plan that was shaped by
-// src/serving/table comes near them.
+// Two bounds are checked only here, because a read outside an array is harmless in TypeScript: a
+// group must be within plan memory, and a member must be one of the endpoints. No plan written by
+// src/serving/table violates them.
 #include "src/kernel/members.hh"
 
 #include <algorithm>
@@ -15,14 +17,15 @@
 
 namespace azimuth {
 
-void take(Kernel& k, Ref endpoints, uint32_t member) noexcept {
+void take_member(Kernel& k, Ref endpoints, uint32_t member) noexcept {
   const uint32_t index = k.plans.word(member + offsetof(GroupMember, endpoint) / 4);
   k.picked.endpoints[k.picked.count] = endpoints + index * static_cast<uint32_t>(sizeof(Endpoint));
   k.picked.count += 1;
   k.picked.member = member;
 }
 
-// Puts all members that answer, or with `dead` all that have the family, into `k.members`.
+// Puts the working members into `k.members` and their weights into `k.weight`, and returns their
+// number. With `dead`, it takes all members that have the queried family.
 uint32_t gather(Kernel& k, bool dead) noexcept {
   const uint32_t bit = (dead ? own_shift : answers_shift) + k.picked.kind;
   uint32_t count = 0;
@@ -33,21 +36,23 @@ uint32_t gather(Kernel& k, bool dead) noexcept {
       const uint32_t share = k.plans.word(member + offsetof(GroupMember, share) / 4);
       if ((share >> bit & 1) == 0 || count == k.members.size()) continue;
       if (!is_endpoint(k, member)) continue;
-      const uint32_t own = dead ? 1 : share & weight_mask;
+
+      const uint32_t member_weight = dead ? 1 : share & weight_mask;
       k.members[count] = member;
-      k.weight[count] = part == plan_part_all ? own : part_of(own, part);
+      k.weight[count] = part == plan_part_all ? member_weight : part_of(member_weight, part);
       count += 1;
     }
   }
   return count;
 }
 
-// Puts the members that answer and share a bundle with `picked.member` into `k.members`; with `itself`
-// that one first. Gives their number.
+// Puts the working members of the bundle of `picked.member` into `k.members`, and returns their
+// number. With `itself`, `picked.member` is included, as the first.
 uint32_t gather_bundle(Kernel& k, bool itself) noexcept {
   const uint32_t start = k.picked.member;
   keep_group(k);
   const GroupView group = group_at(k, k.groups[0]);
+
   uint32_t count = 0;
   uint32_t member = start;
   for (uint32_t n = 0; n < answers_max; n += 1) {
@@ -58,6 +63,7 @@ uint32_t gather_bundle(Kernel& k, bool itself) noexcept {
       k.weight[count] = share & weight_mask;
       count += 1;
     }
+
     const uint32_t next = k.plans.word(member + offsetof(GroupMember, accept) / 4) >> next_shift;
     member = group.first + next * member_words;
     if (member == start || member >= group.slots) break;
@@ -65,12 +71,12 @@ uint32_t gather_bundle(Kernel& k, bool itself) noexcept {
   return count;
 }
 
-// −log2(U) of a member for a client's key, in 2^24ths.
+// The rendezvous cost −log2(U) of a member for a client's key, in units of 2^-24 (choose.ts R1).
 uint64_t cost_at(const Kernel& k, uint32_t member, uint32_t key) noexcept {
   return cost_of(k.plans.word(member + offsetof(GroupMember, hash_seed) / 4), key);
 }
 
-// The same of anything that has a seed.
+// The rendezvous cost of anything that has a seed: a member, a group or a branch.
 uint64_t cost_of(uint32_t seed, uint32_t key) noexcept {
   return negative_log2(mix_hash(key ^ seed * golden));
 }
@@ -90,22 +96,23 @@ void keep_group(Kernel& k) noexcept {
 uint32_t negative_log2(uint32_t h) noexcept {
   const uint32_t x = h == 0 ? 1 : h;
   const auto zeros = static_cast<uint32_t>(std::countl_zero(x));
-  const uint32_t m = x << zeros;
-  const uint32_t step = m >> 21 & 0x3ff;
+  const uint32_t mantissa = x << zeros;
+  const uint32_t step = mantissa >> 21 & 0x3ff;
   const auto low = static_cast<uint32_t>(log2_steps[step]);
   const auto high = static_cast<uint32_t>(log2_steps[step + 1]);
-  const uint32_t between = (high - low) * (m >> 5 & 0xffff) >> 16;
-  return (zeros + 1) * 0x1000000 - low - between;
+  const uint32_t interpolated = (high - low) * (mantissa >> 5 & 0xffff) >> 16;
+  return (zeros + 1) * 0x1000000 - low - interpolated;
 }
 
-// The cursor of the row, one further than before; but all hints of one answer share a step.
+// Advances the round-robin cursor of the plan row and returns it. All hints of one answer share one
+// step.
 uint32_t next_step(Kernel& k) noexcept {
   Hints& hints = k.hints;
   const uint32_t row = k.picked.row;
   if (hints.active) {
     const auto end = hints.rows.begin() + hints.row_count;
     if (std::find(hints.rows.begin(), end, row) != end) return k.cursors[row];
-    // There are no more picks than room (hints_max).
+    // `rows` has room, because an answer has at most hints_max picks.
     hints.rows[hints.row_count] = row;
     hints.row_count += 1;
   }

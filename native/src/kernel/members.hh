@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the pickers share: the words of plans and groups, and how a member gets into the answer.
+// Declarations that the pickers share: the bit fields of plans and groups in plan memory, and the
+// functions that list and pick the members (endpoints) of a group.
 #pragma once
 #include <algorithm>
 
@@ -10,28 +11,31 @@
 namespace azimuth {
 
 constexpr uint32_t row_mask = (1u << plan_row_bits) - 1;
-// Where an entry says which part of the group's weight counts.
+// Bit position, in a plan entry, of the fraction of the group's weight that counts.
 constexpr uint32_t part_shift = 25;
-// Parts of a member's share: its weight, the families it lives in, those it has.
+// Fields of a member's `share` word: its weight, the families that it answers now, and the families
+// that it has.
 constexpr uint32_t weight_mask = 0x1fffff;
 constexpr uint32_t answers_shift = 21;
 constexpr uint32_t own_shift = 24;
-// Parts of its `accept`: the draws that it takes, and the next member of its bundle.
+// Fields of its `accept` word: the fraction of draws that it accepts, and the next member of its
+// bundle.
 constexpr uint32_t accept_mask = 0xffff;
 constexpr uint32_t next_shift = 16;
 constexpr uint32_t first_member = sizeof(Group) / 4;
 constexpr uint32_t member_words = sizeof(GroupMember) / 4;
 
-// A group by its words in plan memory; empty if it does not lie there.
+// The word offsets of a group in plan memory. Empty if the group is out of bounds.
 struct GroupView {
-  uint32_t first = 0;  // The first member,
-  uint32_t slots = 0;  // and what lies behind the last.
+  uint32_t first = 0;  // The first member.
+  uint32_t slots = 0;  // The end of the members, where the slots for draws begin.
   uint32_t slot_bits = 0;
 };
 
 [[gnu::always_inline]] inline GroupView group_at(const Kernel& k, uint32_t entry) noexcept {
   const size_t at = size_t{entry & row_mask} * Plans::row_words;
   if (at >= k.plans.size()) return {};
+
   const uint32_t size = k.plans.word(at);
   const size_t first = at + first_member;
   const size_t slots = first + size_t{size & 0xffff} * member_words;
@@ -43,7 +47,7 @@ struct GroupView {
 
 uint32_t gather(Kernel& k, bool dead) noexcept;
 uint32_t gather_bundle(Kernel& k, bool itself) noexcept;
-void take(Kernel& k, Ref endpoints, uint32_t member) noexcept;
+void take_member(Kernel& k, Ref endpoints, uint32_t member) noexcept;
 uint64_t cost_at(const Kernel& k, uint32_t member, uint32_t key) noexcept;
 uint64_t cost_of(uint32_t seed, uint32_t key) noexcept;
 void keep_group(Kernel& k) noexcept;
@@ -58,8 +62,9 @@ inline uint32_t part_of(uint32_t weight, uint32_t part) noexcept {
   return static_cast<uint32_t>((uint64_t{weight} * part + plan_part_all - 1) / plan_part_all);
 }
 
-// Pickers that keep clients on their machines compare up to so many members. Most clients move
-// where draws begin, and half of them when the table of slots doubles.
+// Sticky pickers compare all members of a group up to this size, and draw above it (draw.ts). The
+// limit is high because most clients move when a group crosses it, and half of them move whenever
+// the table of slots doubles.
 constexpr uint32_t compared_max = 8 * group_scan_max;
 static_assert(compared_max <= plan_entries_max * group_scan_max, "they fit into Kernel::members");
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/options.ts: reads the options of a request's OPT. Its invariant O1 holds here
-// too.
+// Reads the EDNS options of a request, and checks their format. Twin of
+// src/serving/answer/options.ts, whose invariant O1 holds here too.
 #include <algorithm>
 
 #include "src/kernel/kernel.hh"
@@ -20,7 +20,7 @@ uint32_t u16(Octets packet, uint32_t at) noexcept {
   return static_cast<uint32_t>(packet[at]) << 8 | packet[at + 1];
 }
 
-// An option that asks, and so has nothing to say.
+// Notes an option that must have no data in a request. Returns false if it has some.
 bool parse_empty(uint32_t size, uint32_t bit, Question& q) noexcept {
   if (size != 0) return false;
   q.options |= bit;
@@ -29,10 +29,10 @@ bool parse_empty(uint32_t size, uint32_t bit, Question& q) noexcept {
 
 void parse_cookie(Octets packet, uint32_t at, uint32_t size, Question& q) noexcept {
   if ((q.options & (has_cookie | bad_cookie)) != 0) return;
-  const bool sound =
+  const bool has_valid_size =
       size == client_cookie_size || (size >= cookie_size_min && size <= cookie_size_max);
-  q.options |= sound ? has_cookie : bad_cookie;
-  if (!sound) return;
+  q.options |= has_valid_size ? has_cookie : bad_cookie;
+  if (!has_valid_size) return;
   q.cookie_size = size;
   std::copy_n(packet.begin() + at, size, q.cookie.begin());
 }
@@ -42,21 +42,24 @@ bool parse_ecs(Octets packet, uint32_t at, uint32_t size, Question& q) noexcept 
   const bool repeated = q.ecs_family != 0;
   q.ecs_family = 0;
   if (repeated || size < 4) return false;
+
   const uint32_t family = u16(packet, at);
   const uint32_t source = packet[at + 2];
   if (family != 1 && family != 2) return false;
   if (source > (family == 1 ? ecs_v4_bits_max : ecs_v6_bits_max)) return false;
   const uint32_t octets = (source + 7) >> 3;
   if (packet[at + 3] != 0 || size != 4 + octets) return false;
+
   q.ecs_address.fill(0);
   for (uint32_t i = 0; i < octets; i += 1) q.ecs_address[i] = packet[at + 4 + i];
   if ((source & 7) != 0 && (q.ecs_address[octets - 1] & (0xffu >> (source & 7))) != 0) return false;
+
   q.ecs_family = family;
   q.ecs_source = source;
   return true;
 }
 
-// False if the option is malformed, whoever sent it.
+// Reads one option. Returns false if it is malformed for every transport and setting.
 bool parse_option(Octets packet, uint32_t at, uint32_t code, uint32_t size, Question& q) noexcept {
   switch (code) {
     case option_ecs:

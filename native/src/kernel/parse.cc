@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/parse.ts: reads a request where it lies. Same checks, same order, same
-// verdicts; its invariants Q1 to Q4 hold here too.
+// Parses a DNS request in place: the header, the one question, and OPT. Twin of
+// src/serving/answer/parse.ts, with the same checks in the same order. Its invariants Q1 to Q4 hold
+// here too.
 #include <algorithm>
 #include <cstring>
 
@@ -35,8 +36,9 @@ uint32_t u16(Octets packet, uint32_t at) noexcept {
 
 constexpr uint64_t each_octet(uint64_t value) noexcept { return 0x0101010101010101u * value; }
 
-// Eight octets at once as `lower` has them. A sum with seven bits of an octet does not carry into
-// the next, and its top bit says whether they are beyond a letter; those above ASCII stay.
+// Lower-cases eight octets at once. A sum on the low seven bits of an octet cannot carry into the
+// next octet, and its top bit shows whether the octet has reached 'A' or passed 'Z'. Octets above
+// ASCII stay unchanged.
 constexpr uint64_t lower_eight(uint64_t octets) noexcept {
   const uint64_t low = octets & each_octet(0x7f);
   const uint64_t from_a = low + each_octet(0x80 - 'A');
@@ -45,7 +47,7 @@ constexpr uint64_t lower_eight(uint64_t octets) noexcept {
 }
 static_assert(lower_eight(0x41'5a'40'5b'61'7a'c1'00) == 0x61'7a'40'5b'61'7a'c1'00);
 
-// Reads the question's name; gives the offset behind it, or 0 if it is malformed.
+// Reads the question's name. Returns the offset after it, or 0 if it is malformed.
 uint32_t parse_name(Octets packet, NameScratch& name) noexcept {
   const auto end = static_cast<uint32_t>(packet.size());
   uint32_t at = header_size;
@@ -64,7 +66,8 @@ uint32_t parse_name(Octets packet, NameScratch& name) noexcept {
     at += length + 1;
     labels += 1;
   }
-  // Length octets are below every letter, so the name is folded as one run of octets.
+
+  // Label lengths are less than any ASCII letter, so the whole name can be lower-cased in one pass.
   static_assert(label_size_max < 'A');
   fold_case(packet.subspan(header_size, size + 1), name.octets);
   name.size = size + 1;
@@ -73,8 +76,8 @@ uint32_t parse_name(Octets packet, NameScratch& name) noexcept {
   return at + 1;
 }
 
-// Walks all records behind the question; only OPT and TSIG are of interest. They
-// begin at `from`.
+// Walks the records after the question, which begin at `from`. Only OPT and TSIG are examined.
+// Returns a verdict.
 Verdict parse_records(Octets packet, uint32_t from, Question& q) noexcept {
   const uint32_t records = u16(packet, 6) + u16(packet, 8);
   const uint32_t additionals = u16(packet, 10);
@@ -90,8 +93,9 @@ Verdict parse_records(Octets packet, uint32_t from, Question& q) noexcept {
     const uint32_t data_size = u16(packet, at + 8);
     const uint32_t data_at = at + 10;
     if (data_at + data_size > end) return Verdict::Formerr;
+
     if (type == type_tsig) {
-      // The last record of the additional section or malformed (RFC 8945 §5.1).
+      // TSIG must be the last record of the additional section (RFC 8945 §5.1).
       if (i != records + additionals - 1 || additionals == 0) return Verdict::Formerr;
       is_signed = true;
     } else if (type == type_opt) {
@@ -101,7 +105,7 @@ Verdict parse_records(Octets packet, uint32_t from, Question& q) noexcept {
       q.payload_size = std::max(u16(packet, at + 2), udp_plain_size_max);
       q.version = packet[at + 5];
       q.dnssec_ok = (packet[at + 6] & 0x80u) << 8;
-      // Options of a version that we do not know may be written otherwise.
+      // The options of an unknown EDNS version may have a different format.
       if (q.version == 0) {
         const Verdict verdict = parse_options(packet, data_at, data_at + data_size, q);
         if (verdict != Verdict::Ok) return verdict;
@@ -109,12 +113,13 @@ Verdict parse_records(Octets packet, uint32_t from, Question& q) noexcept {
     }
     at = data_at + data_size;
   }
+
   if (at != end) return Verdict::Formerr;
   if (is_signed) return Verdict::Slow;
   return q.edns != 0 && q.version != 0 ? Verdict::Badvers : Verdict::Ok;
 }
 
-// A request without a question: only a cookie makes sense of it (RFC 7873 §5.4, RFC 9619 §4).
+// Parses a request without a question. It is valid only with a cookie (RFC 7873 §5.4, RFC 9619 §4).
 Verdict parse_probe(Octets packet, Question& q) noexcept {
   const Verdict verdict = parse_records(packet, header_size, q);
   if (verdict == Verdict::Slow) return Verdict::Formerr;
@@ -124,13 +129,14 @@ Verdict parse_probe(Octets packet, Question& q) noexcept {
 
 }  // namespace
 
-// Folds `from` into as many octets at `to`; the last eight overlap those before.
+// Lower-cases `from` into `to`, eight octets at a time. The last eight may overlap those before.
 void fold_case(Octets from, std::span<uint8_t> to) noexcept {
   const size_t size = from.size();
   if (size < 8) {
     for (size_t i = 0; i < size; i += 1) to[i] = lower[from[i]];
     return;
   }
+
   uint64_t octets;
   for (size_t at = 0; at < size; at += 8) {
     at = std::min(at, size - 8);
@@ -160,6 +166,7 @@ void parse_foreign(Octets packet, Question& q) noexcept {
     at = skip_name(packet, at) + 4;
     if (at == 4 || at > end) return;
   }
+
   if (parse_records(packet, at, q) != Verdict::Formerr) return;
   q.edns = 0;
   q.ecs_family = 0;
@@ -177,17 +184,20 @@ Verdict parse(Octets packet, NameScratch& name, Question& q) noexcept {
   q.ecs_family = 0;
   q.options = 0;
   q.cookie_size = 0;
+
   if (packet.size() < header_size) return Verdict::Drop;
   const uint32_t flags = packet[2];
-  // A response that is answered makes two servers talk forever.
+  // Answering a response could make two servers exchange packets forever.
   if ((flags & flag_qr) != 0) return Verdict::Drop;
+
   const uint32_t opcode = (flags & mask_opcode) >> 3;
   if (opcode == opcode_notify || opcode == opcode_update) return Verdict::Slow;
   if (opcode != opcode_query) {
-    // Messages of DSO are made otherwise (RFC 8490 §5.4).
+    // DSO messages have a different format (RFC 8490 §5.4).
     if (opcode != opcode_dso) parse_foreign(packet, q);
     return Verdict::Notimp;
   }
+
   if (u16(packet, 4) > 1) return Verdict::Formerr;
   if (u16(packet, 4) == 0) return parse_probe(packet, q);
 
@@ -203,7 +213,8 @@ Verdict parse(Octets packet, NameScratch& name, Question& q) noexcept {
   } else if (q.end != packet.size()) {
     return Verdict::Formerr;
   }
-  // OPT and TSIG are no data that could be asked for (RFC 6891 §6.1.1, RFC 8945 §4.2).
+
+  // OPT and TSIG are not valid query types (RFC 6891 §6.1.1, RFC 8945 §4.2).
   return q.type == type_opt || q.type == type_tsig ? Verdict::Formerr : Verdict::Ok;
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/records.ts: steered answers of all types that are neither addresses nor CNAME. Its
-// invariant N1 holds here too.
+// Writes the records of the picked endpoints, for steered answers of all types except A, AAAA and
+// CNAME. Twin of src/serving/answer/records.ts, whose invariant N1 holds here too.
 #include <cstring>
 
 #include "src/kernel/kernel.hh"
@@ -10,7 +10,8 @@ namespace azimuth {
 
 namespace {
 
-// N1: whether a record that was written from message offset `first` on has the data at `from`.
+// Whether a record written at or after message offset `first` has the same RDATA as the table at
+// `from` (N1).
 bool is_written(const Writer& out, uint32_t first, const uint8_t* from, uint32_t size) noexcept {
   for (uint32_t at = first; at < out.at;) {
     const uint8_t* data = out.message + at + rr_head_size;
@@ -31,8 +32,9 @@ Ref find_records(const Table& table, Ref steering, const Endpoint& endpoint,
   return find_rrset(table, steering + endpoint.target + size, type);
 }
 
-// Writes the records of all picked endpoints, which have some, into the answer section. Gives where in
-// their data the names stand whose addresses should follow, or `no_target` or `records_full`.
+// Writes the records of all picked endpoints into the answer section. Each endpoint must have the
+// type. Returns the offset, within the RDATA, of the target name that needs additional addresses,
+// or `no_target` or `records_full`.
 uint32_t answer_records(Kernel& k, uint32_t type) noexcept {
   const Table& table = k.table;
   const Ref steering = table.segment<Directory>(k.root).steering;
@@ -40,12 +42,14 @@ uint32_t answer_records(Kernel& k, uint32_t type) noexcept {
   const uint32_t before = k.out.at;
   uint32_t target_at = no_target;
   uint32_t count = 0;
+
   for (uint32_t i = 0; i < k.picked.count; i += 1) {
     const auto& endpoint = table.at<Endpoint>(k.picked.endpoints[i]);
     const auto& ref = table.at<RRsetRef>(find_records(table, steering, endpoint, type));
     const Ref rrset = steering + ref.data;
     const auto& head = table.at<RRset>(rrset);
     if (has(ref.flags, RRsetFlag::Additional)) target_at = head.target_at;
+
     const uint8_t* from = table.octets + rrset + sizeof(RRset) + rr_head_size;
     for (uint32_t n = 0; n < head.count; n += 1) {
       const uint32_t size = read_u16(from - 2);
@@ -61,6 +65,7 @@ uint32_t answer_records(Kernel& k, uint32_t type) noexcept {
       from += size + rr_head_size;
     }
   }
+
   k.out.answers += count;
   return target_at;
 }

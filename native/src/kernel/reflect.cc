@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/reflect.ts: answers with the addresses of the query itself. Its invariants hold
-// here too.
+// Answers with the address of the resolver or of the client subnet, like a "whoami" service, at a
+// name that has a REFLECT record. Twin of src/serving/answer/reflect.ts, whose invariants hold here
+// too.
 #include <algorithm>
 #include <cstring>
 
@@ -44,7 +45,8 @@ void format_v4(AddressText& text, Octets address) noexcept {
   }
 }
 
-// RFC 5952 §4: the first of the longest runs of two or more zero groups is `::`.
+// Like `formatV4`, for IPv6. The first longest run of two or more zero groups becomes `::` (RFC
+// 5952 §4).
 void format_v6(AddressText& text, Octets address) noexcept {
   uint32_t gap_at = 8;
   uint32_t gap_size = 1;
@@ -76,7 +78,7 @@ const uint8_t* locate_record(const Kernel& k, Ref ref) noexcept {
   return k.table.octets + k.found.shard + k.table.at<RRsetRef>(ref).data + sizeof(RRset);
 }
 
-bool write_record(Kernel& k, Octets octets) noexcept {
+bool write_reflected_record(Kernel& k, Octets octets) noexcept {
   uint32_t ttl = 0;
   std::memcpy(&ttl, locate_record(k, k.found.rrset) + record_ttl_at, sizeof ttl);
 
@@ -88,20 +90,21 @@ bool write_record(Kernel& k, Octets octets) noexcept {
   return true;
 }
 
-// An address of the other family is left out.
+// Writes an address as A, AAAA or TXT. An address of the other family is left out.
 bool write_address(Kernel& k, Octets address) noexcept {
   const uint32_t type = k.question->type;
   if (type != type_txt)
-    return address.size() != (type == type_a ? 4u : 16u) || write_record(k, address);
+    return address.size() != (type == type_a ? 4u : 16u) || write_reflected_record(k, address);
 
   AddressText text;
   if (address.size() == 4) format_v4(text, address);
   else format_v6(text, address);
   text.octets[0] = static_cast<uint8_t>(text.end - 1);
-  return write_record(k, {text.octets.data(), text.end});
+  return write_reflected_record(k, {text.octets.data(), text.end});
 }
 
-// Kept apart, so that the test before it is all that other denials run.
+// The rare part of `find_reflect`. It is not inlined, so that other NODATA answers run only the
+// quick test.
 [[gnu::cold, gnu::noinline]] bool take_record(Kernel& k) noexcept {
   const Ref ref = find_rrset(k.table, k.found.node, type_reflect);
   if (ref == 0 || is_tailored(k, ref) || is_signed_zone(k, k.found.zone)) return false;
@@ -121,16 +124,18 @@ bool write_address(Kernel& k, Octets address) noexcept {
 
 }  // namespace
 
-// Whether the node that has no data reflects the type of the question. Then `found.rrset` is its record.
+// For a NODATA result: whether the node has a REFLECT record for the queried type. If so, it sets
+// `found.rrset` to that record.
 bool find_reflect(Kernel& k) noexcept {
-  // Types ascend and few are higher, so the last one rules out nearly all nodes.
+  // RRsets are sorted by type and few types are higher, so the last RRset rules out nearly all
+  // nodes.
   const uint32_t count = k.table.at<Node>(k.found.node).rrset_count;
   if (count == 0) return false;
   const Ref last = k.found.node + uint32_t{sizeof(Node)} + (count - 1) * uint32_t{sizeof(RRsetRef)};
   return k.table.at<RRsetRef>(last).type >= type_reflect && take_record(k);
 }
 
-// Of the record that was found.
+// The TTL of the REFLECT record that was found.
 uint32_t read_reflect_ttl_secs(const Kernel& k) noexcept {
   return read_u32(locate_record(k, k.found.rrset) + record_ttl_at);
 }

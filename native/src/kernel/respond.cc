@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/respond.ts: what lookup and pick found, written into the sections. Its
-// invariants A1 and A2 hold here too.
+// Writes the records that lookup.cc has found or pick.cc has picked. Functions are named after the
+// section that they write: answer_, authority_, additional_. Twin of src/serving/answer/respond.ts,
+// whose invariants A1 and A2 hold here too.
 #include <cstring>
 
 #include "src/kernel/kernel.hh"
@@ -15,17 +16,18 @@ constexpr uint8_t hinfo_rfc8482[] = {7, 0x52, 0x46, 0x43, 0x38, 0x34, 0x38, 0x32
 // 3600 seconds in wire order, read as a little-endian word.
 constexpr uint32_t hinfo_ttl = 0x100e0000;
 
-// Which targets add_addresses cares for: all; those at or below the cut; those that are not.
-enum class Targets : uint32_t { everybody, glue, siblings };
+// The targets that `add_addresses` handles: all, those at or below the cut, or the others.
+enum class Targets : uint32_t { all, glue, siblings };
 
-// `some`: the zone has targets of the other kind too.
+// The result of `add_addresses`. `some` means that it skipped targets of the other kind.
 enum class Added : uint32_t { all, some, glue_lost };
 
 // `data` of the RRsetRef at `ref`: an RRset's ref in its shard, or a policy number.
 uint32_t data_of(const Kernel& k, Ref ref) noexcept { return k.table.at<RRsetRef>(ref).data; }
 
-// SVCB or HTTPS in ServiceMode, whose target `.` is the owner (RFC 9460 §2.5.2).
-bool names_owner(const uint8_t* rr) noexcept {
+// Whether the RR is SVCB or HTTPS in ServiceMode, where the target `.` means the owner (RFC 9460
+// §2.5.2).
+bool targets_owner(const uint8_t* rr) noexcept {
   return (read_u16(rr + 2) & ~1u) == type_svcb && read_u16(rr + rr_head_size) != 0;
 }
 
@@ -36,16 +38,18 @@ bool seen_before(const Kernel& k, Ref node, uint32_t seen) noexcept {
   return false;
 }
 
-// Copies the static RRset of an RRsetRef and, if the asker wants them, its signatures. Gives the
-// number of RRs; 0 if they do not all fit, and then nothing is written (RFC 4035 §3.1.1).
+// Copies the static RRset of an RRsetRef, with its signatures if the client set DO. Returns the
+// number of RRs. If they do not all fit, it writes nothing and returns 0 (RFC 4035 §3.1.1).
 uint32_t copy_signed(Kernel& k, Ref ref, Ref shard, uint32_t owner_pos,
                      uint32_t apex_pos) noexcept {
   const Ref rrset = shard + data_of(k, ref);
   const uint32_t before = k.out.at;
   const uint32_t count = copy_rrset(k.out, k.table, rrset, owner_pos, apex_pos);
+
   if (k.question->dnssec_ok == 0 || count == 0) return count;
   if (!has(k.table.at<RRsetRef>(ref).flags, RRsetFlag::Signed)) return count;
   if (!is_signed_zone(k, k.found.zone)) return count;
+
   const uint32_t signatures =
       copy_rrset(k.out, k.table, signatures_at(k.table, rrset), owner_pos, apex_pos);
   if (signatures != 0) return count + signatures;
@@ -53,8 +57,9 @@ uint32_t copy_signed(Kernel& k, Ref ref, Ref shard, uint32_t owner_pos,
   return 0;
 }
 
-// The signed DS of a cut, or the proof that it has none (RFC 4035 §3.1.4); false if it is lost.
-bool authority_security(Kernel& k, uint32_t owner) noexcept {
+// Writes the signed DS of a cut, or the proof that it has none (RFC 4035 §3.1.4). Returns false if
+// it does not fit.
+bool authority_ds_or_proof(Kernel& k, uint32_t owner) noexcept {
   const Ref ds = find_rrset(k.table, k.found.node, type_ds);
   if (ds == 0) return prove_insecure(k);
   if (!has(k.table.at<RRsetRef>(ds).flags, RRsetFlag::Signed)) return true;
@@ -63,7 +68,8 @@ bool authority_security(Kernel& k, uint32_t owner) noexcept {
   return count != 0;
 }
 
-// Static addresses only: what a policy would choose has no place beside another answer.
+// Adds the node's static A or AAAA RRset. Steered addresses never go into the additional section.
+// Returns false if it does not fit.
 bool add_family(Kernel& k, Ref node, uint32_t type, uint32_t pos) noexcept {
   const Ref ref = find_rrset(k.table, node, type);
   if (ref == 0 || is_steered(k, ref)) return true;
@@ -72,7 +78,7 @@ bool add_family(Kernel& k, Ref node, uint32_t type, uint32_t pos) noexcept {
   return count != 0;
 }
 
-// Does `k.target` end in the suffix of the name that begins with label `cut`?
+// Whether `k.target` ends in the suffix of the queried name that begins with label `cut`.
 bool below_cut(const Kernel& k, uint32_t cut) noexcept {
   const NameScratch& name = *k.name;
   const uint32_t from = name.label_at[cut];
@@ -82,57 +88,62 @@ bool below_cut(const Kernel& k, uint32_t cut) noexcept {
   return std::memcmp(end - size, name.octets.data() + from, size) == 0;
 }
 
-// Looks up the targets of the RRs in message [from, to) inside the zone and adds A and AAAA. `cut`
-// is the label where a cut's owner begins: targets at or below it are glue that must not be lost
-// (RFC 9471 §3.1), so the result says if some glue does not fit.
+// Looks up the targets of the RRs in message [from, to) inside the zone, and adds their A and AAAA
+// records. For a referral, `cut` is the label of the queried name at which the delegated zone
+// begins. Glue at or below it is required (RFC 9471 §3.1), so the result is `glue_lost` if such
+// glue does not fit.
 Added add_addresses(Kernel& k, uint32_t from, uint32_t to, uint32_t target_at, uint32_t cut,
-                    Targets which) noexcept {
+                    Targets selection) noexcept {
   Added result = Added::all;
-  const Ref home = k.found.shard;
+  const Ref owner_shard = k.found.shard;
   uint32_t seen = 0;
-  uint32_t at = from;
-  while (at < to && seen < additional_names_max) {
-    const uint8_t* rr = k.out.message + at;
-    const uint32_t pos = at + rr_head_size + target_at;
-    at += rr_head_size + read_u16(rr + 10);
+  uint32_t record_at = from;
+
+  while (record_at < to && seen < additional_names_max) {
+    const uint8_t* rr = k.out.message + record_at;
+    const uint32_t pos = record_at + rr_head_size + target_at;
+    record_at += rr_head_size + read_u16(rr + 10);
     if (!pointable(pos)) break;
+
     read_name(k.out, pos, k.target);
-    const bool own = k.target.label_count == 0 && names_owner(rr);
-    if (!own && !ends_in_apex(k)) continue;
-    if (which != Targets::everybody && below_cut(k, cut) != (which == Targets::glue)) {
+    const bool is_owner = k.target.label_count == 0 && targets_owner(rr);
+    if (!is_owner && !ends_in_apex(k)) continue;
+    if (selection != Targets::all && below_cut(k, cut) != (selection == Targets::glue)) {
       result = Added::some;
       continue;
     }
+
     hash_name(k.target);
-    const Ref node = own ? k.found.node : find_node(k.table, k.found, k.target, 0);
+    const Ref node = is_owner ? k.found.node : find_node(k.table, k.found, k.target, 0);
     if (node == 0 || seen_before(k, node, seen)) continue;
-    if (own) k.found.shard = home;
-    const uint32_t owner = own ? k.name->label_pos[0] : pos;
+    if (is_owner) k.found.shard = owner_shard;
+    const uint32_t owner = is_owner ? k.name->label_pos[0] : pos;
     // The targets of an NS RRset all differ, so glue need not be counted and none is left out.
-    if (which != Targets::glue) {
+    if (selection != Targets::glue) {
       k.additional[seen] = node;
       seen += 1;
     }
+
     const bool fitted = add_family(k, node, type_a, owner) && add_family(k, node, type_aaaa, owner);
-    if (!fitted && which == Targets::glue) return Added::glue_lost;
+    if (!fitted && selection == Targets::glue) return Added::glue_lost;
   }
   return result;
 }
 
 }  // namespace
 
-// Whether the SOA is signed. Without that, signatures and proofs are left over from another time, and
-// whoever asks for them by name alone gets them.
+// Whether the zone's SOA is signed. If it is not, any signatures and NSEC records are leftovers,
+// and are sent only to a query for their type.
 bool is_signed_zone(const Kernel& k, Ref zone) noexcept {
   return has(k.table.segment<Zone>(zone).flags, ZoneFlag::Signed);
 }
 
-// True if the RRsetRef at `ref` stands for a policy.
+// Whether the RRsetRef at `ref` refers to a steering policy.
 bool is_steered(const Kernel& k, Ref ref) noexcept {
   return has(k.table.at<RRsetRef>(ref).flags, RRsetFlag::Steered);
 }
 
-// Does `k.target` lie in the zone that was found?
+// Whether `k.target` is at or below the apex of the zone that was found.
 bool ends_in_apex(const Kernel& k) noexcept {
   const NameScratch& target = k.target;
   if (target.label_count < k.found.apex_labels) return false;
@@ -142,7 +153,7 @@ bool ends_in_apex(const Kernel& k) noexcept {
   return std::memcmp(k.table.octets + apex, target.octets.data() + at, k.found.apex_size) == 0;
 }
 
-// True if what an RRsetRef gives to an answer may depend on the client: steered, or with hints.
+// Whether the RRset at `ref` may depend on the client: it is steered, or it has address hints.
 bool is_tailored(const Kernel& k, Ref ref) noexcept {
   constexpr uint32_t either =
       static_cast<uint32_t>(RRsetFlag::Steered) | static_cast<uint32_t>(RRsetFlag::Hints);
@@ -173,6 +184,7 @@ bool answer_steered(Kernel& k, uint32_t type) noexcept {
   uint32_t count = 0;
   // A bit for the last octet of each address, so that few have to be compared.
   uint32_t seen = 0;
+
   for (uint32_t i = 0; i < wanted; i += 1) {
     const auto& endpoint = k.table.at<Endpoint>(k.picked.endpoints[i]);
     const uint8_t* from = type == type_a ? endpoint.v4 : endpoint.v6;
@@ -181,9 +193,11 @@ bool answer_steered(Kernel& k, uint32_t type) noexcept {
       from = k.table.octets + k.table.segment<Directory>(k.root).steering + endpoint.target;
       size = endpoint.target_size;
     }
+
     const uint32_t bit = 1u << (from[size - 1] & 31);
     if ((seen & bit) != 0 && repeats_address(k, i, type)) continue;
     seen |= bit;
+
     uint8_t* data = begin_rr(k.out, owner, type, k.picked.ttl, size);
     if (data == nullptr) {
       k.out.at = before;
@@ -192,23 +206,24 @@ bool answer_steered(Kernel& k, uint32_t type) noexcept {
     std::memcpy(data, from, size);
     count += 1;
   }
+
   k.out.answers += count;
   return true;
 }
 
 // Whether picked endpoint `i` has the A or AAAA of one before it: an RRset is a set (RFC 2181 §5).
 bool repeats_address(const Kernel& k, uint32_t i, uint32_t type) noexcept {
-  const auto& own = k.table.at<Endpoint>(k.picked.endpoints[i]);
-  for (uint32_t before = 0; before < i; before += 1) {
-    const auto& other = k.table.at<Endpoint>(k.picked.endpoints[before]);
-    const bool same = type == type_a ? std::memcmp(own.v4, other.v4, sizeof own.v4) == 0
-                                     : std::memcmp(own.v6, other.v6, sizeof own.v6) == 0;
+  const auto& endpoint = k.table.at<Endpoint>(k.picked.endpoints[i]);
+  for (uint32_t earlier = 0; earlier < i; earlier += 1) {
+    const auto& other = k.table.at<Endpoint>(k.picked.endpoints[earlier]);
+    const bool same = type == type_a ? std::memcmp(endpoint.v4, other.v4, sizeof endpoint.v4) == 0
+                                     : std::memcmp(endpoint.v6, other.v6, sizeof endpoint.v6) == 0;
     if (same) return true;
   }
   return false;
 }
 
-// HINFO in place of ANY (RFC 8482 §4.2).
+// Answers an ANY query with a synthesized HINFO record (RFC 8482 §4.2).
 bool answer_any(Kernel& k) noexcept {
   constexpr uint32_t size = sizeof hinfo_rfc8482;
   uint8_t* data = begin_rr(k.out, k.name->label_pos[0], type_hinfo, hinfo_ttl, size);
@@ -218,7 +233,8 @@ bool answer_any(Kernel& k) noexcept {
   return true;
 }
 
-// SOA of a negative answer, with its signatures if the asker wants them; false if they do not fit.
+// Writes the SOA of a negative answer, with its signatures if the client set DO. Returns false if
+// they do not fit.
 bool authority_soa(Kernel& k) noexcept {
   const Ref zone = k.found.zone;
   const Ref soa = zone + k.table.segment<Zone>(zone).negative_soa;
@@ -226,6 +242,7 @@ bool authority_soa(Kernel& k) noexcept {
   const uint32_t count = copy_rrset(k.out, k.table, soa, apex, apex);
   if (count == 0) return false;
   k.out.authorities += count;
+
   if (k.question->dnssec_ok == 0 || !is_signed_zone(k, zone)) return true;
   const uint32_t signatures = copy_rrset(k.out, k.table, signatures_at(k.table, soa), apex, apex);
   k.out.authorities += signatures;
@@ -240,10 +257,12 @@ uint32_t negative_ttl_of(const Kernel& k) noexcept {
       .negative_ttl_secs;
 }
 
-// NS of a cut with its glue; false if the NS or glue that the asker cannot do without is lost.
+// Writes the NS RRset of a zone cut with its glue. Returns false if the NS or required glue does
+// not fit.
 bool authority_referral(Kernel& k) noexcept {
   const Ref ns = find_rrset(k.table, k.found.node, type_ns);
   if (ns == 0) return true;
+
   const uint32_t owner = k.name->label_pos[k.found.label];
   const Ref rrset = k.found.shard + data_of(k, ns);
   const uint32_t from = k.out.at;
@@ -252,29 +271,31 @@ bool authority_referral(Kernel& k) noexcept {
   k.out.authorities += count;
   shorten_servers(k.out, from, *k.name);
   const uint32_t to = k.out.at;
-  if (k.question->dnssec_ok != 0 && !authority_security(k, owner)) return false;
-  // What the asker cannot do without goes first, so that no sibling takes its room.
+
+  if (k.question->dnssec_ok != 0 && !authority_ds_or_proof(k, owner)) return false;
+
+  // Required glue goes first, so that optional sibling glue cannot take its space.
   const Added glue = add_addresses(k, from, to, 0, k.found.label, Targets::glue);
   if (glue == Added::some) add_addresses(k, from, to, 0, k.found.label, Targets::siblings);
   return glue != Added::glue_lost;
 }
 
-// Addresses of the names in the RRset copied to `from`, if it is of a type that has some.
+// Adds the addresses of the target names in the RRset copied to `from`, if its type calls for them.
 void additional_of(Kernel& k, uint32_t from) noexcept {
   if (!has(k.table.at<RRsetRef>(k.found.rrset).flags, RRsetFlag::Additional)) return;
   if (k.question->type == type_rrsig) return;
   const auto& rrset = k.table.at<RRset>(k.found.shard + data_of(k, k.found.rrset));
-  // Signatures stand behind it.
-  add_addresses(k, from, from + rrset.length, rrset.target_at, 0, Targets::everybody);
+  // The length excludes the signatures that follow the RRset.
+  add_addresses(k, from, from + rrset.length, rrset.target_at, 0, Targets::all);
 }
 
 void additional_in(Kernel& k, uint32_t from, uint32_t to, uint32_t target_at) noexcept {
-  add_addresses(k, from, to, target_at, 0, Targets::everybody);
+  add_addresses(k, from, to, target_at, 0, Targets::all);
 }
 
-// DNAME and the CNAME that follows from it (RFC 6672 §3.1). The CNAME's target is the labels in
-// front of the DNAME's owner, then a pointer to the DNAME's own target, which the message has. An
-// RRset stands once in an answer (RFC 2181 §5).
+// Writes a DNAME and the CNAME synthesized from it (RFC 6672 §3.1). The CNAME's target is the
+// labels in front of the DNAME's owner, followed by a pointer to the DNAME's target. A DNAME that
+// is already in the answer is not repeated (RFC 2181 §5).
 Synthesis answer_subtree(Kernel& k, uint32_t dname_pos) noexcept {
   Writer& out = k.out;
   const NameScratch& name = *k.name;
@@ -285,20 +306,24 @@ Synthesis answer_subtree(Kernel& k, uint32_t dname_pos) noexcept {
     if (count == 0) return Synthesis::full;
     out.answers += count;
   }
+
   const uint32_t target_pos = dname_pos + rr_head_size;
   load_name(out, target_pos, k.target);
   const uint32_t prefix = name.label_at[k.found.label];
   // RFC 6672 §2.2: YXDOMAIN.
   if (prefix + k.target.size > name_size_max) return Synthesis::too_long;
+
   const uint32_t ttl = ttl_at(out, dname_pos);
   uint8_t* data = begin_rr(out, name.label_pos[0], type_cname, ttl, prefix + 2);
   if (data == nullptr) return Synthesis::full;
-  // Label by label from the message, so that the asker's own case is kept.
+
+  // Copy the labels from the message, so that the letter case of the query is kept.
   for (uint32_t label = 0; label < k.found.label; label += 1) {
     const uint32_t to = name.label_at[label];
     std::memcpy(data + to, out.message + name.label_pos[label], name.octets[to] + 1u);
   }
   write_pointer(data + prefix, target_pos);
+
   out.answers += 1;
   return Synthesis::ok;
 }

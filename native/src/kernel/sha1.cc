@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/base/common/sha1.ts. FIPS 180-4 §6.1.
+// SHA-1 for NSEC3 hashes (FIPS 180-4 §6.1). Twin of src/base/common/sha1.ts.
 //
-// On x86-64 the processor is asked at start whether it has instructions for SHA-1, which take a seventh
-// of the time: an NSEC3 answer makes three hashes, and there is little else that takes as long.
+// On x86-64 it checks at start-up for the SHA instructions, which take a seventh of the time. That
+// matters because an NSEC3 answer needs three hashes, which are most of its cost.
 #include "src/kernel/sha1.hh"
 
 #include <algorithm>
@@ -26,7 +26,7 @@ uint32_t word_at(const uint8_t* at) noexcept {
   return uint32_t{at[0]} << 24 | uint32_t{at[1]} << 16 | uint32_t{at[2]} << 8 | at[3];
 }
 
-// Twenty rounds with one way to mix; w[i] is what the block is spread to.
+// Twenty rounds with one round function, `mix`. `w` is their part of the message schedule.
 template <uint32_t constant, typename Mix>
 void rounds(State& s, std::span<const uint32_t, 20> w, Mix mix) noexcept {
   auto [a, b, c, d, e] = s;
@@ -49,6 +49,7 @@ void compress_portable(State& state, Block block) noexcept {
   for (size_t i = 16; i < 80; i += 1) {
     w[i] = std::rotl(w[i - 3] ^ w[i - 8] ^ w[i - 14] ^ w[i - 16], 1);
   }
+
   constexpr auto choose = [](uint32_t b, uint32_t c, uint32_t d) noexcept {
     return d ^ (b & (c ^ d));
   };
@@ -56,6 +57,7 @@ void compress_portable(State& state, Block block) noexcept {
   constexpr auto majority = [](uint32_t b, uint32_t c, uint32_t d) noexcept {
     return (b & c) | (d & (b | c));
   };
+
   const std::span<const uint32_t, 80> all = w;
   State s = state;
   rounds<0x5a827999>(s, all.subspan<0, 20>(), choose);
@@ -75,14 +77,14 @@ bool have_instructions() noexcept {
 
 #define AZIMUTH_SHA __attribute__((target("sha,ssse3")))
 
-// The words a, b, c, d lie from the top downwards, as do those of a block; e is made of what a was
-// four rounds before.
+// The state for the SHA instructions. `abcd` has a in its top word. e is derived from `before`, the
+// value of `abcd` four rounds earlier.
 struct Lanes {
   __m128i abcd;
   __m128i before;
 };
 
-// Rounds 4 × from to 4 × (from + 5) - 1, all with one way to mix.
+// Rounds 4 × from to 4 × (from + 5) - 1, all with round function number `way`.
 template <int way>
 AZIMUTH_SHA void rounds_native(Lanes& s, const __m128i* w, size_t from) noexcept {
   for (size_t i = from; i < from + 5; i += 1) {
@@ -103,10 +105,11 @@ AZIMUTH_SHA void compress_native(State& state, Block block) noexcept {
     const __m128i mixed = _mm_xor_si128(_mm_sha1msg1_epu32(w[i - 4], w[i - 3]), w[i - 2]);
     w[i] = _mm_sha1msg2_epu32(mixed, w[i - 1]);
   }
+
   auto* at = reinterpret_cast<__m128i*>(state.data());
   const __m128i first = _mm_shuffle_epi32(_mm_loadu_si128(at), 0x1b);
   const __m128i last = _mm_set_epi32(static_cast<int>(state[4]), 0, 0, 0);
-  // Of the first four rounds e is given, and not made of an a before.
+  // For the first four rounds, e comes from the state and is not derived from an earlier a.
   Lanes s = {_mm_sha1rnds4_epu32(first, _mm_add_epi32(last, w[0]), 0), first};
   for (size_t i = 1; i < 5; i += 1) {
     const __m128i e = _mm_sha1nexte_epu32(s.before, w[i]);
@@ -115,6 +118,7 @@ AZIMUTH_SHA void compress_native(State& state, Block block) noexcept {
   rounds_native<1>(s, w, 5);
   rounds_native<2>(s, w, 10);
   rounds_native<3>(s, w, 15);
+
   const __m128i e = _mm_sha1nexte_epu32(s.before, last);
   _mm_storeu_si128(at, _mm_shuffle_epi32(_mm_add_epi32(s.abcd, first), 0x1b));
   state[4] = static_cast<uint32_t>(_mm_extract_epi16(e, 6)) |
@@ -147,6 +151,7 @@ void hash(std::span<const uint8_t> octets, std::span<uint8_t, sha1_size> out,
   for (; done + block_size <= size; done += block_size) {
     compress_block(state, octets.subspan(done).first<block_size>());
   }
+
   std::array<uint8_t, block_size> block = {};
   std::ranges::copy(octets.subspan(done), block.begin());
   block[size - done] = 0x80;
@@ -154,10 +159,12 @@ void hash(std::span<const uint8_t> octets, std::span<uint8_t, sha1_size> out,
     compress_block(state, block);
     block.fill(0);
   }
+
   // Sizes here are far below 2^29 octets: one word of bits is enough.
   const uint32_t bits = static_cast<uint32_t>(size * 8);
   for (uint32_t i = 0; i < 4; i += 1) block[60 + i] = static_cast<uint8_t>(bits >> (24 - 8 * i));
   compress_block(state, block);
+
   for (uint32_t i = 0; i < sha1_size; i += 1) {
     out[i] = static_cast<uint8_t>(state[i >> 2] >> (24 - 8 * (i & 3)));
   }

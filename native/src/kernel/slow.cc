@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/slow.ts: what is said to a request that nobody behind the kernel takes.
+// Refuses a request that the kernel leaves to the transfer thread (the verdict Slow), when no such
+// thread can take it. NOTIFY and UPDATE get NOTIMP, and queries get REFUSED. Twin of
+// src/serving/answer/slow.ts.
 #include "src/kernel/kernel.hh"
 
 namespace azimuth {
@@ -10,11 +12,13 @@ void refuse_slow(Kernel& k, PacketSlot& slot) noexcept {
   Lane& lane = k.lanes[0];
   uint8_t* message = reinterpret_cast<uint8_t*>(&slot) + sizeof(PacketSlot);
   const std::span<const uint8_t> request = {message, slot.size_in};
+
   parse(request, lane.name, lane.question);
-  const bool foreign = (message[2] & mask_opcode) != 0;
-  if (foreign) parse_foreign(request, lane.question);
+  const bool has_other_opcode = (message[2] & mask_opcode) != 0;
+  if (has_other_opcode) parse_foreign(request, lane.question);
+
   begin(k.out, message, lane.question.end);
-  k.out.rcode = foreign ? rcode_notimp : rcode_refused;
+  k.out.rcode = has_other_opcode ? rcode_notimp : rcode_refused;
   if (lane.question.edns != 0) {
     k.name = &lane.name;
     k.question = &lane.question;
@@ -25,8 +29,9 @@ void refuse_slow(Kernel& k, PacketSlot& slot) noexcept {
     write_opt(k.out, lane.question, 0, k.answer_size_max, 0);
     append_options(k);
   }
+
   slot.size_out = finish(k.out, lane.question);
-  k.count(foreign ? offsetof(Counters, notimp) : offsetof(Counters, refused));
+  k.count(has_other_opcode ? offsetof(Counters, notimp) : offsetof(Counters, refused));
   k.count(offsetof(Counters, octets_out), slot.size_out);
 }
 

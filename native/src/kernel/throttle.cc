@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/throttle.ts: what becomes of requests and answers that are over a rate limit.
+// Applies the rate limits of limit.cc to a request and to its answer, and decides what a client
+// over a limit gets: a truncated answer, an error, or nothing. Twin of
+// src/serving/answer/throttle.ts.
 #include "src/kernel/kernel.hh"
 
 namespace azimuth {
@@ -9,10 +11,12 @@ namespace {
 
 bool is_off(uint8_t mode) noexcept { return mode == static_cast<uint8_t>(LimitMode::Off); }
 
-// The client has shown a cookie that only its address can have got.
-bool is_proved(const Kernel& k) noexcept { return has(k.slot->flags, SlotFlag::ValidCookie); }
+// Whether the client has proved its address with a valid server cookie.
+bool has_valid_cookie(const Kernel& k) noexcept {
+  return has(k.slot->flags, SlotFlag::ValidCookie);
+}
 
-// What the answer is accounted to.
+// The class_ constant that the answer is counted under.
 uint32_t class_of(const Kernel& k) noexcept {
   const Writer& out = k.out;
   if (k.question->class_ != class_in) return class_error;
@@ -31,12 +35,13 @@ uint32_t subject_of(const Kernel& k, uint32_t kind) noexcept {
 
 }  // namespace
 
-// Notes what the answer will be about while the name that was asked for is at hand: aliases load
-// others. What a wildcard or a DNAME makes is about its owner, whatever the chain comes to.
+// Notes the subject of the answer while `k.name` is still the queried name, which aliases
+// overwrite. An answer synthesized from a wildcard or a DNAME is counted for the source, however
+// the chain ends.
 void note_subject(Kernel& k, Lookup result) noexcept {
   const NameScratch& name = *k.name;
-  const bool is_made = k.found.synthesized != 0 || result == Lookup::subtree_alias;
-  k.about.kind = is_made                      ? class_wildcard
+  const bool is_synthesized = k.found.synthesized != 0 || result == Lookup::subtree_alias;
+  k.about.kind = is_synthesized               ? class_wildcard
                  : result == Lookup::referral ? class_referral
                                               : class_positive;
   // The name itself, its closest encloser, the owner of the DNAME, or the cut.
@@ -44,12 +49,14 @@ void note_subject(Kernel& k, Lookup result) noexcept {
   k.about.apex = name.hash[name.label_count - k.found.apex_labels];
 }
 
-// True if the request is over the limit of its address or network: then the answer is made here.
+// Returns true if the request is over the limit of its address or network. Then the RCODE or TC is
+// already set, and no lookup follows.
 bool throttle_request(Kernel& k) noexcept {
   k.about.kind = class_positive;
   k.about.name = k.name->hash[0];
-  if (is_off(k.settings.request_mode) || is_proved(k)) return false;
+  if (is_off(k.settings.request_mode) || has_valid_cookie(k)) return false;
   if (limit_request(k) == Limit::pass) return false;
+
   k.count(offsetof(Counters, limited_slipped));
   switch (static_cast<RequestAction>(k.settings.request_action)) {
     case RequestAction::Refuse:
@@ -64,17 +71,20 @@ bool throttle_request(Kernel& k) noexcept {
   return true;
 }
 
-// Looks whether the answer that was made may be sent. False drops it; else `verdict` is what to go on
-// with, perhaps of a shorter answer.
+// Checks the finished answer against the rate limit. Returns false to drop it. Over the limit, one
+// answer in `slip` is sent without its records, which may change `verdict`.
 bool throttle_answer(Kernel& k, Verdict& verdict) noexcept {
-  if (is_off(k.settings.answer_mode) || is_proved(k)) return true;
+  if (is_off(k.settings.answer_mode) || has_valid_cookie(k)) return true;
+
   const uint32_t kind = class_of(k);
   if (limit_answer(k, kind, subject_of(k, kind)) == Limit::pass) return true;
+
   const uint32_t slip = k.settings.slip;
   if (slip == 0 || k.slot->random % slip != 0) {
     k.count(offsetof(Counters, dropped_limited));
     return false;
   }
+
   k.count(offsetof(Counters, limited_slipped));
   clear(k.out, k.question->end);
   k.out.aa = 0;
@@ -82,6 +92,7 @@ bool throttle_answer(Kernel& k, Verdict& verdict) noexcept {
   k.out.rcode = rcode_noerror;
   k.picked.scope = 0;
   k.opt.error = ExtendedError::none;
+
   if (k.question->edns != 0 && k.opt.cookie != 0) {
     k.out.rcode = rcode_badcookie;
     verdict = Verdict::Badcookie;

@@ -1,4 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
+//
+// Packs the records of a zone's shard into zone transfer messages. The table stores each RRset in wire
+// form (a template), so records are copied and only their names are rewritten. `PackPlace` is the
+// cursor from which the next message resumes. Twin of src/serving/transfer/pack-shard.ts.
 #include "src/kernel/transfer.hh"
 
 #include <cstring>
@@ -34,8 +38,8 @@ uint8_t* put_pointer(uint8_t* to, uint32_t target) noexcept {
   return to + 2;
 }
 
-// Writes how a name goes on at the pointer at `cut` octets of the template `first`, up to the apex:
-// other records of the RRset may stand in another message.
+// Expands the compression pointer at offset `cut` of the template `first` into labels, up to the
+// apex. It cannot stay a pointer, because the RRset's other records may be in another message.
 uint8_t* put_end(const uint8_t* first, uint32_t cut, const Owner& owner, uint8_t* to) noexcept {
   const uint8_t* at = first + cut;
   for (;;) {
@@ -67,6 +71,7 @@ PackStop pack_set(const Table& table, Ref rrset, const Owner& owner, uint8_t* me
     } else {
       to = put_pointer(to, place.owner_at);
     }
+
     uint8_t* const rr = to;
     uint32_t next = place.rr + owner_size;
     uint32_t fixup = place.fixup;
@@ -77,21 +82,24 @@ PackStop pack_set(const Table& table, Ref rrset, const Owner& owner, uint8_t* me
       next = cut + 2;
     }
     to = copy(first + next, end - next, to);
+
     const auto size = static_cast<uint32_t>(to - message);
     if (size > place.limit) return PackStop::Full;
     write_u16(rr + 8, static_cast<uint32_t>(to - rr) - (rr_head_size - owner_size));
     if (place.owner_at == 0 && place.at <= pointer_max) place.owner_at = place.at;
+
     place.rr = end;
     place.fixup = fixup;
     place.records += 1;
     place.at = size;
   }
+
   place.rr = 0;
   place.fixup = 0;
   return PackStop::Done;
 }
 
-// Packs an RRset of a node, or its signatures.
+// Packs an RRset of a node if `place.half` is even, or its signatures if it is odd.
 PackStop pack_half(const Table& table, Ref refs, const Owner& owner, uint8_t* message,
                    PackPlace& place) noexcept {
   const auto& ref = element<RRsetRef>(table, refs, place.half >> 1);
@@ -102,7 +110,7 @@ PackStop pack_half(const Table& table, Ref refs, const Owner& owner, uint8_t* me
     return pack_set(table, signatures_at(table, rrset), owner, message, place);
   }
   if (has(ref.flags, RRsetFlag::Hints)) return PackStop::Hints;
-  // It begins and ends the transfer.
+  // The SOA begins and ends the transfer, so it is not packed here.
   if (ref.type == type_soa) return PackStop::Done;
   return pack_set(table, rrset, owner, message, place);
 }
@@ -121,10 +129,12 @@ PackStop pack_shard(const Table& table, uint8_t* message, PackPlace& place) noex
         .labels = table.octets + refs + node.rrset_count * sizeof(RRsetRef),
         .size = node.owner_size,
     };
+
     for (; place.half < 2u * node.rrset_count; place.half += 1) {
       const PackStop stop = pack_half(table, refs, owner, message, place);
       if (stop != PackStop::Done) return stop;
     }
+
     place.half = 0;
     place.owner_at = 0;
   }

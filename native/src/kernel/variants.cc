@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/variants.ts: the signatures of an RRset that depends on the client. Its
-// invariants VA1 and VA2 hold here too.
+// Adds the signatures to an RRset that depends on the client. Every RRset that a policy can give, a
+// "variant", was signed in advance, so this file only looks the signatures up by a hash of the
+// written records. Twin of src/serving/answer/variants.ts, whose invariants VA1 and VA2 hold here
+// too.
 #include <cstring>
 
 #include "src/kernel/kernel.hh"
@@ -11,10 +13,11 @@ namespace azimuth {
 
 namespace {
 
-// Where the original TTL stands in the RDATA of an RRSIG.
+// Offset of the original TTL in the RDATA of an RRSIG.
 constexpr uint32_t original_ttl_at = 4;
 
-// The block of the RRsetRef at `ref` of a node, which has the flag Variants (layout/table.ts T10).
+// Returns the block of signatures of a node's RRsetRef `ref`, which must have the flag Variants
+// (layout/table.ts T10).
 Ref variants_at(const Table& table, Ref node, Ref ref) noexcept {
   const auto& head = table.at<Node>(node);
   const Ref refs = node + uint32_t{sizeof(Node)};
@@ -35,15 +38,17 @@ VariantHash hash_record(uint32_t seed, const uint8_t* data, uint32_t size) noexc
     hash = hash_word(hash, word);
   }
   if (at == size) return hash;
+
   uint32_t last = 0;
   for (uint32_t i = 0; at + i < size; i += 1) last |= uint32_t{data[at + i]} << (i * 8);
   return hash_word(hash, last);
 }
 
-// Where the VariantEntry of a hash lies; 0 if the block has none.
+// Returns the ref of the VariantEntry with this hash, or 0. The block is a perfect hash table.
 Ref find_entry(const Table& table, Ref block, VariantHash sum) noexcept {
   const auto& head = table.at<Variants>(block);
   if (head.count == 0) return 0;
+
   const Ref pilots = key_at(block, head.key_count);
   const uint32_t pilot = table.word(pilots, sum.high & head.bucket_mask);
   const Ref entries = pilots + (head.bucket_mask + 1) * 4;
@@ -52,12 +57,13 @@ Ref find_entry(const Table& table, Ref block, VariantHash sum) noexcept {
   return entry.high == sum.high && entry.low == sum.low ? at : 0;
 }
 
-// An RRSIG for each key of the block; false if they do not fit.
+// Writes an RRSIG for each key of the block. Returns false if they do not fit.
 bool put_signatures(Kernel& k, Ref block, Ref entry, uint32_t ttl) noexcept {
   const uint8_t* apex = k.table.octets + k.found.zone + k.table.segment<Zone>(k.found.zone).apex;
   const uint32_t head_size = rrsig_fields_size + k.found.apex_size;
   const uint32_t key_count = k.table.at<Variants>(block).key_count;
   const uint8_t* signature = k.table.octets + entry + sizeof(VariantEntry);
+
   for (uint32_t i = 0; i < key_count; i += 1) {
     const auto& key = k.table.at<VariantKey>(key_at(block, i));
     const uint32_t size = key.signature_size;
@@ -75,18 +81,20 @@ bool put_signatures(Kernel& k, Ref block, Ref entry, uint32_t ttl) noexcept {
 
 }  // namespace
 
-// Of the RRsetRef that was found.
+// Whether the RRset that was found has variants that are signed in advance.
 bool has_variants(const Kernel& k) noexcept {
   return has(k.table.at<RRsetRef>(k.found.rrset).flags, RRsetFlag::Variants);
 }
 
-// Signs the RRset that was found, and written from message offset `from` on. For a question of type
-// RRSIG the signatures take its place.
+// Appends the signatures of the RRset written at message offset `from`. For a query of type RRSIG
+// they replace the RRset.
 Variant sign_variant(Kernel& k, uint32_t from) noexcept {
   if (!has_variants(k)) return Variant::missing;
+
   Writer& out = k.out;
   const Ref block = variants_at(k.table, k.found.node, k.found.rrset);
   const uint32_t seed = k.table.at<Variants>(block).seed;
+
   VariantHash sum = {};
   uint32_t count = 0;
   for (uint32_t at = from; at < out.at; count += 1) {
@@ -94,8 +102,10 @@ Variant sign_variant(Kernel& k, uint32_t from) noexcept {
     sum = add_record(sum, hash_record(seed, out.message + at + rr_head_size, size));
     at += rr_head_size + size;
   }
+
   const Ref entry = find_entry(k.table, block, sum);
   if (entry == 0) return Variant::missing;
+
   lower_ttls(out, from,
              read_u32(k.table.at<VariantKey>(key_at(block, 0)).fields + original_ttl_at));
   const uint32_t ttl = ttl_at(out, from);
@@ -106,7 +116,8 @@ Variant sign_variant(Kernel& k, uint32_t from) noexcept {
   return put_signatures(k, block, entry, ttl) ? Variant::written : Variant::full;
 }
 
-// Where the NODATA record of the steered RRset that was found lies; 0 if it has none.
+// Returns the ref of the NSEC or NSEC3 that denies the steered RRset that was found (denial.ts
+// DE4), or 0.
 Ref find_nodata(const Kernel& k) noexcept {
   if (!has_variants(k)) return 0;
   const Ref block = variants_at(k.table, k.found.node, k.found.rrset);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/writer.ts: records copied from the table behind the question, then OPT. Its
-// invariants W1 to W3 hold here too.
+// Writes the wire format of an answer over its request, after the question: records copied from the
+// table, then OPT, then the header. A "pos" is an offset from the start of the message. Twin of
+// src/serving/answer/writer.ts, whose invariants W1 to W3 hold here too.
 #include <cstring>
 
 #include "src/kernel/kernel.hh"
@@ -25,7 +26,8 @@ uint32_t next_rr(const uint8_t* message, uint32_t rr) noexcept {
   return rr + rr_head_size + read_u16(message + rr + 10);
 }
 
-// Where the name in the RR at `rr` has its pointer or root label; 0 if that does not end the RR.
+// Returns the offset of the pointer or root label that ends the name in the RR at `rr`, or 0 if the
+// RR does not end there.
 uint32_t end_of_labels(const uint8_t* message, uint32_t rr) noexcept {
   const uint32_t next = next_rr(message, rr);
   for (uint32_t at = rr + rr_head_size; at < next; at += 1u + message[at]) {
@@ -42,17 +44,20 @@ bool same_labels(const uint8_t* a, const uint8_t* b, uint32_t size) noexcept {
   return true;
 }
 
-// Ends the name in the RR at `rr` at offset `at`, with a pointer to `pos`; later RRs move up.
+// Replaces the name's suffix at offset `at`, in the RR at `rr`, by a pointer to `pos`. Later RRs
+// move up, and their pointers are corrected.
 void replace_end(Writer& out, uint32_t rr, uint32_t at, uint32_t pos) noexcept {
   uint8_t* m = out.message;
   const uint32_t next = next_rr(m, rr);
   const uint32_t saved = next - (at + 2);
+
   for (uint32_t later = next; later < out.at; later = next_rr(m, later)) {
     const uint32_t end = end_of_labels(m, later);
     if (end == 0 || m[end] == 0) continue;
     const uint32_t to = read_u16(m + end) & pointer_max;
     if (to >= at) write_pointer(m + end, to < next ? pos + to - at : to - saved);
   }
+
   write_pointer(m + at, pos);
   write_u16(m + rr + 10, at + 2 - (rr + rr_head_size));
   std::memmove(m + at + 2, m + next, out.at - next);
@@ -61,7 +66,7 @@ void replace_end(Writer& out, uint32_t rr, uint32_t at, uint32_t pos) noexcept {
 
 }  // namespace
 
-// Begins an answer behind the question at `end`.
+// Begins an answer after the question, which ends at `end`.
 void begin(Writer& out, uint8_t* message, uint32_t end) noexcept {
   out.message = message;
   out.at = end;
@@ -73,7 +78,7 @@ void begin(Writer& out, uint8_t* message, uint32_t end) noexcept {
   out.aa = 0;
 }
 
-// Drops every record: what is left is the question.
+// Removes all records, and keeps only the question.
 void clear(Writer& out, uint32_t end) noexcept {
   out.at = end;
   out.answers = 0;
@@ -91,17 +96,21 @@ bool fits(const Writer& out, uint32_t size) noexcept {
   return out.at + size + out.reserve <= out.limit;
 }
 
-// Copies the RRset at absolute ref `rrset`. `owner_pos` is where its owner stands in the message,
-// `apex_pos` where the apex does. Gives the number of RRs; 0 if they do not fit.
+// Copies the RRset at absolute ref `rrset` and patches its compression pointers. `owner_pos` and
+// `apex_pos` are the message offsets of its owner and of the zone's apex. Returns the number of
+// RRs, or 0 if they do not fit.
 uint32_t copy_rrset(Writer& out, const Table& table, Ref rrset, uint32_t owner_pos,
                     uint32_t apex_pos) noexcept {
   const auto& head = table.at<RRset>(rrset);
   const uint32_t size = head.length;
   if (!fits(out, size)) return 0;
+
   const Ref from = rrset + static_cast<uint32_t>(sizeof(RRset));
   uint8_t* to = out.message + out.at;
   std::memcpy(to, table.octets + from, size);
 
+  // A fixup is the offset of a pointer whose target is the apex, the owner, or a place in the
+  // RRset.
   const Ref list = from + size + (size & 1);
   for (uint32_t i = 0; i < head.fixup_count; i += 1) {
     uint8_t* at = to + table.at<uint16_t>(list + i * 2);
@@ -112,33 +121,36 @@ uint32_t copy_rrset(Writer& out, const Table& table, Ref rrset, uint32_t owner_p
     if (!pointable(pos)) return 0;
     write_pointer(at, pos);
   }
+
   if (owner_pos != header_size) patch_owners(to, to + size, owner_pos);
   out.at += size;
   return head.count;
 }
 
-// Compresses the names of the NS RRset that was copied last, to `from`, against the question.
+// Compresses the server names of the NS RRset that was just copied to `from` against the question.
 void shorten_servers(Writer& out, uint32_t from, const NameScratch& name) noexcept {
-  // Behind an alias the name is not in one piece. place_max bounds the work.
+  // After an alias, the name is not contiguous in the message. place_max bounds the work.
   if (name.label_pos[0] != header_size || out.at - from > place_max) return;
+
   const uint8_t* m = out.message;
   const uint32_t root = header_size + name.size - 1;
   for (uint32_t rr = from; rr < out.at; rr = next_rr(m, rr)) {
     uint32_t at = rr + rr_head_size;
     const uint32_t end = end_of_labels(m, rr);
     if (end == 0) continue;
-    const uint32_t rest = m[end] == 0 ? root : read_u16(m + end) & pointer_max;
-    if (rest > root) continue;
-    // Both sides drop labels at the front until the same number of octets is left.
-    for (uint32_t pos = header_size; at < end && pos < rest;) {
-      const uint32_t own = end - at;
-      const uint32_t asked = rest - pos;
-      if (own == asked && same_labels(m + at, m + pos, own)) {
+    const uint32_t suffix_pos = m[end] == 0 ? root : read_u16(m + end) & pointer_max;
+    if (suffix_pos > root) continue;
+
+    // Drop leading labels from both names until they have the same length, and compare them.
+    for (uint32_t pos = header_size; at < end && pos < suffix_pos;) {
+      const uint32_t server_size = end - at;
+      const uint32_t query_size = suffix_pos - pos;
+      if (server_size == query_size && same_labels(m + at, m + pos, server_size)) {
         replace_end(out, rr, at, pos);
         break;
       }
-      if (own >= asked) at += 1u + m[at];
-      if (own <= asked) pos += 1u + m[pos];
+      if (server_size >= query_size) at += 1u + m[at];
+      if (server_size <= query_size) pos += 1u + m[pos];
     }
   }
 }
@@ -152,6 +164,7 @@ bool pointable(uint32_t pos) noexcept { return pos <= pointer_max; }
 uint8_t* begin_rr(Writer& out, uint32_t owner_pos, uint32_t type, uint32_t ttl,
                   uint32_t data_size) noexcept {
   if (!fits(out, rr_head_size + data_size)) return nullptr;
+
   uint8_t* at = out.message + out.at;
   write_pointer(at, owner_pos);
   write_u16(at + 2, type);
@@ -179,8 +192,8 @@ void lower_ttls(Writer& out, uint32_t from, uint32_t secs) noexcept {
   }
 }
 
-// Takes a name of our own answer apart, following its pointers, as parse does for the question. A
-// name that no builder could have written ends where it stops to be one. The hashes are left out.
+// Loads the name at message offset `pos` of our own answer into `name`, following compression
+// pointers. It does not compute the hashes. A malformed name is cut off at the first invalid label.
 void read_name(const Writer& out, uint32_t pos, NameScratch& name) noexcept {
   uint32_t at = pos;
   uint32_t size = 0;
@@ -192,6 +205,7 @@ void read_name(const Writer& out, uint32_t pos, NameScratch& name) noexcept {
       hops += 1;
       if (at < out.at) continue;
     }
+
     name.label_at[labels] = static_cast<uint8_t>(size);
     name.label_pos[labels] = static_cast<uint16_t>(at);
     name.octets[size] = static_cast<uint8_t>(length);
@@ -205,6 +219,7 @@ void read_name(const Writer& out, uint32_t pos, NameScratch& name) noexcept {
     at += length + 1;
     labels += 1;
   }
+
   name.size = size + 1;
   name.label_count = labels;
 }
@@ -219,37 +234,39 @@ uint32_t apex_pos_of(const NameScratch& name, const Found& found) noexcept {
   return name.label_pos[name.label_count - found.apex_labels];
 }
 
-// RFC 6891 §6.1, RFC 7871 §7.2.2.
-void write_opt(Writer& out, const Question& q, uint32_t extended, uint32_t udp_size,
+// Writes OPT with the client subnet (RFC 6891 §6.1, RFC 7871 §7.2.2).
+void write_opt(Writer& out, const Question& q, uint32_t extended_rcode, uint32_t udp_size,
                uint32_t scope) noexcept {
-  uint8_t* p = out.message + out.at;
+  uint8_t* record = out.message + out.at;
   const uint32_t octets = (q.ecs_source + 7) >> 3;
   const uint32_t data_size = q.ecs_family == 0 ? 0 : ecs_size + octets;
-  p[0] = 0;
-  write_u16(p + 1, 41);
-  write_u16(p + 3, udp_size);
-  p[5] = static_cast<uint8_t>(extended);
-  p[6] = 0;
-  write_u16(p + 7, q.dnssec_ok);
-  write_u16(p + 9, data_size);
+
+  record[0] = 0;
+  write_u16(record + 1, 41);
+  write_u16(record + 3, udp_size);
+  record[5] = static_cast<uint8_t>(extended_rcode);
+  record[6] = 0;
+  write_u16(record + 7, q.dnssec_ok);
+  write_u16(record + 9, data_size);
   if (data_size != 0) {
-    write_u16(p + 11, 8);
-    write_u16(p + 13, 4 + octets);
-    write_u16(p + 15, q.ecs_family);
-    p[17] = static_cast<uint8_t>(q.ecs_source);
-    p[18] = static_cast<uint8_t>(scope);
-    std::memcpy(p + 19, q.ecs_address.data(), octets);
+    write_u16(record + 11, 8);
+    write_u16(record + 13, 4 + octets);
+    write_u16(record + 15, q.ecs_family);
+    record[17] = static_cast<uint8_t>(q.ecs_source);
+    record[18] = static_cast<uint8_t>(scope);
+    std::memcpy(record + 19, q.ecs_address.data(), octets);
   }
+
   out.at += opt_head_size + data_size;
   out.additionals += 1;
 }
 
-// Writes the header; gives the size of the message.
+// Writes the header. Returns the size of the message.
 uint32_t finish(Writer& out, const Question& q) noexcept {
   uint8_t* m = out.message;
   m[2] = static_cast<uint8_t>(0x80u | (m[2] & 0x79u) | out.aa << 2 | out.truncated << 1);
   m[3] = static_cast<uint8_t>(out.rcode);
-  // The question stays as it is: counted if it can be repeated.
+  // The question is left in place. QDCOUNT is 0 if it could not be parsed.
   write_u16(m + 4, q.end > header_size ? 1 : 0);
   write_u16(m + 6, out.answers);
   write_u16(m + 8, out.authorities);
