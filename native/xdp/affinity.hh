@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The picker `name`: src/serving/answer/affinity.ts. Groups that are too large to compare their members are passed.
+// The picker `name` in the XDP program: it answers each name with the same few machines of a group.
+// Each of a name's places has a home machine, and a substitute if the home cannot take all clients.
+// A query for a group that is too large to compare its members is passed to the sockets. Twin of
+// src/serving/answer/affinity.ts.
 #pragma once
 #include "xdp/choose.hh"
 
@@ -20,7 +23,8 @@ AZIMUTH_INLINE uint32_t full_weight_of(Lane* lane, uint32_t member) {
   return weight == 0 ? 1 : weight;
 }
 
-// Steps of its weight that a member takes; 0 if it does not answer, or there is none.
+// The member's current fraction of its full weight, in steps of 1/ramp_steps. 0 if it does not
+// answer for the queried family, or if `member` is 0.
 AZIMUTH_STEP ramp_of(Lane* lane, uint32_t member) {
   if (lane == nullptr || member == 0) return 0;
   const uint32_t share = share_of(member);
@@ -30,12 +34,13 @@ AZIMUTH_STEP ramp_of(Lane* lane, uint32_t member) {
   return steps == 0 || steps > ramp_steps ? ramp_steps : steps;
 }
 
-// Gives a place to a member, if it beats the one that has it and has no earlier place.
+// Makes a member the home of `place`, if it beats the current one and has no earlier place.
 AZIMUTH_STEP compare_home(Lane* lane, uint32_t member, uint32_t key, uint32_t place,
                           uint32_t shift) {
   if (lane == nullptr) return 0;
   const uint32_t share = share_of(member);
   if ((share >> ((shift + lane->kind) & 31) & 1) == 0) return 0;
+
   const uint64_t weight = shift == own_shift ? full_weight_of(lane, member) : share & weight_mask;
   const uint64_t cost = cost_of(member, key);
   if (home_at(lane, place) != 0 && cost * lane->weight[0] >= lane->cost[0] * weight) return 0;
@@ -44,14 +49,15 @@ AZIMUTH_STEP compare_home(Lane* lane, uint32_t member, uint32_t key, uint32_t pl
     if (i >= place) break;
     if (lane->homes[i] == member) return 0;
   }
+
   home_at(lane, place) = member;
   lane->weight[0] = static_cast<uint32_t>(weight);
   lane->cost[0] = cost;
   return 0;
 }
 
-// Fills a place: with own_shift from all members by their full weights, with answers_shift from those
-// that work.
+// Finds the machine of a place. If `shift` is own_shift, all members compete with their full
+// weights. If it is answers_shift, only the working members compete.
 AZIMUTH_STEP find_home(Lane* lane, uint32_t key, uint32_t place, uint32_t shift) {
   if (lane == nullptr) return 0;
   const uint32_t group = (lane->groups[0] & row_mask) * row_words;
@@ -80,18 +86,21 @@ AZIMUTH_STEP find_substitute(Lane* lane, uint32_t name, uint32_t place, uint32_t
   return find_home(lane, place_key(name, place), machines + place, answers_shift);
 }
 
-// Takes the home of a place or its substitute; 0 if it has neither.
-AZIMUTH_STEP take_place(Lane* lane, uint32_t place, uint32_t machines, uint32_t client) {
+// Picks the home of a place or its substitute, and returns that member. Returns 0 if it has
+// neither.
+AZIMUTH_STEP take_place(Lane* lane, uint32_t place, uint32_t machines, uint32_t client_hash) {
   if (lane == nullptr) return 0;
   const uint32_t home = home_at(lane, place);
   const uint32_t substitute = home_at(lane, machines + place);
-  const bool stays = (client & 0xffff) * ramp_of(lane, substitute) < ramp_of(lane, home) << 16;
-  const uint32_t member = stays ? home : substitute;
+  const bool stays_at_home =
+      (client_hash & 0xffff) * ramp_of(lane, substitute) < ramp_of(lane, home) << 16;
+  const uint32_t member = stays_at_home ? home : substitute;
   if (member != 0) take_member(lane, member);
   return member;
 }
 
-// Takes the client's place and those behind it; nothing if that place has no machine.
+// Picks the machines of the client's place and of the following places. Picks nothing if the
+// client's place has no machine.
 AZIMUTH_STEP take_places(Lane* lane, uint32_t machines, uint32_t answers, uint32_t key,
                          uint32_t name) {
   if (lane == nullptr || machines == 0) return 0;
@@ -100,42 +109,47 @@ AZIMUTH_STEP take_places(Lane* lane, uint32_t machines, uint32_t answers, uint32
     if (place >= machines) break;
     find_home(lane, place_key(name, place), place, own_shift);
   }
+
   lane->choices = machines;
   AZIMUTH_ROLLED
   for (uint32_t place = 0; place < answers_max; place += 1) {
     if (place >= machines) break;
     find_substitute(lane, name, place, machines);
   }
-  const uint32_t client = mix_hash(key ^ name);
-  const uint32_t first = (client >> 16) * machines >> 16;
-  if (take_place(lane, first, machines, client) == 0) return 0;
+
+  const uint32_t client_hash = mix_hash(key ^ name);
+  const uint32_t first = (client_hash >> 16) * machines >> 16;
+  if (take_place(lane, first, machines, client_hash) == 0) return 0;
   AZIMUTH_ROLLED
   for (uint32_t n = 1; n < answers_max; n += 1) {
     if (n >= machines || lane->picked_count >= answers) break;
-    take_place(lane, (first + n) % machines, machines, client);
+    take_place(lane, (first + n) % machines, machines, client_hash);
   }
   return 0;
 }
 
-// As `choose`. `key` is the client's, `hash` the name's.
+// Picks endpoints, like `choose`. `key` is the hash of the client, and `hash` that of the name.
 AZIMUTH_INLINE Reason choose_by_name(Lane* lane, uint32_t key, uint32_t hash, bool bundled) {
   constexpr auto by_client = static_cast<uint32_t>(Picker::Rendezvous);
   const uint32_t setting = lane->settings >> 8 & 0xff;
   const uint32_t machines =
       setting >> machines_shift < answers_max ? setting >> machines_shift : answers_max;
-  const uint32_t most = bundled || machines == 0 ? 1 : machines;
+  const uint32_t answers_limit = bundled || machines == 0 ? 1 : machines;
   const uint32_t wanted = setting & ((1u << machines_shift) - 1);
-  const uint32_t answers = wanted < most ? wanted : most;
+  const uint32_t answers = wanted < answers_limit ? wanted : answers_limit;
+
   const bool has_groups = lane->group_count > 1;
   if (has_groups) {
     if (choose(lane, by_client, 1, key) != go_on) return passed_steering;
     keep_group(lane);
   }
+
   lane->picked_count = 0;
   const uint32_t members = plan_word((lane->groups[0] & row_mask) * row_words) & 0xffff;
   if (members > compared_max) return passed_steering;
   if (members > machines) take_places(lane, machines, answers, key, mix_hash(hash));
-  // The name has all machines that work.
+
+  // The group is small, or the client's place has no machine: choose among all working members.
   if (lane->picked_count == 0 && choose(lane, by_client, answers, key) != go_on)
     return passed_steering;
   if (has_groups) lane->is_keyed = 1;

@@ -1,20 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The program at XDP: answers ordinary queries inside the system's kernel, before there is a socket,
-// from the same octets as the other kernels. Read serve first.
+// The entry point of the XDP program, an eBPF program that answers ordinary UDP queries inside
+// Linux, before they reach a socket. It reads the same table as the TypeScript and C++ kernels. A
+// lane is the scratch memory of one processor. Start at `serve`, at the end.
 //
 //   serve ► open_frame ► read_question ► check_cookie ► shed ► find_route ► resolve ► finish ► throttle ► send
 //                                                                              └ respond.hh
 //
-// It is an accelerator and never a server. What it does not know goes on to the sockets.
+// It is only an accelerator. A query that it cannot answer is "passed": it goes on, unchanged, to
+// the sockets.
 //
 // Invariants
-//   X1  Until the last step that can fail the frame is as it came: the answer is made in the lane.
+//   X1  The frame stays unchanged until the last step that can fail. The answer is built in the
+//       lane.
 //   X2  A query is counted once: here if it is answered here, else by the worker that gets it.
-//   X3  The root is taken once, at the beginning (K2 of src/kernel/kernel.hh). When the system says that all
-//       runs have ended that began before some moment, nobody is in an older table (P3).
+//   X3  The root is read once, at the start (K2 of src/kernel/kernel.hh). So once Linux reports
+//       that all runs begun before some moment have ended, no run uses an older table (P3).
 //   X4  Every loop has a constant bound. Beyond it the query is passed.
-//   X5  Without a lease it reads nothing of the table, and drops nothing.
+//   X5  The server renews a lease while it runs. Without one, the program reads nothing of the
+//       table and drops nothing.
 //
 // Compiled for target bpf by `npm run build:xdp`; the result is native/gen/xdp.hh.
 #include "xdp/cookie.hh"
@@ -31,7 +35,7 @@ AZIMUTH_INLINE void count(Lane* lane, uint32_t counter, uint64_t by) {
   lane->counters[counter / sizeof(double)] += by;
 }
 
-// Counters of the codes that we give.
+// The offset of the counter of an RCODE.
 AZIMUTH_INLINE uint32_t counter_of(uint32_t rcode) {
   if (rcode == rcode_nxdomain) return offsetof(Counters, name_error);
   if (rcode == rcode_refused) return offsetof(Counters, refused);
@@ -39,11 +43,12 @@ AZIMUTH_INLINE uint32_t counter_of(uint32_t rcode) {
   return rcode == rcode_servfail ? offsetof(Counters, servfail) : offsetof(Counters, noerror);
 }
 
-// What was asked and found; also of what is dropped for a limit.
+// Counts the query and the result of its lookup, even if a rate limit drops the answer.
 AZIMUTH_INLINE void count_query(Lane* lane, uint32_t size_in) {
   count(lane, offsetof(Counters, queries_udp), 1);
   count(lane, offsetof(Counters, octets_in), size_in);
   lane->types[below<type_places>(lane->type < type_words_size ? lane->type : 0)] += 1;
+
   if (lane->result != 0) {
     lane->counters[below<counter_places>(lane->result / sizeof(double))] += 1;
     lane->zones[below<zone_tallies_max>(lane->zone_tally)] += 1;
@@ -55,9 +60,11 @@ AZIMUTH_INLINE void count_query(Lane* lane, uint32_t size_in) {
     count(lane, offsetof(Counters, alias), lane->aliases);
     count(lane, offsetof(Counters, synthesized), lane->made);
   }
+
   if (lane->steered == 0) return;
   count(lane, offsetof(Counters, steered), 1);
   if (lane->all_down != 0) count(lane, offsetof(Counters, steered_all_down), 1);
+
   if (lane->tally == 0) return;
   if (lane->tally > lane->tally_end) lane->tally_end = lane->tally;
   auto* tally = octets_at<MapNumber::tallies, tallies_octets>(uint64_t{lane->tally - 1} * 8);
@@ -71,47 +78,52 @@ AZIMUTH_INLINE uint32_t count_answer(Lane* lane, uint32_t size_out) {
   lane->counters[below<counter_places>(counter_of(lane->rcode) / sizeof(double))] += 1;
   if ((lane->flags & flag_truncated) != 0) count(lane, offsetof(Counters, truncated), 1);
   if (lane->edns != 0) count(lane, offsetof(Counters, edns), 1);
+
   if (lane->ecs_family == 0) return 0;
   count(lane, offsetof(Counters, ecs), 1);
   if (lane->scope != 0) count(lane, offsetof(Counters, ecs_used), 1);
   return 0;
 }
 
-// Whether the settings leave anything to us: nothing with EDNS while it would have to say more than the
-// client subnet.
+// Passes the query if there is no table, or the settings are being changed. Also passes an EDNS
+// query if its answer might need a stale-answer error or a report channel option.
 AZIMUTH_INLINE uint32_t read_settings(Lane* lane) {
   const auto& settings = load<const volatile Settings>(value_of<MapNumber::settings>());
   if (lane->root == 0 || (settings.sequence & 1) != 0) return passed_settings;
-  const bool tells = has(settings.flags, SettingsFlag::ExtendedErrors);
-  const bool is_stale = tells && settings.stale_since_secs != 0;
+  const bool sends_errors = has(settings.flags, SettingsFlag::ExtendedErrors);
+  const bool is_stale = sends_errors && settings.stale_since_secs != 0;
   const bool has_agent = settings.agent_size > 1;
   return lane->edns != 0 && (is_stale || has_agent) ? passed_settings : go_on;
 }
 
 AZIMUTH_INLINE Reason read_query(Lane* lane) {
   lane->is_proved = 0;
-  const Reason read = read_question(lane);
-  if (read != go_on) return read;
-  const Reason checked = lane->cookie_size != 0 ? check_cookie(lane) : go_on;
-  const Reason allowed = read_settings(lane);
-  return allowed != go_on ? allowed : checked;
+  const Reason question_reason = read_question(lane);
+  if (question_reason != go_on) return question_reason;
+  const Reason cookie_reason = lane->cookie_size != 0 ? check_cookie(lane) : go_on;
+  const Reason settings_reason = read_settings(lane);
+  return settings_reason != go_on ? settings_reason : cookie_reason;
 }
 
 AZIMUTH_INLINE Reason answer(Lane* lane) {
   const auto& control = load<const volatile ControlBlock>(value_of<MapNumber::control>());
   lane->root = control.root;
   lane->epoch = control.epoch;
-  const Reason read = read_query(lane);
-  // Also what would be passed: the way to a socket costs this processor more than an answer.
+
+  const Reason query_reason = read_query(lane);
+  // Shed even the queries that would be passed: the way to a socket costs this processor more than
+  // an answer.
   if (overload_head().xdp_interval_ns != 0 && shed(lane) != 0) return is_shed;
   lane->taken += 1;
-  if (read != go_on) return read;
+
+  if (query_reason != go_on) return query_reason;
   if (find_route(lane) != go_on) return passed_route;
   set_limit(lane);
   return resolve(lane);
 }
 
-// Makes the frame `more` octets longer, by `front` at its front; or leaves it as it is.
+// Makes the frame `more` octets longer, `front` of them at its head. On failure the frame is
+// unchanged.
 AZIMUTH_INLINE bool grow_both_ends(xdp_md* context, int32_t more, int32_t front) {
   if (adjust_head(context, -front) != 0) return false;
   if (adjust_tail(context, more - front) == 0) return true;
@@ -119,8 +131,8 @@ AZIMUTH_INLINE bool grow_both_ends(xdp_md* context, int32_t more, int32_t front)
   return false;
 }
 
-// Makes the frame as long as the answer in the lane needs it. On some drivers there is room in front
-// alone, or a little at both ends.
+// Resizes the frame for the answer in the lane. Some drivers have room only at the head, or a
+// little at both ends.
 AZIMUTH_INLINE bool resize(xdp_md* context, Lane* lane) {
   const uint32_t wanted =
       lane->at + lane->tag_size + (lane->family == 4 ? head_size_of(4) : head_size_of(6));
@@ -130,7 +142,7 @@ AZIMUTH_INLINE bool resize(xdp_md* context, Lane* lane) {
   return grow_both_ends(context, more, front_usual) || grow_both_ends(context, more, front_max);
 }
 
-// Writes the answer into the frame; only here it changes.
+// Writes the answer into the frame. Nothing else changes the frame's content.
 AZIMUTH_INLINE int send(xdp_md* context, Lane* lane) {
   const uint32_t size = lane->at;
   if (lane->family == 4) put_ipv4(context, lane, size);
@@ -139,7 +151,7 @@ AZIMUTH_INLINE int send(xdp_md* context, Lane* lane) {
   return action_send;
 }
 
-// The answer is made: whether and how it goes out.
+// Finishes the answer, applies the rate limits, and returns the XDP action.
 AZIMUTH_INLINE int conclude(xdp_md* context, Lane* lane) {
   finish(lane);
   if (!resize(context, lane)) {
@@ -147,6 +159,7 @@ AZIMUTH_INLINE int conclude(xdp_md* context, Lane* lane) {
     count_outcome(lane, passed_room);
     return action_pass;
   }
+
   const auto& settings = settings_now();
   if ((settings.answer_mode | settings.request_mode) != 0) {
     const uint32_t outcome = throttle(lane);
@@ -157,11 +170,12 @@ AZIMUTH_INLINE int conclude(xdp_md* context, Lane* lane) {
     count_query(lane, lane->size);
     return outcome == send_none ? action_drop : send(context, lane);
   }
+
   count_query(lane, lane->size);
   return send(context, lane);
 }
 
-// Chance for this packet: a full period, mixed.
+// Draws the packet's random number from a full-period linear congruential generator.
 AZIMUTH_INLINE void draw(Lane* lane) {
   lane->random = mix_hash(lane->chance);
   lane->chance = lane->chance * 1664525 + 1013904223;
@@ -173,21 +187,26 @@ AZIMUTH_INLINE bool has_lease() {
 }
 
 extern "C" __attribute__((section("xdp"))) int serve(xdp_md* context) {
-  // Not as a reason of `answer`: there it nearly doubles the steps of the verifier of Linux 6.1.
+  // This is not checked in `answer`, where it would nearly double the steps of the verifier of
+  // Linux 6.1.
   if (!has_lease()) return action_pass;
+
   const uint32_t processor = processor_id();
   auto* lane = static_cast<Lane*>(map_lookup(map_of<MapNumber::lanes>(), &processor));
   if (lane == nullptr) return action_pass;
+
   if (!open_frame(context, lane)) {
     count_unusual(context, lane);
     return action_pass;
   }
+
   draw(lane);
   const Reason reason = answer(lane);
   int action = action_pass;
   if (reason == go_on) action = conclude(context, lane);
   else if (reason == is_shed) action = action_drop;
   else count_outcome(lane, reason);
+
   if (lane->unsampled != 0) lane->unsampled -= 1;
   else sample(lane, action == action_send ? 1 : 0, action == action_pass ? 0 : 1);
   return action;

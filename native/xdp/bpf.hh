@@ -1,25 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The ground that the program stands on: maps, helpers of the system, and octets that a verifier lets
-// us read. Nothing here knows DNS.
+// The basics of the XDP program: access to eBPF maps and helper functions, and reads of memory in a
+// form that the Linux verifier accepts. The verifier must prove every access in bounds, and walks
+// every path. A "step" is a function that it verifies separately (AZIMUTH_STEP). A lane is the
+// scratch memory of one processor.
 //
 // Invariants
-//   V1  A ref is cut to the size of its map by one `and`, right before the read. The table was verified,
-//       so no ref is changed by that; a wrong one reads other octets of the table and nothing else.
-//   V2  The compiler must not see through it: it would leave an `and` out that it can prove needless,
-//       which the verifier cannot. Hence the `asm`.
-//   V3  No helper is for programs under the GPL alone.
-//   V4  A loop has no branch but its exits, or its body is a step. The verifier of Linux 6.1 walks both
-//       ways in each round, and gives up after a million instructions. That of Linux 7 does not, so the
-//       count that a test sees there says nothing about older ones.
-//   V5  The usual answer calls few steps. Where Linux guards returns against speculation, each one is
-//       mispredicted. A step that others need, too, has its body in a function named `…_inline`.
+//   V1  A ref is masked to the size of its map by one `and`, right before the read. The table was
+//       verified, so the mask changes no ref. A wrong ref could only read other octets of the
+//       table.
+//   V2  The mask is written in `asm`. Otherwise the compiler would omit an `and` that it can prove
+//       needless, though the verifier cannot.
+//   V3  The program uses no helper that is reserved for programs under the GPL.
+//   V4  A loop has no branches except its exits, or else its body is a step. The verifier of Linux
+//       6.1 walks both paths in each iteration, and gives up after a million instructions. That of
+//       Linux 7 does not, so the count that a test sees there does not apply to older versions.
+//   V5  The usual answer calls few steps. Where Linux guards returns against speculation, each
+//       return is mispredicted. If other paths need such a step too, its body is in a function
+//       named `…_inline`.
 #pragma once
 #include "gen/layout.hh"
 #include "gen/limits.hh"
 #include "src/xdp_maps.hh"
 
-// As the system names it: the verifier knows the context of a program by it.
+// The XDP context. It has the name that Linux gives it, because the verifier recognizes it by name.
 struct xdp_md {
   uint32_t data;
   uint32_t data_end;
@@ -29,7 +33,7 @@ struct xdp_md {
   uint32_t egress_ifindex;
 };
 
-// Part of its caller: a function of its own can have no more than five arguments here.
+// Forces inlining. In eBPF a real function can have at most five arguments.
 #define AZIMUTH_INLINE static inline __attribute__((always_inline))
 
 namespace azimuth::xdp {
@@ -38,7 +42,7 @@ constexpr int action_drop = 1;
 constexpr int action_pass = 2;
 constexpr int action_send = 3;
 
-// Helpers by their numbers.
+// The eBPF helper functions, which are called by number.
 #define AZIMUTH_HELPER(name, number, result, ...) \
   static result (*const name)(__VA_ARGS__) = reinterpret_cast<result (*)(__VA_ARGS__)>(number)
 AZIMUTH_HELPER(map_lookup, 1, void*, const void* map, const void* key);
@@ -51,7 +55,8 @@ AZIMUTH_HELPER(adjust_head, 44, int64_t, xdp_md* context, int32_t by);
 AZIMUTH_HELPER(adjust_tail, 65, int64_t, xdp_md* context, int32_t by);
 #undef AZIMUTH_HELPER
 
-// scripts/xdp/object.ts makes references to maps of constants with these marks in their upper half.
+// scripts/xdp/object.ts replaces each constant that has one of these marks in its upper half by a
+// reference to a map.
 constexpr uint64_t mark_map = 0x617a6d01;
 constexpr uint64_t mark_value = 0x617a6d02;
 
@@ -63,7 +68,7 @@ AZIMUTH_INLINE const void* map_of() {
   return pointer;
 }
 
-// The one element of a map.
+// The address of a map's only element.
 template <MapNumber map>
 AZIMUTH_INLINE uint8_t* value_of() {
   uint8_t* pointer;
@@ -71,7 +76,8 @@ AZIMUTH_INLINE uint8_t* value_of() {
   return pointer;
 }
 
-// V1. `octets` is a power of two; for the table the loader puts its true size in.
+// The address of offset `at` in a map, masked to its size (V1). `octets` is a power of two. For the
+// table, the loader patches in the real size.
 template <MapNumber map, uint32_t octets>
 AZIMUTH_INLINE uint8_t* octets_at(uint64_t at) {
   asm volatile("%0 &= %1" : "+r"(at) : "i"(octets - 1));
@@ -92,18 +98,20 @@ AZIMUTH_INLINE uint32_t table_word(uint32_t list, uint32_t index) {
   return table_at<uint32_t>(list + index * 4);
 }
 
-// A program cannot prefetch. But the processor goes on behind a load whose result nobody needs.
+// eBPF has no prefetch instruction. An unused load has the same effect, because the processor does
+// not wait for it.
 AZIMUTH_INLINE void fetch_word(uint32_t list, uint32_t index) {
   [[maybe_unused]] const uint32_t word = table_at<volatile uint32_t>(list + index * 4);
 }
 
-// Other threads store these words one by one: each is loaded once and whole.
+// A word of plan memory. Other threads write these words, so each is loaded in one access, and only
+// once.
 AZIMUTH_INLINE uint32_t plan_word(uint32_t at) {
   const auto* word = octets_at<MapNumber::plans, plans_octets>(uint64_t{at} * 4);
   return *reinterpret_cast<const volatile uint32_t*>(word);
 }
 
-// An index below `size`, a power of two, whatever the compiler thinks it knows (V2).
+// Masks an index to below `size`, a power of two, in a way that the compiler cannot remove (V2).
 template <uint32_t size>
 AZIMUTH_INLINE uint64_t below(uint64_t index) {
   static_assert((size & (size - 1)) == 0);
@@ -120,8 +128,8 @@ AZIMUTH_INLINE uint64_t at_most(uint64_t a, uint64_t b) {
   return less ^ 1;
 }
 
-// One step of the search in [low, high]: `begins` is 1 if the entry in the middle is not behind
-// what is searched.
+// One branch-free step of a binary search in [low, high]. `begins` is 1 if the middle entry is at
+// most the sought key.
 AZIMUTH_INLINE void narrow(uint64_t* low, uint64_t* high, uint64_t middle, uint64_t begins) {
   const uint64_t mask = 0 - begins;
   *low = (middle & mask) | (*low & ~mask);
@@ -148,24 +156,25 @@ AZIMUTH_INLINE bool has(uint32_t flags, Flag flag) {
   return (flags & static_cast<uint32_t>(flag)) != 0;
 }
 
-// The message. Words are copied from behind its header, so that is where they are aligned.
+// The DNS message in the lane. It starts at offset 4, so that the words after its 12-octet header
+// are aligned.
 AZIMUTH_INLINE uint8_t* message_of(Lane* lane) { return lane->message + 4; }
 AZIMUTH_INLINE uint8_t* message_at(Lane* lane, uint64_t at) {
   return message_of(lane) + below<2048>(at);
 }
 
-// Steps of picker `wrr` for a plan row.
+// The round-robin cursor of a plan row, for the picker `wrr`.
 AZIMUTH_INLINE uint32_t& cursor_of(uint32_t row) {
   return load<uint32_t>(octets_at<MapNumber::cursors, cursors_octets>(uint64_t{row} * 4));
 }
 
-// Nanoseconds of the clock that the pumps read, too.
+// Nanoseconds of the clock that the socket threads use too.
 AZIMUTH_INLINE uint64_t clock_ns() {
   const auto& constants = load<const volatile Constants>(value_of<MapNumber::constants>());
   return (coarse_clock() & constants.clock_mask) + constants.clock_ns;
 }
 
-// The same without steps of milliseconds; it takes longer to read.
+// The same clock with a resolution finer than milliseconds. It takes longer to read.
 AZIMUTH_INLINE uint64_t fine_clock_ns() {
   const auto& constants = load<const volatile Constants>(value_of<MapNumber::constants>());
   return (fine_clock() & constants.clock_mask) + constants.clock_ns;
@@ -178,7 +187,8 @@ AZIMUTH_INLINE const volatile Settings& settings_now() {
 constexpr uint32_t flag_authoritative = 4;
 constexpr uint32_t flag_truncated = 2;
 
-// What a step gives: 0 to go on, or the counter of the reason why the query is passed.
+// The result of a step: 0 to continue, or the counter of the reason why the query is passed to the
+// sockets.
 using Reason = uint32_t;
 constexpr Reason go_on = 0;
 #define AZIMUTH_REASON(name) constexpr Reason name = offsetof(Counters, xdp_##name) / sizeof(double)
@@ -195,9 +205,9 @@ AZIMUTH_REASON(passed_room);
 AZIMUTH_REASON(passed_frame);
 AZIMUTH_REASON(passed_route);
 #undef AZIMUTH_REASON
-// No reason to pass: the records do not fit into what the asker takes.
+// Not a reason to pass: the records exceed the client's size limit.
 constexpr Reason is_full = 1;
-// Nor is this one: the query is dropped in an overload.
+// Not a reason to pass: the query is dropped because of overload.
 constexpr Reason is_shed = 2;
 
 // Counts a frame as passed for a reason, or as answered: `first_outcome`.
@@ -206,11 +216,12 @@ AZIMUTH_INLINE void count_outcome(Lane* lane, Reason reason) {
   lane->outcomes[below<interfaces_max * outcomes_max>(place)] += 1;
 }
 
-// A step is a global function, which the verifier proves once and not for each call. Those that stand in
-// the way of every answer are inline all the same, as far as the verifier's patience goes. It must look at
-// its pointer; C linkage gives it the name that errors show.
+// A step is a global function, which the verifier checks once and not for each call. Functions that
+// every answer needs are inlined instead, as far as the verifier's limit allows. A step must check
+// its pointer for null. C linkage gives it a readable name in errors.
 #define AZIMUTH_STEP extern "C" __attribute__((noinline)) uint32_t
 
+// Keeps the compiler from unrolling the next loop.
 #define AZIMUTH_ROLLED _Pragma("clang loop unroll(disable)")
 
 }  // namespace azimuth::xdp

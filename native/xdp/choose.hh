@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Who answers, of the groups that serve: src/serving/answer/choose.ts and draw.ts. A group that is too large to
-// compare its members is drawn from; where the draws find too few, all are compared, up to a limit.
+// Selects the endpoints of an answer among the members of the groups that serve the client, in the
+// XDP program. In a group that is too large to compare its members, it draws them at random. If the
+// draws find too few, all are compared, up to a limit. Twin of src/serving/answer/choose.ts and
+// draw.ts.
 #pragma once
 #include "xdp/pick.hh"
 
 namespace azimuth::xdp {
 
-// Keeps the choice of a group apart from that of its first member, whose seed it may borrow.
+// Makes the choice of a group independent of the choice of its first member, whose seed it may use.
 constexpr uint32_t group_salt = 0x67726f75;
 
 constexpr uint32_t member_words = sizeof(GroupMember) / 4;
@@ -15,7 +17,8 @@ constexpr uint32_t member_words = sizeof(GroupMember) / 4;
 // A rendezvous compares up to so many members (src/serving/answer/members.ts).
 constexpr uint32_t compared_max = 8 * group_scan_max;
 
-// Slot bits of a group, which has none if its members are compared.
+// The log2 of the number of a group's slots for draws. It is 0 for a small group, whose members are
+// compared.
 AZIMUTH_INLINE uint32_t slot_bits_of(uint32_t entry) {
   return plan_word((entry & row_mask) * row_words) >> 16;
 }
@@ -41,26 +44,28 @@ AZIMUTH_STEP count_members(Lane* lane) {
   return members;
 }
 
-// Cost and weight of a group for a client's key, into the lane; its weight is 0 if it is empty.
-AZIMUTH_STEP weigh_group(Lane* lane, uint32_t number, uint32_t key) {
+// Stores a group's rendezvous cost and weight in the lane. The weight of an empty group is 0.
+AZIMUTH_STEP weigh_group(Lane* lane, uint32_t group_index, uint32_t key) {
   if (lane == nullptr) return 0;
-  const uint32_t entry = lane->groups[below<plan_entries_max>(number)];
+  const uint32_t entry = lane->groups[below<plan_entries_max>(group_index)];
   const uint32_t group = (entry & row_mask) * row_words;
   const uint32_t sums = group + offsetof(Group, weight_v4) / 4;
   const uint32_t sum = plan_word(sums + lane->kind) & 0xffffff;
   const bool is_empty = (plan_word(group) & 0xffff) == 0;
-  lane->weight[below<choices_max>(number)] = is_empty ? 0 : part_of(sum, entry >> part_shift);
-  // The octets above the sums are the seed of a group whose members come and go.
-  const uint32_t own =
+  lane->weight[below<choices_max>(group_index)] = is_empty ? 0 : part_of(sum, entry >> part_shift);
+
+  // The top octets of the three sums are the group's own seed, if it has one.
+  const uint32_t own_seed =
       plan_word(sums) >> 24 | plan_word(sums + 1) >> 24 << 8 | plan_word(sums + 2) >> 24 << 16;
-  const uint32_t first = plan_word(group + (sizeof(Group) + offsetof(GroupMember, hash_seed)) / 4);
-  const uint32_t seed = own != 0 ? own : first;
-  lane->cost[below<choices_max>(number)] =
+  const uint32_t first_seed =
+      plan_word(group + (sizeof(Group) + offsetof(GroupMember, hash_seed)) / 4);
+  const uint32_t seed = own_seed != 0 ? own_seed : first_seed;
+  lane->cost[below<choices_max>(group_index)] =
       negative_log2(mix_hash(key ^ group_salt ^ seed * golden));
   return 0;
 }
 
-// Leaves one of several groups, in proportion to what lives of them: a rendezvous, like members.
+// Keeps one of the groups, by a rendezvous hash weighted by the working members of each.
 AZIMUTH_STEP pick_group(Lane* lane, uint32_t key) {
   if (lane == nullptr) return 0;
   const uint32_t count = lane->group_count;
@@ -84,7 +89,8 @@ AZIMUTH_INLINE uint32_t is_taken(Lane* lane, uint32_t member) {
   return 0;
 }
 
-// Takes whoever a point of the line of 2^32 names, if he lives, accepts it, and is not taken.
+// One draw: picks the member whose slot contains `point`, if it works, accepts the draw, and is not
+// yet picked.
 AZIMUTH_STEP draw_at(Lane* lane, uint32_t point) {
   if (lane == nullptr) return 0;
   const uint32_t group = (lane->groups[0] & row_mask) * row_words;
@@ -94,40 +100,45 @@ AZIMUTH_STEP draw_at(Lane* lane, uint32_t point) {
   const uint32_t members = size & 0xffff;
   const uint32_t slot = static_cast<uint32_t>(uint64_t{point} >> ((32 - bits) & 63));
   const uint32_t slots = first + members * member_words;
-  const uint32_t number = plan_word(slots + (slot >> 1)) >> ((slot & 1) * 16) & 0xffff;
-  if (number == 0 || number > members) return 0;
-  const uint32_t member = first + (number - 1) * member_words;
+  const uint32_t member_number = plan_word(slots + (slot >> 1)) >> ((slot & 1) * 16) & 0xffff;
+  if (member_number == 0 || member_number > members) return 0;
+
+  const uint32_t member = first + (member_number - 1) * member_words;
   const uint32_t share = share_of(member);
   if ((share >> ((answers_shift + lane->kind) & 31) & 1) == 0) return 0;
-  // The 15 bits behind those that named the slot say where in it the point lies.
+
+  // The next 15 bits of `point` decide whether the member accepts this draw.
   const uint32_t place = point << (bits & 31) >> 17;
   if (place >= (plan_word(member + offsetof(GroupMember, accept) / 4) & 0xffff)) return 0;
   if (is_taken(lane, member) == 0) take_member(lane, member);
   return 0;
 }
 
-AZIMUTH_STEP draw_members(Lane* lane, uint32_t in_turn, uint32_t answers, uint32_t key) {
+AZIMUTH_STEP draw_members(Lane* lane, uint32_t is_round_robin, uint32_t answers, uint32_t key) {
   if (lane == nullptr) return 0;
-  uint32_t step = in_turn != 0 ? first_step(lane) : 0;
+  uint32_t step = is_round_robin != 0 ? first_step(lane) : 0;
   AZIMUTH_ROLLED
   for (uint32_t n = 0; n < group_draws_max; n += 1) {
-    draw_at(lane, in_turn != 0 ? step * golden : mix_hash(key ^ (n + 1) * golden));
+    draw_at(lane, is_round_robin != 0 ? step * golden : mix_hash(key ^ (n + 1) * golden));
     if (lane->picked_count >= answers) break;
-    if (in_turn != 0) step = next_step(lane);
+    if (is_round_robin != 0) step = next_step(lane);
   }
   return 0;
 }
 
-// Makes a member the first choice, if it answers, is not taken, and beats the first choice.
+// Keeps a member as the best candidate, in `lane->member[0]`, if it works, is not yet picked, and
+// beats the previous one.
 AZIMUTH_STEP compare_member(Lane* lane, uint32_t member, uint32_t part, uint32_t key) {
   if (lane == nullptr) return 0;
   const uint32_t share = share_of(member);
   if ((share >> ((answers_shift + lane->kind) & 31) & 1) == 0) return 0;
   if (lane->picked_count == 0) lane->choices += 1;
+
   const uint64_t weight = part_of(share & weight_mask, part);
   const uint64_t cost = cost_of(member, key);
   if (lane->weight[0] != 0 && cost * lane->weight[0] >= lane->cost[0] * weight) return 0;
   if (is_taken(lane, member) != 0) return 0;
+
   lane->member[0] = member;
   lane->weight[0] = static_cast<uint32_t>(weight);
   lane->cost[0] = static_cast<uint32_t>(cost);
@@ -156,6 +167,7 @@ AZIMUTH_STEP take_winner(Lane* lane, uint32_t key) {
     if (i >= lane->group_count) break;
     compare_group(lane, lane->groups[i], key);
   }
+
   if (lane->weight[0] == 0) return 0;
   take_member(lane, lane->member[0]);
   return 1;
@@ -170,14 +182,16 @@ AZIMUTH_INLINE Reason compare_members(Lane* lane, uint32_t answers, uint32_t key
   return lane->picked_count == 0 ? passed_steering : go_on;
 }
 
-AZIMUTH_INLINE uint32_t choose_small(Lane* lane, uint32_t number, uint32_t wanted, uint32_t key) {
+AZIMUTH_INLINE uint32_t choose_small(Lane* lane, uint32_t picker_number, uint32_t wanted,
+                                     uint32_t key) {
   if (lane == nullptr) return 0;
-  const auto picker = static_cast<Picker>(number);
+  const auto picker = static_cast<Picker>(picker_number);
   const uint32_t count = lane->choices;
   if (count == 1) {
     take(lane, 0);
     return 0;
   }
+
   if (picker == Picker::Rendezvous)
     return wanted == 1 && take_highest(lane, key) ? 0 : rendezvous(lane, wanted, key);
   if (picker == Picker::Wrr) return by_share(lane, wanted, first_step(lane) * golden);
@@ -190,12 +204,14 @@ AZIMUTH_INLINE bool takes_all(Picker picker) {
   return picker == Picker::All || picker == Picker::Independent;
 }
 
-// Picks endpoints, and says in `choices` how many there were to choose from. Sets `is_keyed` for many.
-AZIMUTH_STEP choose(Lane* lane, uint32_t number, uint32_t answers, uint32_t key) {
+// Picks endpoints, and sets `lane->choices` to the number of candidates. If there are very many, it
+// sets `is_keyed`: the answer depends on the client's hash.
+AZIMUTH_STEP choose(Lane* lane, uint32_t picker_number, uint32_t answers, uint32_t key) {
   if (lane == nullptr) return passed_answer;
-  const auto picker = static_cast<Picker>(number);
+  const auto picker = static_cast<Picker>(picker_number);
   const uint32_t wanted = takes_all(picker) || answers > answers_max ? answers_max : answers;
   lane->picked_count = 0;
+
   const uint32_t is_large = has_large(lane);
   if (is_large != 0) {
     const bool is_rendezvous = picker == Picker::Rendezvous;
@@ -210,21 +226,24 @@ AZIMUTH_STEP choose(Lane* lane, uint32_t number, uint32_t answers, uint32_t key)
         draw_members(lane, picker == Picker::Wrr ? 1 : 0, wanted, key);
         if (lane->picked_count < wanted && count_members(lane) > compared_max)
           return passed_steering;
-        // What is missing is compared by whole weights (V3 of src/serving/answer/draw.ts).
+        // Endpoints that the draws did not find are compared by their whole weights (V3 of
+        // src/serving/answer/draw.ts).
         lane->groups[0] |= plan_part_all << part_shift;
       }
       return compare_members(lane, wanted, key);
     }
   }
-  const Reason living = gather(lane, 0);
-  if (living != go_on) return living;
+
+  const Reason working_reason = gather(lane, 0);
+  if (working_reason != go_on) return working_reason;
   if (lane->choices == 0) {
-    // Between a change of the group and that of the plan, the last one may have been forced down.
-    const Reason dead = gather(lane, 1);
-    if (dead != go_on) return dead;
+    // A group is updated before its plan, so its last member may just have been forced down.
+    const Reason fallback_reason = gather(lane, 1);
+    if (fallback_reason != go_on) return fallback_reason;
     if (lane->choices == 0) return passed_steering;
   }
-  choose_small(lane, number, wanted, key);
+
+  choose_small(lane, picker_number, wanted, key);
   return go_on;
 }
 
@@ -271,15 +290,16 @@ AZIMUTH_STEP gather_bundle(Lane* lane, uint32_t start) {
 }
 
 // Picks the rest of an answer from the bundle of its first endpoint (R5 of src/serving/answer/choose.ts).
-AZIMUTH_STEP choose_in_bundle(Lane* lane, uint32_t number, uint32_t answers, uint32_t key) {
+AZIMUTH_STEP choose_in_bundle(Lane* lane, uint32_t picker_number, uint32_t answers, uint32_t key) {
   if (lane == nullptr) return 0;
-  const auto picker = static_cast<Picker>(number);
+  const auto picker = static_cast<Picker>(picker_number);
   const uint32_t choices = lane->choices;
   lane->choices = 0;
   if (takes_all(picker)) gather_member(lane, lane->last_member);
   gather_bundle(lane, lane->last_member);
+
   if (lane->choices != 0) {
-    // These two have no first endpoint: it has only chosen the bundle.
+    // These two pickers have no first endpoint. The pick above has only selected the bundle.
     if (takes_all(picker)) lane->picked_count = 0;
     if (picker == Picker::All) take_all(lane);
     else if (picker == Picker::Independent) independent(lane, key);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Server cookies (RFC 7873, RFC 9018), as src/serving/answer/cookie.ts has them. Resolvers of BIND send one with
-// each query as they are shipped, so without this most of them would be left to the sockets.
+// Checks and creates DNS server cookies in the XDP program (RFC 7873, RFC 9018). BIND sends a
+// cookie with each query by default, so without this file most of its queries would be passed to
+// the sockets. Twin of src/serving/answer/cookie.ts.
 #pragma once
 #include "xdp/bpf.hh"
 
@@ -30,8 +31,8 @@ AZIMUTH_INLINE void sip_round(Sip& s) {
   s.v2 = rotate(s.v2, 32);
 }
 
-// SipHash-2-4 of what is in `hashed` with one of the secrets; the result is in `sip`. Addresses of IPv4
-// end with half a word.
+// Computes SipHash-2-4 of `lane->hashed` into `lane->sip`. `secret` is the index of the key. With
+// an IPv4 address, the input ends in half a word.
 AZIMUTH_STEP hash_cookie(Lane* lane, uint32_t secret) {
   if (lane == nullptr) return 0;
   const uint64_t at = (secret > 2 ? 2 : secret) * cookie_secret_size;
@@ -41,6 +42,7 @@ AZIMUTH_STEP hash_cookie(Lane* lane, uint32_t secret) {
   const uint64_t k1 = *reinterpret_cast<const uint64_t*>(key + 8);
   Sip s = {k0 ^ 0x736f6d6570736575u, k1 ^ 0x646f72616e646f6du, k0 ^ 0x6c7967656e657261u,
            k1 ^ 0x7465646279746573u};
+
   const uint32_t whole = lane->family == 4 ? 2 : 4;
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < 5; i += 1) {
@@ -53,6 +55,7 @@ AZIMUTH_STEP hash_cookie(Lane* lane, uint32_t secret) {
     sip_round(s);
     s.v0 ^= word;
   }
+
   s.v2 ^= 0xff;
   _Pragma("clang loop unroll(full)")
   for (uint32_t i = 0; i < 4; i += 1) sip_round(s);
@@ -60,12 +63,14 @@ AZIMUTH_STEP hash_cookie(Lane* lane, uint32_t secret) {
   return 0;
 }
 
-// Whether the cookie of the request is of a secret in use, and not too old; 1 and its number, or 0.
+// Returns 1 plus the index of the secret that made the request's cookie, or 0 if the cookie is
+// invalid or expired.
 AZIMUTH_STEP find_secret(Lane* lane, uint32_t age) {
   if (lane == nullptr || lane->cookie_size != cookie_size) return 0;
   if ((lane->cookie[1] & 0xff) != cookie_version) return 0;
   if (static_cast<int32_t>(age) > static_cast<int32_t>(cookie_age_max_secs)) return 0;
   if (static_cast<int32_t>(age) < -static_cast<int32_t>(cookie_ahead_max_secs)) return 0;
+
   const uint32_t count = settings_now().cookie_secret_count;
   lane->hashed[1] = lane->cookie[1];
   AZIMUTH_ROLLED
@@ -77,13 +82,15 @@ AZIMUTH_STEP find_secret(Lane* lane, uint32_t age) {
   return 0;
 }
 
-// Looks at the cookie of the request, and makes that of the answer, if there is one and cookies are on.
+// Checks the cookie of the request, and replaces it by that of the answer. Does nothing if there is
+// none, or cookies are off.
 AZIMUTH_STEP check_cookie(Lane* lane) {
   if (lane == nullptr) return passed_option;
   const auto& settings = settings_now();
   lane->is_proved = 0;
   if (settings.cookie_secret_count == 0) lane->cookie_size = 0;
   if (lane->cookie_size == 0) return go_on;
+
   const uint32_t now = load<const volatile Constants>(value_of<MapNumber::constants>()).unix_secs;
   const uint32_t age = now - swap32(static_cast<uint32_t>(lane->cookie[1] >> 32));
   // Client cookie, version and time, client address.
@@ -91,15 +98,19 @@ AZIMUTH_STEP check_cookie(Lane* lane) {
   lane->hashed[2] = swap64(lane->asker_high);
   lane->hashed[3] = swap64(lane->asker_low);
   lane->hashed[4] = 0;
+
   const uint32_t secret = find_secret(lane, age);
   lane->is_proved = secret != 0 ? 1 : 0;
-  const uint32_t without = lane->cookie_size == cookie_size ? offsetof(Counters, cookie_invalid)
-                                                            : offsetof(Counters, cookie_none);
-  lane->cookie_counter = secret != 0 ? offsetof(Counters, cookie_valid) : without;
+  const uint32_t failure_counter = lane->cookie_size == cookie_size
+                                       ? offsetof(Counters, cookie_invalid)
+                                       : offsetof(Counters, cookie_none);
+  lane->cookie_counter = secret != 0 ? offsetof(Counters, cookie_valid) : failure_counter;
+
   if (secret == 1 && static_cast<int32_t>(age) <= static_cast<int32_t>(cookie_renew_secs)) {
     return go_on;
   }
   if (secret == 0 && has(settings.flags, SettingsFlag::DemandCookie)) return passed_option;
+
   lane->hashed[1] = uint64_t{swap32(now)} << 32 | cookie_version;
   hash_cookie(lane, 0);
   lane->cookie[1] = lane->hashed[1];

@@ -1,23 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The NSEC records that prove an absence: src/serving/answer/denial.ts and denial-search.ts.
+// Writes the NSEC records that prove non-existence, in the XDP program. It turns a name into a
+// search key, finds the covering entry by binary search, and looks up that entry's owner. Twin of
+// src/serving/answer/denial.ts and denial-search.ts.
 //
-//   cover ► put_key ► search_segments ► search_entries ► find_owner ► write_nsec
+//   write_covering ► put_key ► search_segments ► search_entries ► find_owner ► write_nsec
 //
-// Passed on: NSEC3, whose hashes would be too much for the verifier; names with the octets 0 and 1,
-// which keys escape; and chains that lack a record which every signer makes.
+// Three cases are passed to the sockets: NSEC3, whose hashes are too much for the verifier; names
+// with the octets 0 or 1, which keys escape; and chains that lack a record that every signer makes.
 //
-// The owner of a covering record takes the place of the name at hand, but `label_pos` stays. So keys are
-// made from the message.
+// The owner of a covering record overwrites `lane->name`, but `label_pos` stays valid. So keys are
+// built from the message.
 #pragma once
 #include "xdp/lookup.hh"
 #include "xdp/writer.hh"
 
 namespace azimuth::xdp {
 
-// No reason to pass: the node has no NSEC.
+// Not a reason to pass: the node has no NSEC.
 constexpr Reason is_missing = 3;
-// Halvings that are enough for the largest table.
+// Steps of a binary search that are enough for the largest table.
 constexpr uint32_t halvings_max = 26;
 static_assert(table_octets_max / sizeof(DenialEntry) <= 1u << halvings_max);
 
@@ -25,8 +27,8 @@ AZIMUTH_INLINE uint64_t& key_word(Lane* lane, uint32_t at) {
   return load<uint64_t>(lane->key + below<256>(at));
 }
 
-// Appends eight octets of the message to the key, or the `left` ones of a label; 0 if one of them would
-// be escaped.
+// Copies the next eight octets of a label into the key, or fewer if only `left` remain. Returns 0
+// if one of them would need an escape.
 AZIMUTH_STEP put_key_word(Lane* lane, uint32_t from, uint32_t to, uint32_t left) {
   if (lane == nullptr) return 0;
   constexpr uint64_t each = 0x0101010101010101u;
@@ -63,6 +65,7 @@ AZIMUTH_STEP put_key(Lane* lane, uint32_t label, uint32_t stars) {
     const Reason put = put_key_label(lane, label_pos(lane, apex - i));
     if (put != go_on) return put;
   }
+
   if (stars == 0) return go_on;
   key_word(lane, lane->key_size) = star;
   lane->key_size += 2;
@@ -74,26 +77,28 @@ AZIMUTH_INLINE uint32_t entry_of(uint32_t segment, uint32_t index) {
          index * uint32_t{sizeof(DenialEntry)};
 }
 
-// 1 if the key of an entry is not behind the one that is searched. As a rule their prefixes decide.
-AZIMUTH_STEP is_not_behind(Lane* lane, uint32_t segment, uint32_t index) {
+// 1 if the key of an entry is at most the sought key. Usually their prefixes decide.
+AZIMUTH_STEP is_at_most_key(Lane* lane, uint32_t segment, uint32_t index) {
   if (lane == nullptr) return 0;
   const auto& entry = table_at<DenialEntry>(entry_of(segment, index));
   const uint32_t prefix = swap32(load<uint32_t>(lane->key));
   if (entry.prefix != prefix) return at_most(entry.prefix, prefix);
+
   const uint32_t from = segment + entry.key;
   const uint32_t size = entry.key_size;
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < 256; i += 8) {
     if (i >= size || i >= lane->key_size) break;
-    // Both have zeros behind their ends.
-    const uint64_t theirs = table_at<uint64_t>(from + i) & first_octets(size - i);
-    const uint64_t ours = load<uint64_t>(lane->key + i);
-    if (theirs != ours) return swap64(theirs) < swap64(ours) ? 1 : 0;
+    // Both words are padded with zeros.
+    const uint64_t entry_word = table_at<uint64_t>(from + i) & first_octets(size - i);
+    const uint64_t sought_word = load<uint64_t>(lane->key + i);
+    if (entry_word != sought_word) return swap64(entry_word) < swap64(sought_word) ? 1 : 0;
   }
   return at_most(size, lane->key_size);
 }
 
-// The last of the zone's denial segments that does not begin behind the key; else the first one.
+// Returns the zone's last denial segment whose first key is at most the sought key, or else the
+// first segment.
 AZIMUTH_STEP search_segments(Lane* lane) {
   if (lane == nullptr) return 0;
   const auto& zone = segment_at<Zone>(lane->zone);
@@ -104,12 +109,12 @@ AZIMUTH_STEP search_segments(Lane* lane) {
   for (uint32_t step = 0; step < halvings_max; step += 1) {
     if (low >= high) break;
     const uint64_t middle = (low + high + 1) >> 1;
-    narrow(&low, &high, middle, is_not_behind(lane, table_word(list, middle), 0));
+    narrow(&low, &high, middle, is_at_most_key(lane, table_word(list, middle), 0));
   }
   return table_word(list, low);
 }
 
-// The same among the entries of a segment; gives the index.
+// Returns the index of the segment's last entry whose key is at most the sought key, or else 0.
 AZIMUTH_STEP search_entries(Lane* lane, uint32_t segment) {
   if (lane == nullptr) return 0;
   uint64_t low = 0;
@@ -118,7 +123,7 @@ AZIMUTH_STEP search_entries(Lane* lane, uint32_t segment) {
   for (uint32_t step = 0; step < halvings_max; step += 1) {
     if (low >= high) break;
     const uint64_t middle = (low + high + 1) >> 1;
-    narrow(&low, &high, middle, is_not_behind(lane, segment, middle));
+    narrow(&low, &high, middle, is_at_most_key(lane, segment, middle));
   }
   return low;
 }
@@ -149,8 +154,8 @@ AZIMUTH_STEP take_key_label(Lane* lane, uint32_t ref, uint32_t length, uint32_t 
   return 0;
 }
 
-// The node whose key has `size` octets at `ref`; 0 for none. A key goes from the apex outwards, so the
-// name is filled from its end.
+// Returns the node whose key has `size` octets at `ref`, or 0. A key lists the labels from the apex
+// outwards, so the name is built back to front.
 AZIMUTH_STEP find_owner(Lane* lane, uint32_t ref, uint32_t size) {
   if (lane == nullptr || size > name_size_max) return 0;
   lane->owner_hash = lane->hash[below<32>(lane->apex_label)];
@@ -164,12 +169,14 @@ AZIMUTH_STEP find_owner(Lane* lane, uint32_t ref, uint32_t size) {
     left -= length + 1;
     take_key_label(lane, from, length, left);
   }
+
   if (left != 0) return 0;
   lane->hash[0] = lane->owner_hash;
   lane->name_size = size + segment_at<Zone>(lane->zone).apex_size;
   return probe_node(lane, 0, 0);
 }
 
+// Whether the answer already has this NSEC RRset.
 AZIMUTH_STEP is_proved_by(Lane* lane, uint32_t rrset) {
   if (lane == nullptr) return 0;
   AZIMUTH_ROLLED
@@ -180,7 +187,7 @@ AZIMUTH_STEP is_proved_by(Lane* lane, uint32_t rrset) {
   return 0;
 }
 
-// A proof lives no longer than a negative answer (DE3 of src/serving/answer/denial.ts).
+// Caps the TTLs of a proof at that of the negative answer (DE3 of src/serving/answer/denial.ts).
 AZIMUTH_STEP cap_proof(Lane* lane, uint32_t from) {
   if (lane == nullptr) return 0;
   const uint32_t soa = lane->zone + segment_at<Zone>(lane->zone).negative_soa;
@@ -189,8 +196,8 @@ AZIMUTH_STEP cap_proof(Lane* lane, uint32_t from) {
   return 0;
 }
 
-// Writes the NSEC of a node in `lane->shard`, unless the answer has it. `pos` is where its owner stands in
-// the message; with 0 it is written out.
+// Writes the NSEC of a node in `lane->shard`, unless the answer already has it. `pos` is the
+// message offset of its owner name. If it is 0, the name is written out.
 AZIMUTH_STEP write_nsec(Lane* lane, uint32_t at, uint32_t pos) {
   if (lane == nullptr) return passed_signed;
   const auto& node = table_at<Node>(at);
@@ -198,12 +205,14 @@ AZIMUTH_STEP write_nsec(Lane* lane, uint32_t at, uint32_t pos) {
   const uint32_t found = find_rrset(at, type_nsec);
   if (found == 0) return is_missing;
   const auto& ref = table_at<RRsetRef>(found);
+
   // Two versions of one record in an answer do not validate.
   const uint32_t rrset =
       lane->nodata != 0 && at == lane->node ? lane->nodata : lane->shard + ref.data;
   if (is_proved_by(lane, rrset) != 0) return go_on;
   lane->proofs[below<proofs_max>(lane->proof_count)] = rrset;
   lane->proof_count += 1;
+
   const uint32_t apex = label_pos(lane, lane->apex_label);
   const uint32_t size = pos == 0 ? node.owner_size : 0;
   const uint32_t owner = size != 0 ? lane->at : pos != 0 ? pos : apex;
@@ -211,7 +220,8 @@ AZIMUTH_STEP write_nsec(Lane* lane, uint32_t at, uint32_t pos) {
   const uint32_t first = lane->at;
   const Reason copied = copy_records(lane, rrset, ref.flags, owner, apex);
   if (copied != go_on) return copied;
-  // The first RR goes on where the labels end: its pointer closes them.
+
+  // The first RR follows the labels directly, so its owner pointer ends the name with the apex.
   if (size != 0) write_u16(lane, first, pointer | apex);
   lane->authorities += lane->copied;
   cap_proof(lane, first);
@@ -219,14 +229,16 @@ AZIMUTH_STEP write_nsec(Lane* lane, uint32_t at, uint32_t pos) {
 }
 
 // Writes the NSEC that matches or covers the suffix at `label`, or with `stars` 1 the wildcard below it.
-AZIMUTH_STEP cover(Lane* lane, uint32_t label, uint32_t stars) {
+AZIMUTH_STEP write_covering(Lane* lane, uint32_t label, uint32_t stars) {
   if (lane == nullptr) return passed_signed;
   const Reason put = put_key(lane, label, stars);
   if (put != go_on) return put;
+
   const uint32_t segment = search_segments(lane);
   const uint32_t index = search_entries(lane, segment);
-  // Only in a chain that does not begin with the apex.
-  if (index == 0 && is_not_behind(lane, segment, 0) == 0) return passed_signed;
+  // This happens only if the chain does not begin with the apex.
+  if (index == 0 && is_at_most_key(lane, segment, 0) == 0) return passed_signed;
+
   const auto& entry = table_at<DenialEntry>(entry_of(segment, index));
   const uint32_t node = find_owner(lane, segment + entry.key, entry.key_size);
   const Reason written = node == 0 ? is_missing : write_nsec(lane, node, 0);
@@ -238,47 +250,49 @@ AZIMUTH_INLINE bool has_nsec_chain(uint32_t zone) {
   return has(flags, ZoneFlag::Nsec) && !has(flags, ZoneFlag::Nsec3);
 }
 
-// What proves the NODATA or NXDOMAIN that was found.
+// Proves the NODATA or NXDOMAIN that was found.
 AZIMUTH_STEP prove_negative(Lane* lane) {
   if (lane == nullptr || !has_nsec_chain(lane->zone)) return passed_signed;
   if (lane->node == 0) {
-    const Reason covered = cover(lane, 0, 0);
-    return covered != go_on ? covered : cover(lane, lane->encloser, 1);
+    const Reason covered = write_covering(lane, 0, 0);
+    return covered != go_on ? covered : write_covering(lane, lane->encloser, 1);
   }
+
   lane->shard = lane->home;
-  const bool is_made = lane->is_made != 0;
-  Reason written = write_nsec(lane, lane->node, is_made ? 0 : label_pos(lane, 0));
-  // An empty non-terminal has none: what covers it does (RFC 4035 §3.1.3.1).
-  if (written == is_missing) written = cover(lane, lane->encloser, lane->is_made);
-  return written == go_on && is_made ? cover(lane, 0, 0) : written;
+  const bool is_synthesized = lane->is_made != 0;
+  Reason written = write_nsec(lane, lane->node, is_synthesized ? 0 : label_pos(lane, 0));
+  // An empty non-terminal has no NSEC, so the covering NSEC is its proof (RFC 4035 §3.1.3.1).
+  if (written == is_missing) written = write_covering(lane, lane->encloser, lane->is_made);
+  return written == go_on && is_synthesized ? write_covering(lane, 0, 0) : written;
 }
 
-// Keeps in mind that a wildcard has answered the name at hand.
+// Remembers that the current name was answered from a wildcard, which needs a proof.
 AZIMUTH_INLINE void note_wildcard(Lane* lane) {
-  Expansion& one = lane->wildcards[below<proofs_max>(lane->wildcard_count)];
-  one.zone = lane->zone;
-  one.pos = lane->label_pos[0];
-  one.encloser = static_cast<uint16_t>(lane->encloser);
+  Expansion& expansion = lane->wildcards[below<proofs_max>(lane->wildcard_count)];
+  expansion.zone = lane->zone;
+  expansion.pos = lane->label_pos[0];
+  expansion.encloser = static_cast<uint16_t>(lane->encloser);
   lane->wildcard_count += 1;
 }
 
-// That nothing closer than the wildcard exists (RFC 4035 §3.1.3.3).
+// Proves that no name closer than the wildcard exists (RFC 4035 §3.1.3.3).
 AZIMUTH_STEP prove_wildcard(Lane* lane, uint32_t number) {
   if (lane == nullptr) return passed_signed;
-  const Expansion& one = lane->wildcards[below<proofs_max>(number)];
-  if (!has_nsec_chain(one.zone)) return passed_signed;
-  if (one.pos != label_pos(lane, 0)) {
-    const Reason loaded = load_name(lane, one.pos);
+  const Expansion& expansion = lane->wildcards[below<proofs_max>(number)];
+  if (!has_nsec_chain(expansion.zone)) return passed_signed;
+  if (expansion.pos != label_pos(lane, 0)) {
+    const Reason loaded = load_name(lane, expansion.pos);
     if (loaded != go_on) return loaded;
   }
-  lane->zone = one.zone;
-  lane->apex_label = lane->label_count - segment_at<Zone>(one.zone).apex_labels;
+
+  lane->zone = expansion.zone;
+  lane->apex_label = lane->label_count - segment_at<Zone>(expansion.zone).apex_labels;
   lane->is_secure = 1;
-  return cover(lane, one.encloser - 1u, 0);
+  return write_covering(lane, expansion.encloser - 1u, 0);
 }
 
-// The proofs of all expansions. They may be of other zones than that of the last name, which the
-// additional section still needs.
+// Proves all wildcard expansions. They may be in other zones, so the zone of the last name is
+// restored for the additional section.
 AZIMUTH_INLINE Reason prove_wildcards(Lane* lane) {
   const uint32_t zone = lane->zone;
   const uint32_t is_secure = lane->is_secure;
@@ -288,6 +302,7 @@ AZIMUTH_INLINE Reason prove_wildcards(Lane* lane) {
     const Reason proved = prove_wildcard(lane, i);
     if (proved != go_on) return proved;
   }
+
   lane->zone = zone;
   lane->is_secure = is_secure;
   return go_on;

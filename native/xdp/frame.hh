@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What carries a message: Ethernet with at most one VLAN tag, IP, UDP. Read where the frame lies, and
-// written anew for the answer.
+// Parses and writes the headers around a DNS message in the XDP program: Ethernet with at most one
+// VLAN tag, IPv4 or IPv6, and UDP, with their checksums. A "door" is a place where the server
+// listens: interface, VLAN, MAC address, IP address and port. A "station" is a MAC address.
 #pragma once
 #include "xdp/bpf.hh"
 
@@ -18,8 +19,8 @@ constexpr uint32_t ethertype_8021q = 0x8100;
 constexpr uint32_t ethertype_8021ad = 0x88a8;
 constexpr uint32_t protocol_udp = 17;
 constexpr uint32_t hops = 64;
-// Octets that a frame may grow by at its front. A driver leaves 192 there, or as a rule 256, and 64 of
-// them are needed to send the frame.
+// Octets by which a frame may grow at its head. A driver leaves at least 192 there, usually 256,
+// and 64 of them are needed to send the frame.
 constexpr int32_t front_max = 128;
 constexpr int32_t front_usual = 192;
 
@@ -42,23 +43,23 @@ AZIMUTH_INLINE uint32_t frame_size(xdp_md* context) {
   return static_cast<uint32_t>(size);
 }
 
-// The octets of a frame, which need not be aligned. What is read or written is as wide here as it is
-// elsewhere: a processor waits where it reads a word that was written in pieces.
+// Accesses octets of a frame, which need not be aligned. Reads and writes of one place use the same
+// width, because a processor stalls when it reads a word that was written in pieces.
 template <typename T>
 AZIMUTH_INLINE T& octets(uint8_t* at) {
   return *reinterpret_cast<T*>(at);
 }
 
-// The last octets of the frame before `end`, whose `rest` are not yet copied, as the first of a word.
+// Returns the last `rest` octets of a frame of size `frame`, as the first octets of a word.
 AZIMUTH_INLINE uint64_t last_octets(xdp_md* context, uint32_t frame, uint32_t rest) {
   uint8_t* at = frame_begin(context) + below<2048>(frame - 8);
   return at + 8 > frame_end(context) ? 0 : octets<uint64_t>(at) >> ((64 - rest * 8) & 63);
 }
 
-// Sum of a word as of its halves: what is above 16 bits is added at the end.
+// Adds the two halves of a word, for the Internet checksum. `fold_sum` adds the carries at the end.
 AZIMUTH_INLINE uint64_t sum_word(uint64_t word) { return (word & 0xffffffff) + (word >> 32); }
 
-// Adds what a sum of 16-bit words has above 16 bits.
+// Folds a sum into a 16-bit one's complement sum.
 AZIMUTH_INLINE uint32_t fold_sum(uint64_t sum) {
   sum = (sum & 0xffffffff) + (sum >> 32);
   sum = (sum & 0xffff) + (sum >> 16);
@@ -66,16 +67,19 @@ AZIMUTH_INLINE uint32_t fold_sum(uint64_t sum) {
   return static_cast<uint32_t>((sum & 0xffff) + (sum >> 16));
 }
 
-// Copies the message, which begins behind `head` octets and has a header; gives its sum.
+// Copies the DNS message, which begins at offset `head` of the frame, into the lane. Returns its
+// sum for the checksum.
 AZIMUTH_INLINE uint64_t take_message(xdp_md* context, Lane* lane, uint32_t head) {
   uint8_t* from = frame_begin(context) + below<128>(head);
   const uint8_t* end = frame_end(context);
   if (from + header_size > end) return 0;
+
   const uint64_t first = octets<uint64_t>(from);
   const uint32_t second = octets<uint32_t>(from + 8);
   load<uint64_t>(message_of(lane)) = first;
   load<uint32_t>(message_of(lane) + 8) = second;
   uint64_t sum = sum_word(first) + second;
+
   from += header_size;
   uint32_t i = header_size;
   AZIMUTH_ROLLED
@@ -85,6 +89,7 @@ AZIMUTH_INLINE uint64_t take_message(xdp_md* context, Lane* lane, uint32_t head)
     load<uint64_t>(message_of(lane) + i) = word;
     sum += sum_word(word);
   }
+
   const uint32_t size = frame_size(context);
   const uint32_t rest = (size - head - header_size) & 7;
   if (rest == 0) return sum;
@@ -93,16 +98,18 @@ AZIMUTH_INLINE uint64_t take_message(xdp_md* context, Lane* lane, uint32_t head)
   return sum + sum_word(last);
 }
 
-// Writes the message behind `head` octets; gives its sum.
+// Copies the lane's message to offset `head` of the frame. Returns its sum for the checksum.
 AZIMUTH_INLINE uint64_t put_message(xdp_md* context, Lane* lane, uint32_t head, uint32_t size) {
   uint8_t* to = frame_begin(context) + below<128>(head);
   const uint8_t* end = frame_end(context);
   if (to + header_size > end) return 0;
+
   const uint64_t first = load<uint64_t>(message_of(lane));
   const uint32_t second = load<uint32_t>(message_of(lane) + 8);
   octets<uint64_t>(to) = first;
   octets<uint32_t>(to + 8) = second;
   uint64_t sum = sum_word(first) + second;
+
   to += header_size;
   uint32_t i = header_size;
   AZIMUTH_ROLLED
@@ -112,6 +119,7 @@ AZIMUTH_INLINE uint64_t put_message(xdp_md* context, Lane* lane, uint32_t head, 
     octets<uint64_t>(to) = word;
     sum += sum_word(word);
   }
+
   const uint32_t rest = (size - header_size) & 7;
   if (rest == 0) return sum;
   sum += sum_word(load<uint64_t>(message_of(lane) + i) << ((64 - rest * 8) & 63) >>
@@ -125,20 +133,22 @@ AZIMUTH_INLINE const DoorValue* find_door(const Door& door) {
   return static_cast<const DoorValue*>(map_lookup(map_of<MapNumber::doors>(), &door));
 }
 
-// Whether the door is the one that was found last; the map is only asked if it is not, or if doors have
-// changed since.
+// Whether the door is the one that was found last, and no door has changed since. That saves a map
+// lookup.
 AZIMUTH_INLINE bool is_known(Lane* lane, const Door& door, uint32_t turn) {
-  const auto* asked = reinterpret_cast<const uint64_t*>(&door);
+  const auto* sought = reinterpret_cast<const uint64_t*>(&door);
   const uint64_t* known = lane->door;
-  return lane->door_turn == turn && known[0] == asked[0] && known[1] == asked[1] &&
-         known[2] == asked[2] && known[3] == asked[3];
+  return lane->door_turn == turn && known[0] == sought[0] && known[1] == sought[1] &&
+         known[2] == sought[2] && known[3] == sought[3];
 }
 
 AZIMUTH_INLINE bool enter_door(Lane* lane, const Door& door) {
   const uint32_t turn = load<const volatile Constants>(value_of<MapNumber::constants>()).door_turn;
   if (is_known(lane, door, turn)) return true;
+
   const DoorValue* value = find_door(door);
   if (value == nullptr) return false;
+
   lane->interface = value->interface;
   lane->client.table = value->table;
   __builtin_memcpy(lane->door, &door, sizeof door);
@@ -146,7 +156,8 @@ AZIMUTH_INLINE bool enter_door(Lane* lane, const Door& door) {
   return true;
 }
 
-// Looks at addresses and ports, and keeps them for the way back. `door` has what Ethernet says.
+// Checks that a datagram is for one of our doors, and keeps its addresses and ports for the answer.
+// `door` already has the Ethernet fields.
 template <uint32_t family>
 AZIMUTH_INLINE bool open_door(Lane* lane, Door& door, uint8_t* frame) {
   constexpr uint32_t words = family == 4 ? 1 : 4;
@@ -184,19 +195,21 @@ AZIMUTH_INLINE uint32_t sum_ipv4(uint8_t* head) {
                   octets<uint32_t>(head + 16));
 }
 
-// Whether the checksum of a datagram of `size` octets is right; `sum` is that of its message, and of
-// what stands behind it in the frame. The system looks again at what we pass. A sender on this machine
-// leaves the sum of the addresses there, for a network card to go on with.
+// Whether the UDP checksum `received` of a datagram of `size` octets is right. `sum` covers the
+// message and any padding after it. Linux checks a passed frame again. A sender on this machine
+// stores only the sum of the pseudo-header, for the network card to complete, so that is accepted
+// too.
 template <uint32_t family>
-AZIMUTH_INLINE bool is_sound(Lane* lane, uint32_t size, uint32_t given, uint64_t sum) {
-  uint64_t outside = swap16(size) + uint64_t{swap16(protocol_udp)};
-  for (uint32_t i = 0; i < (family == 4 ? 1 : 4); i += 1) outside += sum_word(lane->addresses[i]);
-  if (fold_sum(outside + sum + lane->ports + swap16(size) + given) == 0xffff) return true;
-  return given == fold_sum(outside);
+AZIMUTH_INLINE bool has_valid_checksum(Lane* lane, uint32_t size, uint32_t received, uint64_t sum) {
+  uint64_t pseudo_header = swap16(size) + uint64_t{swap16(protocol_udp)};
+  for (uint32_t i = 0; i < (family == 4 ? 1 : 4); i += 1)
+    pseudo_header += sum_word(lane->addresses[i]);
+  if (fold_sum(pseudo_header + sum + lane->ports + swap16(size) + received) == 0xffff) return true;
+  return received == fold_sum(pseudo_header);
 }
 
-// Takes the message out of a frame that is for one of our doors; false if it is not. IPv6 demands a
-// checksum.
+// Copies the message of a frame into the lane. Returns false unless it is a valid UDP datagram for
+// one of our doors. Over IPv6 the checksum is mandatory.
 AZIMUTH_INLINE bool open_frame(xdp_md* context, Lane* lane) {
   uint8_t* frame = frame_begin(context);
   const uint8_t* end = frame_end(context);
@@ -214,6 +227,7 @@ AZIMUTH_INLINE bool open_frame(xdp_md* context, Lane* lane) {
   // From here on, offsets are those of a frame without a tag.
   frame += below<8>(tag_size);
   if (frame + head_size_of(4) > end) return false;
+
   uint8_t* ip = frame + ethernet_size;
   const uint32_t type = wire16(frame + 12);
   if (type == ethertype_ipv4) {
@@ -224,26 +238,29 @@ AZIMUTH_INLINE bool open_frame(xdp_md* context, Lane* lane) {
     if (wire16(ip + 2) != size + ipv4_size || sum_ipv4(ip) != 0xffff) return false;
     if (size < udp_size || size > udp_size + question_size_max) return false;
     if (size + tag_size + ethernet_size + ipv4_size > frame_size(context)) return false;
+
     if (!open_door<4>(lane, door, frame)) return false;
     lane->size = size - udp_size;
     const uint64_t sum = take_message(context, lane, tag_size + head_size_of(4));
-    const uint32_t given = octets<uint16_t>(udp + 6);
-    return given == 0 || is_sound<4>(lane, size, given, sum);
+    const uint32_t received = octets<uint16_t>(udp + 6);
+    return received == 0 || has_valid_checksum<4>(lane, size, received, sum);
   }
+
   if (type != ethertype_ipv6 || frame + head_size_of(6) > end) return false;
   uint8_t* udp = ip + ipv6_size;
   const uint32_t size = wire16(udp + 4);
   if (ip[0] >> 4 != 6 || ip[6] != protocol_udp || wire16(ip + 4) != size) return false;
   if (size < udp_size || size > udp_size + question_size_max || wire16(udp + 6) == 0) return false;
   if (size + tag_size + ethernet_size + ipv6_size > frame_size(context)) return false;
+
   if (!open_door<6>(lane, door, frame)) return false;
   lane->size = size - udp_size;
   const uint64_t sum = take_message(context, lane, tag_size + head_size_of(6));
-  return is_sound<6>(lane, size, octets<uint16_t>(udp + 6), sum);
+  return has_valid_checksum<6>(lane, size, octets<uint16_t>(udp + 6), sum);
 }
 
-// Writes the hardware addresses and the tag; without a tag, type and IP head overwrite its place. Gives
-// the address from which offsets are those of a frame without a tag.
+// Writes the MAC addresses and the VLAN tag. Without a tag, the EtherType and the IP header
+// overwrite its place later. Returns a base address for the offsets of a frame without a tag.
 AZIMUTH_INLINE uint8_t* put_ethernet(xdp_md* context, Lane* lane) {
   uint8_t* frame = frame_begin(context);
   if (frame + 16 <= frame_end(context)) {
@@ -253,7 +270,7 @@ AZIMUTH_INLINE uint8_t* put_ethernet(xdp_md* context, Lane* lane) {
   return frame + below<8>(lane->tag_size);
 }
 
-// UDP, its ports exchanged; `sum` is that of the message and the addresses.
+// Writes the UDP header, with the ports swapped. `sum` covers the message and the addresses.
 AZIMUTH_INLINE void put_udp(Lane* lane, uint8_t* udp, uint32_t size, uint64_t sum) {
   const uint32_t length = swap16(size + udp_size);
   const uint32_t all = fold_sum(sum + lane->ports + 2 * uint64_t{length} + swap16(protocol_udp));
@@ -261,17 +278,19 @@ AZIMUTH_INLINE void put_udp(Lane* lane, uint8_t* udp, uint32_t size, uint64_t su
   octets<uint32_t>(udp + 4) = length | (all == 0xffff ? 0xffff0000 : ~all << 16);
 }
 
-// Writes an answer of `size` octets into a frame that is as long as it must be.
+// Writes an answer of `size` octets into a frame that has already been resized for it.
 AZIMUTH_INLINE void put_ipv4(xdp_md* context, Lane* lane, uint32_t size) {
   const uint64_t message = put_message(context, lane, lane->tag_size + head_size_of(4), size);
   uint8_t* frame = put_ethernet(context, lane);
   if (frame + head_size_of(4) > frame_end(context)) return;
+
   const uint64_t addresses = lane->addresses[0];
   // No fragments, and so no need of an identification (RFC 6864 §4.1).
   const uint32_t first = 0x45 | swap16(size + udp_size + ipv4_size) << 16;
   constexpr uint32_t second = 0x40 << 16;
   constexpr uint32_t third = hops | protocol_udp << 8;
   const uint64_t sum = sum_word(addresses);
+
   octets<uint16_t>(frame + 12) = swap16(ethertype_ipv4);
   octets<uint32_t>(frame + 14) = first;
   octets<uint32_t>(frame + 18) = second;
@@ -284,6 +303,7 @@ AZIMUTH_INLINE void put_ipv6(xdp_md* context, Lane* lane, uint32_t size) {
   uint64_t sum = put_message(context, lane, lane->tag_size + head_size_of(6), size);
   uint8_t* frame = put_ethernet(context, lane);
   if (frame + head_size_of(6) > frame_end(context)) return;
+
   octets<uint16_t>(frame + 12) = swap16(ethertype_ipv6);
   octets<uint32_t>(frame + 14) = 0x60;
   octets<uint32_t>(frame + 18) = swap16(size + udp_size) | protocol_udp << 16 | hops << 24;

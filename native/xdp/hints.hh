@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// SVCB and HTTPS whose hints are filled in: src/serving/answer/hints.ts. An RRset that does not fit is passed.
+// Fills in the address hints of SVCB and HTTPS records, in the XDP program. If the RRset does not
+// fit, the query is passed to the sockets. Twin of src/serving/answer/hints.ts.
 //
-// Writing stops wherever a hint needs a pick, and goes on behind it. So `pick` is called from as near
-// the top as for an address, and has as many calls left.
+// The writer is a state machine in `lane->hints`. It returns to `answer_hinted` whenever a hint
+// needs a pick, and resumes afterwards. eBPF limits the depth of calls, and this way `pick` has as
+// much depth left as for an address query.
 #pragma once
 #include "xdp/lookup.hh"
 #include "xdp/steer.hh"
@@ -13,10 +15,10 @@ namespace azimuth::xdp {
 // Octets of a parameter in front of its value, and of RDATA in front of the target.
 constexpr uint32_t param_head_size = 4;
 constexpr uint32_t service_target_at = 2;
-// Of one RRset: heads of records and parameters, and picks.
+// Limits for one RRset: pieces (record headers and parameters), and picks.
 constexpr uint32_t pieces_max = 64;
 constexpr uint32_t hint_picks_max = 8;
-// No reasons to pass: the hint at hand needs a pick; all records are written.
+// Not reasons to pass: the current hint needs a pick, or all records are written.
 constexpr Reason wants_pick = 4;
 constexpr Reason is_written = 5;
 
@@ -32,7 +34,8 @@ AZIMUTH_INLINE bool has_variants(Lane* lane) {
   return has(table_at<RRsetRef>(lane->found).flags, RRsetFlag::Variants);
 }
 
-// Key and size of the hint at hand; false if it does not fit with `count` addresses.
+// Writes the key and length of the current hint. Returns false if it does not fit with `count`
+// addresses.
 AZIMUTH_INLINE bool put_hint_head(Lane* lane, uint32_t count) {
   const uint32_t size = count * hint_width(lane);
   if (!fits(lane, param_head_size + size)) return false;
@@ -42,7 +45,7 @@ AZIMUTH_INLINE bool put_hint_head(Lane* lane, uint32_t count) {
   return true;
 }
 
-// Writes the addresses of the picked endpoints as the hint at hand.
+// Writes the addresses of the picked endpoints as the current hint.
 AZIMUTH_STEP put_endpoints(Lane* lane) {
   if (lane == nullptr || !put_hint_head(lane, lane->picked_count)) return passed_answer;
   const uint32_t field = hint_kind(lane) == 0 ? offsetof(Endpoint, v4) : offsetof(Endpoint, v6);
@@ -55,7 +58,7 @@ AZIMUTH_STEP put_endpoints(Lane* lane) {
   return go_on;
 }
 
-// H4: the one endpoint of a signed RRset, if it was picked for this family too.
+// Writes the single endpoint of a signed RRset, if it was picked for this family too (hints.ts H4).
 AZIMUTH_INLINE Reason put_single(Lane* lane) {
   if ((lane->hints.given >> hint_kind(lane) & 1) == 0) return go_on;
   lane->picked[0] = lane->hints.endpoint;
@@ -63,7 +66,7 @@ AZIMUTH_INLINE Reason put_single(Lane* lane) {
   return put_endpoints(lane);
 }
 
-// Writes the addresses of the RRset at absolute ref `rrset` as the hint at hand.
+// Writes the addresses of the RRset at absolute ref `rrset` as the current hint.
 AZIMUTH_STEP put_static_hint(Lane* lane, uint32_t rrset) {
   if (lane == nullptr) return passed_answer;
   const uint32_t count = table_at<RRset>(rrset).count;
@@ -79,15 +82,17 @@ AZIMUTH_STEP put_static_hint(Lane* lane, uint32_t rrset) {
   return go_on;
 }
 
-// The node of the target of the record at hand; `.` is the owner (RFC 9460 §2.5.2).
+// Finds the node of the current record's target. The target `.` means the owner (RFC 9460 §2.5.2).
 AZIMUTH_INLINE Reason find_target(Lane* lane) {
   Hints& hints = lane->hints;
   hints.is_known = 1;
   hints.node = lane->node;
   hints.shard = lane->home;
   hints.name = lane->hash[0];
+
   const uint32_t pos = hints.record + rr_head_size + service_target_at;
   if (message_u8(lane, pos) == 0) return go_on;
+
   const uint32_t owner = label_pos(lane, 0);
   if (load_name(lane, pos) != go_on) return passed_name;
   hints.name = lane->hash[0];
@@ -97,19 +102,22 @@ AZIMUTH_INLINE Reason find_target(Lane* lane) {
   return load_name(lane, owner);
 }
 
-// Writes the hint at hand, if there is one to give without a pick.
+// Writes the current hint, or returns `wants_pick` if it needs a pick first.
 AZIMUTH_INLINE Reason put_hint(Lane* lane) {
   Hints& hints = lane->hints;
   if (hints.looked == hints_max) return go_on;
   hints.looked += 1;
+
   if (hints.is_known == 0 && find_target(lane) != go_on) return passed_name;
   // AliasMode has no parameters (RFC 9460 §2.4.2).
   if (hints.node == 0 || message_u16(lane, hints.record + rr_head_size) == 0) return go_on;
+
   if (table_at<Node>(hints.node).rrset_count > rrsets_max) return passed_answer;
   const uint32_t found = find_rrset(hints.node, hint_kind(lane) == 0 ? type_a : type_aaaa);
   if (found == 0) return go_on;
   const auto& ref = table_at<RRsetRef>(found);
   if (!has(ref.flags, RRsetFlag::Steered)) return put_static_hint(lane, hints.shard + ref.data);
+
   hints.policy = ref.data;
   lane->kind = hint_kind(lane);
   if (!has_variants(lane)) return wants_pick;
@@ -133,6 +141,7 @@ AZIMUTH_STEP begin_service(Lane* lane) {
   hints.record = lane->at;
   hints.is_known = 0;
   hints.end = hints.from + rr_head_size + table_u16(hints.from + 10);
+
   uint32_t size = rr_head_size + service_target_at;
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i <= labels_known; i += 1) {
@@ -143,7 +152,7 @@ AZIMUTH_STEP begin_service(Lane* lane) {
   return passed_name;
 }
 
-// Writes the next parameter, or ends the record at hand and begins the next one.
+// Writes the next parameter, or ends the current record and begins the next one.
 AZIMUTH_STEP put_piece(Lane* lane) {
   if (lane == nullptr) return passed_answer;
   Hints& hints = lane->hints;
@@ -154,6 +163,7 @@ AZIMUTH_STEP put_piece(Lane* lane) {
     }
     return hints.left == 0 ? is_written : begin_service(lane);
   }
+
   hints.key = table_u16(hints.from);
   const uint32_t size = table_u16(hints.from + 2);
   if (size != 0 || (hints.key != key_ipv4hint && hints.key != key_ipv6hint)) {
@@ -174,7 +184,8 @@ AZIMUTH_STEP put_pieces(Lane* lane) {
   return passed_answer;
 }
 
-// Writes what was picked as the hint at hand, and notes what that means for the answer (H2).
+// Writes the picked endpoints as the current hint, and updates the TTL and the scope of the answer
+// (hints.ts H2).
 AZIMUTH_STEP put_picked_hint(Lane* lane) {
   if (lane == nullptr) return passed_answer;
   Hints& hints = lane->hints;
@@ -182,10 +193,12 @@ AZIMUTH_STEP put_picked_hint(Lane* lane) {
   hints.all_down |= lane->all_down;
   if (lane->scope > hints.scope) hints.scope = lane->scope;
   lower_hint_ttl(lane, lane->ttl);
+
   if (!has_variants(lane)) {
     if (lane->picked_count > 1) drop_repeated(lane);
     return lane->picked_count == 0 ? go_on : put_endpoints(lane);
   }
+
   const uint32_t family = 1u << hint_kind(lane);
   hints.asked |= family;
   if (hints.endpoint == 0 && lane->picked_count != 0) hints.endpoint = lane->picked[0];
@@ -210,7 +223,7 @@ AZIMUTH_STEP begin_hints(Lane* lane) {
   return 0;
 }
 
-// The RRset was written from `from` on.
+// Applies the TTL and the scope of all hints to the RRset written at `from`.
 AZIMUTH_STEP end_hints(Lane* lane, uint32_t from) {
   if (lane == nullptr) return passed_answer;
   const Hints& hints = lane->hints;

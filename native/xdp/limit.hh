@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Rate limits, as src/serving/answer/limit.ts and throttle.ts have them, over the same buckets: a network that
-// asks by both ways has one share.
+// Rate limits for requests and answers in the XDP program. It uses the same buckets as the socket
+// threads, so a network has one limit for both. A bucket is the time at which it would be empty
+// again (GCRA). Twin of src/serving/answer/limit.ts and throttle.ts.
 //
-// A query is looked at here only when its answer is made and has room, so that none is accounted to
-// twice. What is over the limit is dropped before it costs anybody a socket.
+// A query is checked only when its answer is complete and fits the frame, so that a passed query is
+// not charged twice. A query over the limit is dropped before it reaches a socket.
 #pragma once
 #include "src/codes.hh"
 #include "xdp/pick.hh"
@@ -16,7 +17,7 @@ constexpr uint32_t skew_micros = 1'000'000;
 constexpr int32_t stale = 2 * static_cast<int32_t>(limit_window_micros_max);
 constexpr auto mode_on = static_cast<uint32_t>(LimitMode::On);
 
-// Classes of answers, and what requests are accounted to.
+// Classes of answers, and then those of requests. Each has its own buckets.
 constexpr uint32_t class_positive = 1;
 constexpr uint32_t class_wildcard = 2;
 constexpr uint32_t class_denial = 3;
@@ -38,57 +39,64 @@ AZIMUTH_INLINE uint32_t mix(uint32_t h, uint32_t word) {
 }
 
 // The first `bits` bits of a word, the rest zero.
-AZIMUTH_INLINE uint32_t head_of(uint32_t word, uint32_t bits) {
+AZIMUTH_INLINE uint32_t keep_prefix(uint32_t word, uint32_t bits) {
   return bits >= 32 ? word : word & ~(0xffffffffu >> (bits & 31));
 }
 
-// The word of the time of the bucket with that tag in the set at `base`; the idlest one is taken over
-// if there is none. The verifier lets a step take no class by value, so the time comes as a word.
+// Returns the index of the time word of the bucket with `tag` in the set at `base`. If there is
+// none, it replaces the idlest bucket. The verifier forbids passing a class by value to a step, so
+// the time is a plain word.
 AZIMUTH_STEP find_bucket(uint32_t base, uint32_t tag, uint32_t now_word) {
   const WrappedMicros now(now_word);
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < limit_ways; i += 1) {
     if (bucket_word(base + i) == tag) return base + limit_ways + i;
   }
+
   uint64_t idlest = base;
   int64_t least = 0x7fffffff;
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < limit_ways; i += 1) {
     int64_t ahead = now.until(bucket_word(base + limit_ways + i));
     if (bucket_word(base + i) == 0 || ahead > stale) ahead = -0x80000000ll;
-    // As a mask: a branch at each would have 256 ways through it.
+    // Select by a mask: with a branch, the verifier would walk 256 paths.
     const uint64_t mask = static_cast<uint64_t>((ahead - least) >> 63);
     idlest = ((base + i) & mask) | (idlest & ~mask);
     least = static_cast<int64_t>((static_cast<uint64_t>(ahead) & mask) |
                                  (static_cast<uint64_t>(least) & ~mask));
   }
+
   const auto word = static_cast<uint32_t>(idlest);
   bucket_word(word) = tag;
   bucket_word(word + limit_ways) = now_word;
   return word + limit_ways;
 }
 
-// Word `index` of the asker's address.
+// Word `index` of the query's source address.
 AZIMUTH_INLINE uint32_t asker_word(Lane* lane, uint32_t index) {
   const uint64_t half = index < 2 ? lane->asker_high : lane->asker_low;
   return static_cast<uint32_t>((index & 1) == 0 ? half >> 32 : half);
 }
 
-// Finds the bucket of one level and what it will hold; 0 if it does not conform.
-AZIMUTH_STEP look(Lane* lane, uint32_t level, uint32_t bits, uint32_t interval, uint32_t window) {
+// Finds the bucket of one level, and notes its value after one more `interval`. Returns 0 if it is
+// over its limit, else 1.
+AZIMUTH_STEP inspect_bucket(Lane* lane, uint32_t level, uint32_t bits, uint32_t interval,
+                            uint32_t window) {
   if (lane == nullptr) return 0;
   uint32_t h = lane->limit_seed ^ bits * golden;
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < 4; i += 1) {
     if (i * 32 >= bits) break;
-    h = mix(h, head_of(asker_word(lane, i), bits - i * 32));
+    h = mix(h, keep_prefix(asker_word(lane, i), bits - i * 32));
   }
+
   const WrappedMicros now = lane->now_micros;
   const uint32_t base = (h & (limit_sets - 1)) * set_words;
   const uint32_t place =
       find_bucket(base, mix(h, settings_now().limit_key1) | 1, now.word_after(0));
   int32_t ahead = now.until(bucket_word(place));
   if (ahead < 0 || ahead > static_cast<int32_t>(window + interval + skew_micros)) ahead = 0;
+
   lane->limit_places[below<8>(level)] = place;
   lane->limit_times[below<8>(level)] = now.word_after(static_cast<uint32_t>(ahead) + interval);
   return ahead <= static_cast<int32_t>(window) ? 1 : 0;
@@ -103,6 +111,7 @@ AZIMUTH_STEP fill_buckets(Lane* lane, uint32_t levels) {
   return 0;
 }
 
+// Whether the source address matches row `number` of the allow list.
 AZIMUTH_STEP is_in_row(Lane* lane, uint32_t number) {
   if (lane == nullptr) return 0;
   const uint64_t at = below<limit_allow_max>(number) * sizeof(AllowRow);
@@ -113,12 +122,12 @@ AZIMUTH_STEP is_in_row(Lane* lane, uint32_t number) {
   for (uint32_t i = 0; i < 4; i += 1) {
     if (i * 32 >= bits) break;
     const uint32_t word = swap32(*reinterpret_cast<const uint32_t*>(row + i * 4));
-    if (head_of(word ^ asker_word(lane, i), bits - i * 32) != 0) return 0;
+    if (keep_prefix(word ^ asker_word(lane, i), bits - i * 32) != 0) return 0;
   }
   return 1;
 }
 
-// Whether the asker's network is let alone; looked at only for what is over its limit.
+// Whether the source address is on the allow list. It is checked only for a client over a limit.
 AZIMUTH_STEP is_allowed(Lane* lane) {
   if (lane == nullptr) return 0;
   const uint32_t count = settings_now().allow_count;
@@ -130,7 +139,7 @@ AZIMUTH_STEP is_allowed(Lane* lane) {
   return 0;
 }
 
-// What is over: counted, and 1 if that is not all.
+// Counts an exceeded limit. Returns 1 to enforce it, or 0 for an allowed client or a dry run.
 AZIMUTH_STEP note_over(Lane* lane, uint32_t kind, uint32_t mode) {
   if (lane == nullptr || is_allowed(lane) != 0) return 0;
   const uint32_t first = offsetof(Counters, limited_positive) / sizeof(double) - class_positive;
@@ -142,35 +151,40 @@ AZIMUTH_STEP note_over(Lane* lane, uint32_t kind, uint32_t mode) {
   return 0;
 }
 
-AZIMUTH_INLINE void seed_buckets(Lane* lane, uint32_t kind, uint32_t what) {
-  lane->limit_seed = mix(mix(settings_now().limit_key0, kind << 8 | lane->family), what);
+AZIMUTH_INLINE void seed_buckets(Lane* lane, uint32_t kind, uint32_t subject) {
+  lane->limit_seed = mix(mix(settings_now().limit_key0, kind << 8 | lane->family), subject);
 }
 
-// Whether the request is over the share of its address or network.
+// Whether the request is over the limit of its address or network.
 AZIMUTH_STEP limit_request(Lane* lane) {
   if (lane == nullptr) return 0;
   const auto& settings = settings_now();
   const uint32_t window = settings.request_window_micros;
   const bool is_v4 = lane->family == 4;
+
   seed_buckets(lane, class_address, 0);
-  const uint32_t address = look(lane, 0, is_v4 ? 32 : 64, settings.address_interval_micros, window);
+  const uint32_t address =
+      inspect_bucket(lane, 0, is_v4 ? 32 : 64, settings.address_interval_micros, window);
   seed_buckets(lane, class_network, 0);
-  const uint32_t network = look(lane, 1, is_v4 ? 24 : 48, settings.network_interval_micros, window);
+  const uint32_t network =
+      inspect_bucket(lane, 1, is_v4 ? 24 : 48, settings.network_interval_micros, window);
+
   if ((address & network) != 0) return fill_buckets(lane, 2);
   return note_over(lane, address != 0 ? class_network : class_address, settings.request_mode);
 }
 
-// A network of `bits` has so many times the share of an address.
+// Checks the bucket of the network of `bits`, whose rate is `times` that of one address.
 AZIMUTH_INLINE uint32_t look_at_level(Lane* lane, uint32_t level, uint32_t bits, uint32_t times) {
   const auto& settings = settings_now();
   const uint32_t share = settings.answer_interval_micros / times;
-  return look(lane, level, bits, share == 0 ? 1 : share, settings.answer_window_micros);
+  return inspect_bucket(lane, level, bits, share == 0 ? 1 : share, settings.answer_window_micros);
 }
 
-// Whether an answer of a class, about the name of that hash, is over the share of its networks.
-AZIMUTH_STEP limit_answer(Lane* lane, uint32_t kind, uint32_t what) {
+// Whether an answer is over the limit of one of the client's networks. `kind` is its class, and
+// `subject` the hash of a name.
+AZIMUTH_STEP limit_answer(Lane* lane, uint32_t kind, uint32_t subject) {
   if (lane == nullptr) return 0;
-  seed_buckets(lane, kind, what);
+  seed_buckets(lane, kind, subject);
   uint32_t conforms = 1;
   uint32_t levels = 4;
   if (lane->family == 4) {
@@ -186,16 +200,17 @@ AZIMUTH_STEP limit_answer(Lane* lane, uint32_t kind, uint32_t what) {
     conforms &= look_at_level(lane, 3, 48, 4);
     conforms &= look_at_level(lane, 4, 32, 64);
   }
+
   if (conforms != 0) return fill_buckets(lane, levels);
   return note_over(lane, kind, settings_now().answer_mode);
 }
 
-// What becomes of an answer.
+// Results of `throttle`: send the answer, send it without records, or drop it.
 constexpr uint32_t send_whole = 0;
 constexpr uint32_t send_short = 1;
 constexpr uint32_t send_none = 2;
 
-// Nothing but the question, with these bits and this code.
+// Removes all records from the answer, and sets its flags and RCODE.
 AZIMUTH_INLINE void shorten(Lane* lane, uint32_t flags, uint32_t rcode) {
   lane->at = lane->end;
   lane->answers = 0;
@@ -206,7 +221,7 @@ AZIMUTH_INLINE void shorten(Lane* lane, uint32_t flags, uint32_t rcode) {
   lane->scope = 0;
 }
 
-// What a request that is over its share gets.
+// Makes the configured response to a request over its limit.
 AZIMUTH_INLINE void refuse(Lane* lane) {
   const auto action = static_cast<RequestAction>(settings_now().request_action);
   if (action == RequestAction::Refuse) return shorten(lane, 0, rcode_refused);
@@ -214,7 +229,7 @@ AZIMUTH_INLINE void refuse(Lane* lane) {
   shorten(lane, flag_truncated, rcode_noerror);
 }
 
-// What the answer is accounted to.
+// The class_ constant that the answer is counted under.
 AZIMUTH_INLINE uint32_t class_of(Lane* lane) {
   if (lane->rcode == rcode_nxdomain) return class_denial;
   if (lane->rcode != rcode_noerror) return class_error;
@@ -223,15 +238,18 @@ AZIMUTH_INLINE uint32_t class_of(Lane* lane) {
   return (lane->flags & flag_authoritative) == 0 ? class_referral : class_denial;
 }
 
+// Applies both limits to the finished answer. Returns a send_ constant.
 AZIMUTH_STEP throttle(Lane* lane) {
   if (lane == nullptr) return send_none;
   if (lane->is_proved != 0) return send_whole;
+
   const auto& settings = settings_now();
   uint32_t outcome = send_whole;
   lane->now_micros = WrappedMs::from_ns(clock_ns()).to_micros();
   if (settings.request_mode != 0 && limit_request(lane) != 0) {
     lane->counters[offsetof(Counters, limited_slipped) / sizeof(double)] += 1;
-    // For the others it never came to a look-up: a step that nobody sees is taken back.
+    // The other kernels refuse such a request before the lookup. So undo its round-robin step and
+    // its counts.
     step_back(lane);
     lane->result = 0;
     lane->steered = 0;
@@ -242,17 +260,20 @@ AZIMUTH_STEP throttle(Lane* lane) {
     refuse(lane);
     outcome = send_short;
   }
+
   if (settings.answer_mode == 0) return outcome;
   const uint32_t kind = class_of(lane);
   const uint32_t about = kind == class_denial ? lane->about_apex : lane->about_name;
   if (limit_answer(lane, kind, kind == class_error ? 0 : about) == 0) return outcome;
+
   const uint32_t slip = settings.slip;
   if (slip == 0 || lane->random % slip != 0) {
     lane->counters[offsetof(Counters, dropped_limited) / sizeof(double)] += 1;
     return send_none;
   }
+
   lane->counters[offsetof(Counters, limited_slipped) / sizeof(double)] += 1;
-  // Who can have a cookie is told to come back with it (RFC 7873 §5.2.3).
+  // A client that supports cookies is asked to retry with one (RFC 7873 §5.2.3).
   if (lane->cookie_size != 0) shorten(lane, 0, rcode_badcookie);
   else shorten(lane, flag_truncated, rcode_noerror);
   return send_short;

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Client address → leaf of a map, as src/serving/answer/locate.ts.
+// Looks a client's address up in a geographic map, in the XDP program. The result is a leaf: one
+// word with the region, the prefix length of the matching network, and the layer. Twin of
+// src/serving/answer/locate.ts.
 //
-// The search has no branch but its end: a program that branched at each of 28 steps would have 2^28
-// ways through it, and the verifier walks them all.
+// The binary search has no branch except its exit. With a branch in each of 28 steps there would be
+// 2^28 paths, and the verifier walks them all.
 #pragma once
 #include "src/map_slices.hh"
 #include "xdp/bpf.hh"
@@ -16,6 +18,7 @@ AZIMUTH_INLINE uint32_t locate_v4(Lane* lane, uint32_t map, uint32_t address) {
   const uint32_t keys = lane->last_keys = map + head.v4_keys;
   const uint32_t leaves = lane->last_leaves = map + head.v4_leaves;
   const uint32_t key = address & 0xffff;
+
   uint64_t low = table_word(buckets, address >> 16) - 1u;
   uint64_t high = table_word(buckets, (address >> 16) + 1) - 1u;
   AZIMUTH_ROLLED
@@ -34,7 +37,8 @@ AZIMUTH_STEP locate_v6(uint32_t map, uint32_t client_high, uint32_t client_low) 
   const uint32_t highs = map + head.v6_high;
   const uint32_t lows = map + head.v6_low;
 
-  // Two words count the networks before the client's bucket and up to its end, or the same for its slice.
+  // Two adjacent words count the networks before the client's bucket and up to its end. A large
+  // bucket is divided into slices, which have such words too.
   uint32_t counts = map + head.v6_buckets + (client_high >> 16) * 4;
   const uint32_t before = table_word(counts, 0);
   const uint32_t slices = count_slices(table_word(counts, 1) - before);
@@ -53,7 +57,8 @@ AZIMUTH_STEP locate_v6(uint32_t map, uint32_t client_high, uint32_t client_low) 
         static_cast<uint32_t>((static_cast<int32_t>(low) + static_cast<int32_t>(high) + 1) >> 1);
     const uint64_t first = table_word(highs, static_cast<uint32_t>(middle));
 
-    // The second word decides only if the first is equal. Otherwise one is read that is in the cache.
+    // The second word matters only if the first is equal. Otherwise word 0 is read, which is in the
+    // cache.
     const uint64_t same = 0 - at_most(first ^ client_high, 0);
     const uint64_t second = table_word(lows, static_cast<uint32_t>(middle & same));
     narrow(&low, &high, middle,
@@ -62,14 +67,15 @@ AZIMUTH_STEP locate_v6(uint32_t map, uint32_t client_high, uint32_t client_low) 
   return table_word(map + head.v6_leaves, static_cast<uint32_t>(low));
 }
 
-AZIMUTH_INLINE void embed(Lane* lane, uint32_t address, uint32_t base) {
+AZIMUTH_INLINE void use_embedded_v4(Lane* lane, uint32_t address, uint32_t base) {
   lane->client_family = 4;
   lane->client_high = address;
   lane->client_low = 0;
   lane->scope_base = base;
 }
 
-// Takes the address high:low of `family` 4 or 6 with `bits` known bits, zero behind them, as client.
+// Makes the address high:low, of `family` 4 or 6, the lane's client. Its first `bits` bits are
+// known, and the rest are zero. An embedded IPv4 address is extracted.
 AZIMUTH_INLINE void set_client(Lane* lane, uint64_t high, uint64_t low, uint32_t family,
                                uint32_t bits) {
   const auto first = static_cast<uint32_t>(high >> 32);
@@ -79,24 +85,27 @@ AZIMUTH_INLINE void set_client(Lane* lane, uint64_t high, uint64_t low, uint32_t
   lane->client_low = 0;
   lane->scope_base = 0;
   if (family == 4) return;
+
   lane->client_low = second;
   // 6to4, 2002::/16: the IPv4 address follows the first 16 bits.
   if (first >> 16 == 0x2002) {
-    if (bits >= 16) embed(lane, first << 16 | second >> 16, 16);
+    if (bits >= 16) use_embedded_v4(lane, first << 16 | second >> 16, 16);
     return;
   }
+
   if (bits < 96) return;
   const auto third = static_cast<uint32_t>(low >> 32);
   const auto last = static_cast<uint32_t>(low);
   if (high == 0 && (third == 0xffff || third == 0xffff0000)) {
     // IPv4-mapped ::ffff:0:0/96 and IPv4-translated ::ffff:0:0:0/96.
-    embed(lane, last, 96);
+    use_embedded_v4(lane, last, 96);
   } else if (high == 0x0064ff9b00000000 && third == 0) {
-    embed(lane, last, 96);
+    // The NAT64 prefix 64:ff9b::/96.
+    use_embedded_v4(lane, last, 96);
   } else if (first == 0x20010000) {
-    // Teredo, 2001::/32: the client's address with all bits turned; unknown bits stay zero.
+    // Teredo, 2001::/32, has the client's address with all bits inverted. Unknown bits stay zero.
     const auto known = static_cast<uint32_t>(~uint64_t{0} << ((128 - bits) & 63));
-    embed(lane, ~last & known, 96);
+    use_embedded_v4(lane, ~last & known, 96);
   }
 }
 
@@ -108,7 +117,7 @@ AZIMUTH_INLINE uint32_t locate_subnet(Lane* lane, uint32_t map) {
   return locate_v6(map, lane->client_high, lane->client_low);
 }
 
-AZIMUTH_INLINE uint32_t locate_asker(Lane* lane, uint32_t map) {
+AZIMUTH_INLINE uint32_t locate_resolver(Lane* lane, uint32_t map) {
   if (lane == nullptr) return 0;
   const uint32_t family = lane->family;
   set_client(lane, lane->asker_high, lane->asker_low, family, family == 4 ? 32 : 128);

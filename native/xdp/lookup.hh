@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Zone, node and RRset of a name: src/serving/answer/lookup.ts. DNAMEs are passed.
+// Finds the zone, the node (an owner name) and the RRset of a name, in the XDP program. A query
+// that meets a DNAME is passed to the sockets. Twin of src/serving/answer/lookup.ts.
 //
-// A name that is not there is looked for from the name upwards, and not from the apex down: whatever
-// lies below a cut or a DNAME is marked, so the closest encloser knows what is above it.
+// Unlike the twin, it searches the closest encloser of a missing name from the name upwards. That
+// is enough, because every node below a cut or a DNAME is flagged as occluded.
 #pragma once
 #include "src/codes.hh"
 #include "src/mix.hh"
@@ -26,15 +27,17 @@ AZIMUTH_STEP probe_zone(Lane* lane, uint32_t label) {
   const uint32_t mixed = mix_hash(hash);
   const uint32_t name_at = lane->label_at[below<32>(label)];
   const uint32_t size = lane->name_size - name_at;
+
   const uint32_t shard =
       table_word(lane->root + directory.index_shards, shard_number(mixed, directory.index_bits));
   const auto& index = segment_at<IndexShard>(shard);
   const uint32_t slots = shard + sizeof(Segment) + sizeof(IndexShard);
   const uint32_t mask = index.slot_count - 1;
-  const uint32_t looks = index.probe_max;
+  const uint32_t probe_count = index.probe_max;
+
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < probe_max; i += 1) {
-    if (i >= looks) break;
+    if (i >= probe_count) break;
     const auto& slot = table_at<Slot>(slots + ((mixed + i) & mask) * sizeof(Slot));
     const uint32_t target = slot.target;
     if (target == 0) break;
@@ -58,15 +61,17 @@ AZIMUTH_INLINE uint32_t probe_node_inline(Lane* lane, uint32_t label, uint32_t s
   const uint32_t mixed = mix_hash(hash);
   const uint32_t name_at = lane->label_at[below<32>(label)];
   const uint32_t size = lane->name_size - zone.apex_size - name_at;
+
   const uint32_t shard = table_word(lane->zone + zone.shards, shard_number(mixed, zone.shard_bits));
   const auto& head = segment_at<ZoneShard>(shard);
   const uint32_t slots = shard + sizeof(Segment) + sizeof(ZoneShard);
   const uint32_t mask = head.slot_count - 1;
-  const uint32_t looks = head.probe_max;
+  const uint32_t probe_count = head.probe_max;
   lane->shard = shard;
+
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < probe_max; i += 1) {
-    if (i >= looks) break;
+    if (i >= probe_count) break;
     const auto& slot = table_at<Slot>(slots + ((mixed + i) & mask) * sizeof(Slot));
     const uint32_t target = slot.target;
     if (target == 0) break;
@@ -85,8 +90,9 @@ AZIMUTH_STEP probe_node(Lane* lane, uint32_t label, uint32_t stars) {
   return lane == nullptr ? 0 : probe_node_inline(lane, label, stars);
 }
 
-// The name and an IPv4 client each take a chain of reads that miss the caches. This begins both chains at once,
-// by guessing that the shard is as large, and the map the same, as for the query before. It decides nothing.
+// Looking up the name and locating an IPv4 client each take a chain of cache misses. This starts
+// both chains at once, by guessing that the shard size and the map are those of the previous query.
+// It changes no result.
 AZIMUTH_INLINE void fetch_name_and_client(Lane* lane) {
   const auto& zone = segment_at<Zone>(lane->zone);
   const uint32_t mixed = mix_hash(lane->hash[0]);
@@ -124,7 +130,7 @@ AZIMUTH_STEP search_zone(Lane* lane) {
   return 0;
 }
 
-// The zone that knows about the name.
+// Finds the zone that is authoritative for the name.
 AZIMUTH_INLINE Reason find_zone(Lane* lane) {
   lane->zone = 0;
   if (lane->is_near != 0) {
@@ -133,6 +139,7 @@ AZIMUTH_INLINE Reason find_zone(Lane* lane) {
   } else if (search_zone(lane) == 0) {
     return passed_zone;
   }
+
   const uint32_t flags = segment_at<Zone>(lane->zone).flags;
   // The sockets check the clients of a private zone.
   if (has(flags, ZoneFlag::Expired) || has(flags, ZoneFlag::Private)) return passed_zone;
@@ -173,10 +180,11 @@ AZIMUTH_INLINE bool is_below_cut(uint32_t node) {
   return has(flags, NodeFlag::Cut) || has(flags, NodeFlag::Occluded);
 }
 
-// No reason to pass: the name is at or below a cut, which is `lane->node` at the label `lane->encloser`.
+// Not a reason to pass: the name is at or below a cut, which is `lane->node` at the label
+// `lane->encloser`.
 constexpr Reason is_delegated = 6;
 
-// From the apex towards the name: the first cut or DNAME decides.
+// Walks from the apex towards the name, until the first cut or DNAME.
 AZIMUTH_STEP find_cut(Lane* lane) {
   if (lane == nullptr) return passed_name;
   const uint32_t apex = lane->apex_label;
@@ -194,7 +202,8 @@ AZIMUTH_STEP find_cut(Lane* lane) {
   return passed_name;
 }
 
-// What answers for the name: its node, or that of a wildcard, in `lane->node`; 0 if it does not exist.
+// Sets `lane->node` to the node of the name or of its wildcard, or to 0 if the name does not exist.
+// Sets `is_made` for a wildcard.
 AZIMUTH_INLINE uint32_t find_source(Lane* lane) {
   lane->encloser = 0;
   lane->is_made = 0;
@@ -202,19 +211,21 @@ AZIMUTH_INLINE uint32_t find_source(Lane* lane) {
   lane->node = probe_node_inline(lane, 0, 0);
   lane->home = lane->shard;
   if (lane->node != 0) return is_below_cut(lane->node) ? find_cut(lane) : go_on;
+
   const uint32_t node = find_encloser(lane);
   if (node == 0) return passed_name;
   if (is_below_cut(node)) return find_cut(lane);
   const uint32_t flags = table_at<Node>(node).flags;
   if (has(flags, NodeFlag::Dname)) return passed_name;
   if (!has(flags, NodeFlag::WildcardChild)) return go_on;
+
   lane->node = probe_node(lane, lane->encloser, 1);
   lane->home = lane->shard;
   lane->is_made = lane->node == 0 ? 0 : 1;
   return go_on;
 }
 
-// Whether the name at hand lies in the zone that was found.
+// Whether the current name is in the zone that was found.
 AZIMUTH_STEP is_in_zone(Lane* lane) {
   if (lane == nullptr) return 0;
   const auto& zone = segment_at<Zone>(lane->zone);

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The end of an answer: OPT with client subnet, cookie and identity, as src/serving/answer/edns.ts and identity.ts
-// have them, then the header. What OPT takes is known before the first record is written.
+// Finishes an answer in the XDP program: it writes OPT with client subnet, cookie and NSID, and
+// then the header. `set_limit` reserves the space of OPT before the first record is written. Twin
+// of src/serving/answer/edns.ts and identity.ts.
 #pragma once
 #include "xdp/respond.hh"
 
 namespace azimuth::xdp {
 
-// Of the largest number of 32 bits.
+// Decimal digits of the largest 32-bit number.
 constexpr uint32_t digits_max = 10;
 
 // Decimal digits of a number, without a branch.
@@ -19,7 +20,7 @@ AZIMUTH_STEP digits_of(uint32_t value) {
   return static_cast<uint32_t>(digits);
 }
 
-// Writes a number at `lane->nsid_at` and goes behind it.
+// Writes a decimal number at `lane->nsid_at`, and advances that offset.
 AZIMUTH_STEP write_number(Lane* lane, uint32_t value) {
   if (lane == nullptr) return 0;
   const uint32_t digits = digits_of(value);
@@ -35,7 +36,7 @@ AZIMUTH_STEP write_number(Lane* lane, uint32_t value) {
   return 0;
 }
 
-// Writes the next octet of our identity, or the number that it stands for.
+// Writes octet `index` of the configured identity, or the number that replaces it if it is a mark.
 AZIMUTH_STEP write_mark(Lane* lane, uint32_t index) {
   if (lane == nullptr) return 0;
   const auto* nsid = value_of<MapNumber::settings>() + offsetof(Settings, nsid);
@@ -51,7 +52,7 @@ AZIMUTH_STEP write_mark(Lane* lane, uint32_t index) {
   return 0;
 }
 
-// Writes who answers (RFC 5001) at `at`, and notes its size.
+// Writes the server's identity (RFC 5001) at `at`, and notes its size.
 AZIMUTH_STEP write_identity(Lane* lane, uint32_t at) {
   if (lane == nullptr) return 0;
   const uint32_t count = settings_now().nsid_size;
@@ -61,20 +62,22 @@ AZIMUTH_STEP write_identity(Lane* lane, uint32_t at) {
     if (i >= count || lane->nsid_at >= at + identity_size_max) break;
     write_mark(lane, i);
   }
+
   const uint32_t size = lane->nsid_at - at;
   lane->nsid_size = size > identity_size_max ? identity_size_max : size;
   return 0;
 }
 
-// How long an answer with OPT may be (RFC 6891 §6.2.3), and what OPT takes of it.
+// Sets the size limit of an answer with EDNS (RFC 6891 §6.2.3), and reserves the space of OPT.
 AZIMUTH_INLINE void set_opt_limit(Lane* lane) {
-  const uint32_t most = load<Constants>(value_of<MapNumber::constants>()).answer_size_max;
+  const uint32_t server_limit = load<Constants>(value_of<MapNumber::constants>()).answer_size_max;
   const uint32_t offer =
       lane->payload_size < udp_plain_size_max ? udp_plain_size_max : lane->payload_size;
-  const uint32_t limit = offer < most ? offer : most;
+  const uint32_t limit = offer < server_limit ? offer : server_limit;
   lane->limit = limit < lane->room ? limit : lane->room;
   lane->is_cut = limit > lane->room ? 1 : 0;
-  // Where it is written now, the answer will be.
+
+  // Write the identity only to learn its size. The answer overwrites it.
   if (lane->wants_nsid != 0) write_identity(lane, lane->end);
   const uint32_t subnet = lane->ecs_family == 0 ? 0 : 8 + ((lane->ecs_source + 7) >> 3);
   const uint32_t cookie = lane->cookie_size == 0 ? 0 : 4 + cookie_size;
@@ -90,13 +93,14 @@ AZIMUTH_INLINE void set_limit(Lane* lane) {
   if (lane->edns != 0) set_opt_limit(lane);
 }
 
-// RFC 6891 §6.1, RFC 7871 §7.2.2, RFC 7873 §4, RFC 5001.
+// Writes OPT with client subnet, cookie and NSID (RFC 6891 §6.1, RFC 7871 §7.2.2, RFC 7873 §4, RFC
+// 5001).
 AZIMUTH_INLINE void write_opt(Lane* lane) {
   uint32_t at = lane->at;
   const uint32_t octets = (lane->ecs_source + 7) >> 3;
   const uint32_t size = lane->reserve;
   const auto& constants = load<Constants>(value_of<MapNumber::constants>());
-  // Of the codes that we give, BADCOOKIE alone has more than four bits.
+  // Of our RCODEs, only BADCOOKIE has more than four bits.
   const uint32_t code = lane->rcode == rcode_badcookie ? 0x100 : 0;
   *message_at(lane, at) = 0;
   load<uint64_t>(message_at(lane, at + 1)) =
@@ -104,6 +108,7 @@ AZIMUTH_INLINE void write_opt(Lane* lane) {
   write_u16(lane, at + 9, size - opt_head_size);
   lane->at = at + size;
   at += opt_head_size;
+
   if (lane->ecs_family != 0) {
     load<uint64_t>(message_at(lane, at)) =
         wire_words(option_ecs, 4 + octets, lane->ecs_family, lane->ecs_source << 8 | lane->scope);
@@ -111,6 +116,7 @@ AZIMUTH_INLINE void write_opt(Lane* lane) {
     if (octets > 8) load<uint64_t>(message_at(lane, at + 16)) = swap64(lane->ecs_low);
     at += 8 + octets;
   }
+
   if (lane->cookie_size != 0) {
     write_u16(lane, at, option_cookie);
     write_u16(lane, at + 2, cookie_size);
@@ -119,17 +125,19 @@ AZIMUTH_INLINE void write_opt(Lane* lane) {
     load<uint64_t>(message_at(lane, at + 20)) = lane->cookie[2];
     at += 4 + cookie_size;
   }
+
   if (lane->nsid_size == 0) return;
   write_u16(lane, at, option_nsid);
   write_u16(lane, at + 2, lane->nsid_size);
   write_identity(lane, at + 4);
 }
 
-// OPT and the header; `lane->at` is the size of the answer.
+// Writes OPT and the header. Afterwards `lane->at` is the size of the answer.
 AZIMUTH_INLINE uint32_t finish(Lane* lane) {
   if (lane == nullptr) return 0;
   if (lane->edns != 0) write_opt(lane);
-  // In whole words, as they are read when the frame is written.
+
+  // Write whole words, because the copy into the frame reads whole words.
   uint64_t& first = load<uint64_t>(message_of(lane));
   const uint64_t kept = first & 0x0000ffff0079ffff;
   first =

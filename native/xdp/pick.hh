@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The endpoints of the groups that serve a client, and the pickers: src/serving/answer/members.ts and choose.ts.
+// The pickers for small groups, in the XDP program. `gather` lists the working members (endpoints)
+// of the client's groups as the lane's "choices". Each picker then takes some of them: by
+// rendezvous hash, by weighted share, independently, or all. Twin of src/serving/answer/members.ts
+// and choose.ts.
 #pragma once
 #include "src/codes.hh"
 #include "src/mix.hh"
@@ -10,33 +13,35 @@ namespace azimuth::xdp {
 
 constexpr uint32_t row_words = (sizeof(Plan) + plan_entries_max * sizeof(PlanEntry)) / 4;
 constexpr uint32_t row_mask = (1u << plan_row_bits) - 1;
-// As src/kernel/members.hh has them.
+// Bit fields of plans and groups, as in src/kernel/members.hh.
 constexpr uint32_t part_shift = 25;
 constexpr uint32_t weight_mask = 0x1fffff;
 constexpr uint32_t answers_shift = 21;
 constexpr uint32_t own_shift = 24;
 
-// −log2((h or 1) / 2^32) × 2^24. The zeros in front are counted by halves, without a branch.
+// −log2((h or 1) / 2^32) × 2^24. The leading zeros are counted by a binary search without branches.
 AZIMUTH_INLINE uint32_t negative_log2(uint32_t h) {
   uint64_t x = h;
   x |= at_most(x, 0);
   uint64_t zeros = 0;
   _Pragma("clang loop unroll(full)")
   for (uint32_t step = 16; step != 0; step >>= 1) {
-    const uint64_t small = at_most(x, (uint64_t{1} << (32 - step)) - 1) * step;
-    x <<= small & 31;
-    zeros += small;
+    const uint64_t shift = at_most(x, (uint64_t{1} << (32 - step)) - 1) * step;
+    x <<= shift & 31;
+    zeros += shift;
   }
-  const auto m = static_cast<uint32_t>(x);
+
+  const auto mantissa = static_cast<uint32_t>(x);
   const auto* steps = reinterpret_cast<const int32_t*>(value_of<MapNumber::constants>());
-  const uint64_t step = below<1024>(m >> 21 & 0x3ff);
+  const uint64_t step = below<1024>(mantissa >> 21 & 0x3ff);
   const auto low = static_cast<uint32_t>(steps[step]);
   const auto high = static_cast<uint32_t>(steps[step + 1]);
-  const uint32_t between = (high - low) * (m >> 5 & 0xffff) >> 16;
-  return (static_cast<uint32_t>(zeros) + 1) * 0x1000000 - low - between;
+  const uint32_t interpolated = (high - low) * (mantissa >> 5 & 0xffff) >> 16;
+  return (static_cast<uint32_t>(zeros) + 1) * 0x1000000 - low - interpolated;
 }
 
-// The sticky key: the client cut to `bits`, spread by the policy's seed.
+// The hash that keeps a client on the same endpoints: its address cut to `bits`, mixed with the
+// policy's seed.
 AZIMUTH_INLINE uint32_t client_key(Lane* lane, uint32_t bits, uint32_t seed) {
   const uint64_t client = uint64_t{lane->client_high} << 32 | lane->client_low;
   const uint64_t cut = bits >= 64  ? client
@@ -60,19 +65,21 @@ AZIMUTH_INLINE uint32_t hash_member(uint32_t member, uint32_t key) {
   return mix_hash(key ^ plan_word(member + offsetof(GroupMember, hash_seed) / 4) * golden);
 }
 
-// What a client's key makes of a member, in 2^24ths.
+// The rendezvous cost of a member for a client's key, in units of 2^-24.
 AZIMUTH_INLINE uint32_t cost_of(uint32_t member, uint32_t key) {
   return negative_log2(hash_member(member, key));
 }
 
-// Adds the members of a group that answer, or with `dead` all that have the family. Each is written behind
-// the choices, and counted only if it belongs to them (V4).
+// Adds a group's working members to the choices, or with `dead` all that have the family. To avoid
+// a branch, each member is written after the last choice, and counted only if it qualifies (bpf.hh
+// V4).
 AZIMUTH_INLINE Reason gather_group_inline(Lane* lane, uint32_t entry, uint32_t dead) {
   const uint32_t bit = ((dead != 0 ? own_shift : answers_shift) + lane->kind) & 31;
   const uint32_t part = entry >> part_shift;
   const uint32_t group = (entry & row_mask) * row_words;
   const uint32_t size = plan_word(group);
   if (size > group_scan_max) return passed_steering;
+
   const uint32_t kept = dead != 0 ? 0 : weight_mask;
   uint32_t member = group + sizeof(Group) / 4;
   AZIMUTH_ROLLED
@@ -91,7 +98,8 @@ AZIMUTH_STEP gather_group(Lane* lane, uint32_t entry, uint32_t dead) {
   return lane == nullptr ? passed_steering : gather_group_inline(lane, entry, dead);
 }
 
-// Fills the choices from the groups that serve. As a rule there is one (V5).
+// Fills the choices from the groups that serve. Usually there is one, which needs no call (bpf.hh
+// V5).
 AZIMUTH_INLINE Reason gather(Lane* lane, uint32_t dead) {
   lane->choices = 0;
   if (dead == 0 && lane->group_count == 1) return gather_group_inline(lane, lane->groups[0], 0);
@@ -140,7 +148,7 @@ AZIMUTH_STEP find_best(Lane* lane, uint32_t count) {
   return static_cast<uint32_t>(best);
 }
 
-// Takes the best choice, and its weight away; 0 if none is left.
+// Picks the best choice and sets its weight to 0. Returns 0 if none is left.
 AZIMUTH_STEP take_best(Lane* lane) {
   if (lane == nullptr) return 0;
   const uint32_t best = find_best(lane, lane->choices);
@@ -153,8 +161,8 @@ AZIMUTH_STEP take_best(Lane* lane) {
 // Hashes that are further apart than this never have the same cost (test/unit/serving/answer/members.test.ts).
 constexpr uint32_t hash_gap = 4096;
 
-// Among equal weights the highest hash has the least cost, so the logarithms are not needed. False if that is
-// not certain, and then nothing is taken.
+// A fast path: among equal weights the highest hash has the least cost, so no logarithms are
+// needed. If weights differ or two hashes are too close, it picks nothing and returns false.
 AZIMUTH_INLINE bool take_highest(Lane* lane, uint32_t key) {
   const uint32_t count = lane->choices;
   const uint32_t weight = lane->weight[0];
@@ -185,16 +193,19 @@ AZIMUTH_STEP rendezvous(Lane* lane, uint32_t answers, uint32_t key) {
     if (i >= count) break;
     lane->cost[i] = cost_of(lane->member[i], key);
   }
+
   AZIMUTH_ROLLED
   for (uint32_t n = 0; n < answers_max; n += 1) {
     if (n >= answers || take_best(lane) == 0) break;
   }
-  // Where nobody has any weight, the first one answers.
+
+  // If no choice has any weight, pick the first.
   if (lane->picked_count == before) take(lane, 0);
   return 0;
 }
 
-// Takes the choice at `point` of a line of 2^32 that the weights share, and its weight away.
+// Divides [0, 2^32) among the choices by weight, picks the one that contains `point`, and sets its
+// weight to 0.
 AZIMUTH_STEP take_share(Lane* lane, uint32_t point) {
   if (lane == nullptr) return 0;
   const uint32_t count = lane->choices;
@@ -204,14 +215,16 @@ AZIMUTH_STEP take_share(Lane* lane, uint32_t point) {
     if (i >= count) break;
     sum += lane->weight[i];
   }
-  uint64_t at = (point >> 9) * sum >> 23;
+
+  uint64_t remainder = (point >> 9) * sum >> 23;
   uint32_t chosen = 0;
   AZIMUTH_ROLLED
   for (; chosen < choices_max - 1; chosen += 1) {
     const uint64_t weight = lane->weight[chosen];
-    if (chosen + 1 >= count || at < weight) break;
-    at -= weight;
+    if (chosen + 1 >= count || remainder < weight) break;
+    remainder -= weight;
   }
+
   take(lane, chosen);
   lane->weight[below<choices_max>(chosen)] = 0;
   return 0;
@@ -229,7 +242,8 @@ AZIMUTH_STEP by_share(Lane* lane, uint32_t answers, uint32_t point) {
   return 0;
 }
 
-// Takes a choice with P = weight / greatest weight; behind the last comes the first one.
+// Picks choice `number` with probability weight / greatest weight. `number` wraps around after the
+// last choice.
 AZIMUTH_STEP take_by_chance(Lane* lane, uint32_t number, uint32_t key, uint32_t heaviest) {
   if (lane == nullptr) return 0;
   const uint32_t choice = number < lane->choices ? number : number - lane->choices;
@@ -239,7 +253,7 @@ AZIMUTH_STEP take_by_chance(Lane* lane, uint32_t number, uint32_t key, uint32_t 
   return 0;
 }
 
-// Each for itself, so that the heaviest is always in.
+// Picks each choice independently. The heaviest is always picked.
 AZIMUTH_STEP independent(Lane* lane, uint32_t key) {
   if (lane == nullptr) return 0;
   const uint32_t count = lane->choices;
@@ -251,6 +265,7 @@ AZIMUTH_STEP independent(Lane* lane, uint32_t key) {
     const uint64_t mask = 0 - (at_most(weight, heaviest) ^ 1);
     heaviest = (weight & mask) | (heaviest & ~mask);
   }
+
   const uint32_t first = count <= answers_max ? 0 : (mix_hash(key) >> 8) % count;
   AZIMUTH_ROLLED
   for (uint32_t n = 0; n < choices_max; n += 1) {
@@ -269,7 +284,7 @@ AZIMUTH_STEP take_all(Lane* lane) {
   return 0;
 }
 
-// The cursor of the plan row, one further than before.
+// Advances the round-robin cursor of the plan row, and returns it.
 AZIMUTH_INLINE uint32_t next_step(Lane* lane) {
   lane->stepped += 1;
   lane->stepped_row = lane->row;
@@ -282,7 +297,7 @@ AZIMUTH_INLINE uint32_t first_step(Lane* lane) {
   return lane->stepped != 0 ? lane->step : next_step(lane);
 }
 
-// Takes back the steps of an answer that nobody will see.
+// Undoes the round-robin steps of an answer that is not sent.
 AZIMUTH_INLINE void step_back(Lane* lane) {
   if (lane->stepped != 0) __sync_fetch_and_add(&cursor_of(lane->stepped_row), 0 - lane->stepped);
   lane->stepped = 0;

@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Steered names: client → region → stage → branch → plan → groups, as src/serving/answer/pick.ts. The rule
-// SERVFAIL is passed.
+// Finds the groups of endpoints that serve a client, in the XDP program. The policy's map gives the
+// client's region, and the region selects a plan row. A staged change, or a policy with shares, may
+// lead on to another row. If all endpoints are down and the rule is SERVFAIL, the query is passed
+// to the sockets. Twin of src/serving/answer/pick.ts, whose invariants D1 to D8 are cited here.
 #pragma once
 #include "xdp/locate.hh"
 #include "xdp/pick.hh"
 
 namespace azimuth::xdp {
 
-// As src/kernel/pick.cc has them.
+// Salts and bit fields, as in src/kernel/pick.cc.
 constexpr uint32_t stage_salt = 0x57a6ed00;
 constexpr uint32_t branch_salt = 0x6272616e;
 constexpr uint32_t trial_salt = 0x74726961;
@@ -17,17 +19,19 @@ constexpr uint32_t branch_families_shift = 13;
 constexpr uint32_t branch_policy_shift = 16;
 constexpr uint32_t branch_weight_max = (1u << branch_families_shift) - 1;
 
-AZIMUTH_INLINE uint32_t policy_ref(Lane* lane, uint32_t number) {
+AZIMUTH_INLINE uint32_t policy_ref(Lane* lane, uint32_t policy_index) {
   const uint32_t steering = segment_at<Directory>(lane->root).steering;
-  return steering + segment_at<Steering>(steering).policies + number * uint32_t{sizeof(Policy)};
+  return steering + segment_at<Steering>(steering).policies +
+         policy_index * uint32_t{sizeof(Policy)};
 }
 
 // Finds the row of a policy or a branch for `lane->region`.
-AZIMUTH_STEP enter_row(Lane* lane, uint32_t number) {
+AZIMUTH_STEP enter_row(Lane* lane, uint32_t policy_index) {
   if (lane == nullptr) return 0;
   const uint32_t row =
-      table_word(lane->root + segment_at<Directory>(lane->root).plan_rows, number) + lane->region;
-  lane->branch = number;
+      table_word(lane->root + segment_at<Directory>(lane->root).plan_rows, policy_index) +
+      lane->region;
+  lane->branch = policy_index;
   lane->row = row < plan_index_base ? row : plan_word(row - plan_index_base);
   return 0;
 }
@@ -45,7 +49,7 @@ AZIMUTH_INLINE uint32_t sticky_key(Lane* lane) {
   return client_key(lane, sticky_bits(lane), table_at<Policy>(lane->policy).hash_seed);
 }
 
-// The scope that an answer needs if the sticky key has a part in it.
+// The ECS scope that an answer needs if it depends on the client's hash.
 AZIMUTH_INLINE uint32_t keyed_scope(Lane* lane) {
   return lane->is_tailored != 0 ? sticky_bits(lane) + lane->scope_base : 0;
 }
@@ -54,7 +58,8 @@ AZIMUTH_INLINE void narrow_scope(Lane* lane, uint32_t bits) {
   if (bits > lane->scope) lane->scope = bits;
 }
 
-// Region of the client, and the scope of the answer.
+// Returns the client's region, and sets the scope. `is_tailored` is set if the client subnet
+// decided.
 AZIMUTH_INLINE uint32_t find_region(Lane* lane, const Policy& policy) {
   const uint32_t map = table_word(lane->root + segment_at<Directory>(lane->root).maps, policy.map);
   const uint32_t flags = policy.flags;
@@ -65,59 +70,65 @@ AZIMUTH_INLINE uint32_t find_region(Lane* lane, const Policy& policy) {
     lane->scope = (leaf >> 16 & 0xff) + lane->scope_base;
     if (leaf >> 24 != static_cast<uint32_t>(LeafLayer::Private)) return leaf & 0xffff;
   }
+
   lane->is_tailored = 0;
-  const uint32_t leaf = locate_asker(lane, map);
-  // Of a list of resolvers, an AS number or a network of the operator: that goes before the site.
+  const uint32_t leaf = locate_resolver(lane, map);
+  // The operator's networks, AS numbers and list of resolvers take precedence over this server's
+  // site (D4).
   const uint32_t layer = leaf >> 24;
-  const bool is_placed = layer > static_cast<uint32_t>(LeafLayer::City) &&
-                         layer != static_cast<uint32_t>(LeafLayer::Private);
-  if (!has(flags, PolicyFlag::Site) || is_placed) return leaf & 0xffff;
+  const bool is_placed_by_operator = layer > static_cast<uint32_t>(LeafLayer::City) &&
+                                     layer != static_cast<uint32_t>(LeafLayer::Private);
+  if (!has(flags, PolicyFlag::Site) || is_placed_by_operator) return leaf & 0xffff;
   return (policy.region_count - 1) & 0xffff;
 }
 
 // Finds region and row of the client for a policy.
-AZIMUTH_INLINE void enter_policy(Lane* lane, uint32_t number) {
-  lane->policy = policy_ref(lane, number);
+AZIMUTH_INLINE void enter_policy(Lane* lane, uint32_t policy_index) {
+  lane->policy = policy_ref(lane, policy_index);
   lane->region = find_region(lane, table_at<Policy>(lane->policy));
-  enter_row(lane, number);
+  enter_row(lane, policy_index);
 }
 
-// D5: `stage` is the share and the policy of the row that was found.
+// Switches to the new policy if the staged change selects this client (D5). `stage` holds the share
+// of clients, in 256ths, in its low octet, and the new policy above it.
 AZIMUTH_STEP take_stage(Lane* lane, uint32_t stage) {
   if (lane == nullptr) return 0;
-  const uint32_t keyed = keyed_scope(lane);
+  const uint32_t hashed_scope = keyed_scope(lane);
   if (mix_hash(sticky_key(lane) ^ stage_salt) >> 24 < (stage & 0xff))
     enter_policy(lane, stage >> 8);
-  narrow_scope(lane, keyed);
+  narrow_scope(lane, hashed_scope);
   return 0;
 }
 
-// Makes the entry of a row with shares the first choice, if it beats the one before. If no branch has the
-// family, the first one that serves any answers that it has nothing.
+// Keeps a branch entry as the best one, in `lane->member[0]`, if it beats the previous one. If no
+// branch has the queried family, the first that serves any family is kept, which then gives NODATA.
 AZIMUTH_STEP compare_branch(Lane* lane, uint32_t entry, uint32_t key) {
   if (lane == nullptr) return 0;
   const uint32_t steering = segment_at<Directory>(lane->root).steering;
   if (entry >> branch_policy_shift >= segment_at<Steering>(steering).policy_count) return 0;
+
   const bool serves_any =
       (lane->member[0] >> branch_families_shift & ((1u << plan_families) - 1)) != 0;
   if (!serves_any && entry != 0) lane->member[0] = entry;
   if ((entry >> ((branch_families_shift + lane->kind) & 31) & 1) == 0) return 0;
+
   const uint32_t seed = table_at<Policy>(policy_ref(lane, entry >> branch_policy_shift)).hash_seed;
   const uint64_t cost = negative_log2(mix_hash(key ^ branch_salt ^ seed * golden));
-  const uint64_t ours = cost * (lane->member[0] & branch_weight_max);
+  const uint64_t scaled_cost = cost * (lane->member[0] & branch_weight_max);
   lane->choices += 1;
-  if (lane->choices > 1 && ours >= lane->cost[0] * (entry & branch_weight_max)) return 0;
+  if (lane->choices > 1 && scaled_cost >= lane->cost[0] * (entry & branch_weight_max)) return 0;
   lane->member[0] = entry;
   lane->cost[0] = cost;
   return 0;
 }
 
-// D6: goes on to the row of a branch.
+// Selects a branch of a policy with shares, and moves to its row (D6).
 AZIMUTH_STEP take_branch(Lane* lane) {
   if (lane == nullptr) return passed_steering;
-  const uint32_t sticks = (lane->settings & 0xff) == static_cast<uint32_t>(Picker::Shares);
-  const uint32_t key = sticks != 0 ? sticky_key(lane) : lane->random;
-  const uint32_t keyed = sticks * keyed_scope(lane);
+  const uint32_t is_sticky = (lane->settings & 0xff) == static_cast<uint32_t>(Picker::Shares);
+  const uint32_t key = is_sticky != 0 ? sticky_key(lane) : lane->random;
+  const uint32_t hashed_scope = is_sticky * keyed_scope(lane);
+
   lane->member[0] = 0;
   lane->choices = 0;
   AZIMUTH_ROLLED
@@ -125,14 +136,15 @@ AZIMUTH_STEP take_branch(Lane* lane) {
     if (i >= lane->settings >> 24) break;
     compare_branch(lane, row_word(lane, sizeof(Plan) + i * 4), key);
   }
+
   if (lane->member[0] == 0) return passed_steering;
-  if (lane->choices > 1) narrow_scope(lane, keyed);
+  if (lane->choices > 1) narrow_scope(lane, hashed_scope);
   enter_row(lane, lane->member[0] >> branch_policy_shift);
   lane->settings = row_word(lane, offsetof(Plan, settings));
   return go_on;
 }
 
-// D7: the clients of one bucket get the group of a trial.
+// Replaces the groups by a trial group if the client is in its bucket (D7).
 AZIMUTH_STEP take_trial(Lane* lane) {
   if (lane == nullptr) return 0;
   const uint32_t used = lane->settings >> 24;
@@ -163,10 +175,12 @@ AZIMUTH_INLINE Reason read_groups(Lane* lane) {
   const auto rule = static_cast<AllDown>(lane->settings >> 16 & 0xf);
   if (is_all_down && rule == AllDown::Servfail) return passed_steering;
   if (first == 0) return go_on;
+
   if (is_all_down) {
     lane->all_down = 1;
     if (rule == AllDown::None) return go_on;
   }
+
   lane->groups[0] = first;
   lane->group_count = 1;
   AZIMUTH_ROLLED
@@ -177,15 +191,17 @@ AZIMUTH_INLINE Reason read_groups(Lane* lane) {
     lane->groups[below<plan_entries_max>(count)] = entry;
     lane->group_count = count + (entry >> ((plan_row_bits + kind) & 31) & 1);
   }
+
   take_trial(lane);
   return go_on;
 }
 
-// The plan of a policy for this client and `lane->kind`: its row, settings, TTL and groups.
-AZIMUTH_INLINE Reason find_plan(Lane* lane, uint32_t number) {
-  enter_policy(lane, number);
+// Reads a policy's plan for this client and `lane->kind`: its row, settings, TTL and groups.
+AZIMUTH_INLINE Reason find_plan(Lane* lane, uint32_t policy_index) {
+  enter_policy(lane, policy_index);
   const uint32_t stage = row_word(lane, offsetof(Plan, state)) >> 8;
   if (stage != 0) take_stage(lane, stage);
+
   lane->settings = row_word(lane, offsetof(Plan, settings));
   lane->withheld = stage != 0 ? ~0u : lane->settings >> plan_withheld_shift;
   AZIMUTH_ROLLED
@@ -193,6 +209,7 @@ AZIMUTH_INLINE Reason find_plan(Lane* lane, uint32_t number) {
        depth += 1) {
     if (depth == shares_depth_max || take_branch(lane) != go_on) return passed_steering;
   }
+
   lane->ttl = row_word(lane, offsetof(Plan, ttl));
   return read_groups(lane);
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The request as it lies in the lane: what src/serving/answer/parse.ts and options.ts make of it, for those
-// that are a plain question. Everything else is passed, so no error is worded here.
+// Parses the query in the lane, in the XDP program: header, name, type and EDNS options. It accepts
+// only a plain, valid query. Everything else is passed to the sockets, so this file produces no
+// errors. Twin of src/serving/answer/parse.ts and options.ts.
 #pragma once
 #include "src/codes.hh"
 #include "src/mix.hh"
@@ -22,7 +23,8 @@ AZIMUTH_INLINE uint32_t message_u16(Lane* lane, uint32_t at) {
   return swap16(load<uint16_t>(message_at(lane, at)));
 }
 
-// Eight octets at once in lower case, as src/kernel/parse.cc has it. Length octets are below every letter.
+// Lower-cases eight octets at once, as src/kernel/parse.cc does. Label lengths are less than any
+// letter, so they stay unchanged.
 AZIMUTH_INLINE uint64_t lower_eight(uint64_t octets) {
   constexpr uint64_t each = 0x0101010101010101u;
   const uint64_t low = octets & each * 0x7f;
@@ -44,8 +46,8 @@ AZIMUTH_INLINE uint32_t hash_one_label(Lane* lane, uint32_t parent, uint32_t at)
   return hash;
 }
 
-// The hash of each suffix of the name at hand, from the root inwards; in the zone of the last name only
-// from its apex.
+// Computes the hash of each suffix of the current name, from the root inwards. In the cached zone
+// (near.hh) it starts at the apex.
 AZIMUTH_INLINE void hash_labels_inline(Lane* lane) {
   const uint32_t count = lane->label_count;
   lane->is_near = is_near(lane);
@@ -66,7 +68,7 @@ AZIMUTH_STEP hash_labels(Lane* lane) {
   return 0;
 }
 
-// Takes the question's name apart: lower case, labels, the hash of each suffix.
+// Parses the question's name: its lower-case octets, its labels, and the hash of each suffix.
 AZIMUTH_INLINE Reason read_name(Lane* lane) {
   if (lane == nullptr) return passed_message;
   const uint32_t size = lane->size;
@@ -83,11 +85,13 @@ AZIMUTH_INLINE Reason read_name(Lane* lane) {
     if (length > label_size_max) return passed_message;
     at += length;
   }
+
   const uint32_t name_size = at - header_size;
   if (name_size > name_size_max) return passed_message;
   lane->label_count = count;
   lane->name_size = name_size;
   lane->end = at + 4;
+
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < 256; i += 8) {
     if (i >= name_size) break;
@@ -97,8 +101,8 @@ AZIMUTH_INLINE Reason read_name(Lane* lane) {
   return go_on;
 }
 
-// Reads the next label of a name of our own answer, and follows pointers. 0 to go on, 1 at the end, 2 if
-// the name has more labels than we know.
+// Reads the next label or pointer of a name in our own answer. Returns 0 to continue, 1 at the end,
+// or 2 if the name is too long for this program.
 AZIMUTH_STEP load_label(Lane* lane) {
   if (lane == nullptr) return 2;
   const uint32_t from = lane->load_from;
@@ -109,6 +113,7 @@ AZIMUTH_STEP load_label(Lane* lane) {
     lane->load_from = message_u16(lane, from) & 0x3fff;
     return 0;
   }
+
   lane->label_at[below<32>(count)] = static_cast<uint8_t>(to);
   lane->label_pos[below<32>(count)] = static_cast<uint16_t>(from);
   if (length == 0) {
@@ -116,6 +121,7 @@ AZIMUTH_STEP load_label(Lane* lane) {
     lane->name_size = to + 1;
     return 1;
   }
+
   if (count >= labels_known || to + length + 1 >= name_size_max) return 2;
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i <= label_size_max; i += 8) {
@@ -123,13 +129,14 @@ AZIMUTH_STEP load_label(Lane* lane) {
     load<uint64_t>(lane->name + below<256>(to + i)) =
         lower_eight(load<uint64_t>(message_at(lane, from + i)));
   }
+
   lane->load_from = from + length + 1;
   lane->load_to = to + length + 1;
   lane->label_count = count + 1;
   return 0;
 }
 
-// Takes the name at `pos` of our own answer apart, as the question's.
+// Makes the name at `pos` of our own answer the current name.
 AZIMUTH_STEP load_name(Lane* lane, uint32_t pos) {
   if (lane == nullptr) return passed_name;
   lane->load_from = pos;
@@ -146,21 +153,24 @@ AZIMUTH_STEP load_name(Lane* lane, uint32_t pos) {
   return passed_name;
 }
 
-// The octets of a mask with the first `bits` of 64 set.
+// A 64-bit mask with the first `bits` bits set.
 AZIMUTH_INLINE uint64_t first_bits(uint32_t bits) {
   return bits == 0 ? 0 : bits >= 64 ? ~uint64_t{0} : ~uint64_t{0} << ((64 - bits) & 63);
 }
 
-// A client subnet as RFC 7871 §7.1.2 wants it, `size` octets at `at`.
+// Reads a client subnet option of `size` octets at `at`. A malformed one (RFC 7871 §7.1.2) is
+// passed.
 AZIMUTH_INLINE Reason read_subnet(Lane* lane, uint32_t at, uint32_t size) {
   const uint32_t family = message_u16(lane, at);
   const uint32_t source = message_u8(lane, at + 2);
   if (family != 1 && family != 2) return passed_option;
   if (source > (family == 1 ? ecs_v4_bits_max : ecs_v6_bits_max)) return passed_option;
+
   const uint32_t octets = (source + 7) >> 3;
   if (message_u8(lane, at + 3) != 0 || size != 4 + octets) return passed_option;
   // Bits behind the prefix must be zero. They are all in the last octet.
   if ((message_u8(lane, at + 3 + octets) & ((1u << (-source & 7)) - 1)) != 0) return passed_option;
+
   const uint64_t high = swap64(load<uint64_t>(message_at(lane, at + 4))) & first_bits(source);
   const uint64_t low =
       source > 64 ? swap64(load<uint64_t>(message_at(lane, at + 12))) & first_bits(source - 64) : 0;
@@ -171,22 +181,25 @@ AZIMUTH_INLINE Reason read_subnet(Lane* lane, uint32_t at, uint32_t size) {
   return go_on;
 }
 
-// Reads the option at `at`; gives the place of the next one, or 0 if it is for the others: because it is
-// malformed or stands twice, or because the answer would have to say more.
+// Reads the option at `at`, and returns the offset of the next one. Returns 0 to pass the query:
+// the option is malformed, is repeated, or needs a response that this program cannot write.
 AZIMUTH_INLINE uint32_t read_option(Lane* lane, uint32_t at) {
   const uint32_t code = message_u16(lane, at);
   const uint32_t size = message_u16(lane, at + 2);
   const uint32_t next = at + 4 + size;
   if (next > lane->size) return 0;
   if (code == option_expire || code == option_zoneversion) return 0;
+
   if (code == option_nsid) {
     if (size != 0) return 0;
     lane->wants_nsid = 1;
   }
+
   if (code == option_ecs) {
     if (size < 4 || lane->ecs_family != 0) return 0;
     if (read_subnet(lane, at + 4, size) != go_on) return 0;
   }
+
   if (code == option_cookie) {
     if (lane->cookie_size != 0 || (size != 8 && size != cookie_size)) return 0;
     lane->cookie_size = size;
@@ -210,7 +223,7 @@ AZIMUTH_STEP read_more_options(Lane* lane, uint32_t at) {
   return passed_option;
 }
 
-// The one record that may stand behind a question: OPT.
+// Reads OPT, the only record that may follow the question.
 AZIMUTH_INLINE Reason read_opt(Lane* lane) {
   if (lane == nullptr) return passed_message;
   const uint32_t at = lane->end;
@@ -219,17 +232,19 @@ AZIMUTH_INLINE Reason read_opt(Lane* lane) {
   if (message_u8(lane, at + 6) != 0) return passed_option;
   const uint32_t data_size = message_u16(lane, at + 9);
   if (lane->size != at + opt_head_size + data_size) return passed_message;
+
   lane->edns = 1;
   lane->payload_size = message_u16(lane, at + 3);
   lane->dnssec_ok = (message_u8(lane, at + 7) & 0x80) << 8;
+
   if (data_size == 0) return go_on;
   const uint32_t next = read_option(lane, at + opt_head_size);
   if (next == 0) return passed_option;
   return next >= lane->size ? go_on : read_more_options(lane, next);
 }
 
-// Types whose answers are made otherwise than by one RRset: those that ask for others, and some that
-// speak of the name's parent or of signatures.
+// Whether one RRset answers a query of this type. That excludes the meta types, DS, which belongs
+// to the parent, and RRSIG and NSEC.
 AZIMUTH_INLINE bool is_plain(uint32_t type) {
   if (type >= 128 && type < 256) return false;
   return type != type_opt && type != type_ds && type != type_rrsig && type != type_nsec;
@@ -242,6 +257,7 @@ AZIMUTH_INLINE uint32_t read_question(Lane* lane) {
   lane->dnssec_ok = 0;
   lane->ecs_family = 0;
   lane->cookie_size = 0;
+
   if (lane->size < header_size) return passed_message;
   // QR and the opcode are zero; one question, no answers; OPT at most.
   if ((message_u8(lane, 2) & 0xf8) != 0) return passed_message;
@@ -249,10 +265,12 @@ AZIMUTH_INLINE uint32_t read_question(Lane* lane) {
   if ((message_u16(lane, 6) | message_u16(lane, 8)) != 0) return passed_message;
   const uint32_t additionals = message_u16(lane, 10);
   if (additionals > 1) return passed_message;
-  const Reason named = read_name(lane);
-  if (named != go_on) return named;
+
+  const Reason name_reason = read_name(lane);
+  if (name_reason != go_on) return name_reason;
   const uint32_t end = lane->end;
   if (end > lane->size) return passed_message;
+
   lane->type = message_u16(lane, end - 4);
   if (message_u16(lane, end - 2) != class_in) return passed_message;
   if (!is_plain(lane->type)) return passed_type;

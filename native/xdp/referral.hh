@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The authority section of a delegation: authority_referral of src/kernel/respond.cc, and shorten_servers of
-// src/kernel/writer.cc. Its glue is added like other addresses (respond.hh).
+// Writes the authority section of a referral, in the XDP program: the NS records, with their names
+// compressed against the question, and the DS or the proof that there is none. respond.hh adds the
+// glue. Twin of authority_referral of src/kernel/respond.cc, and of shorten_servers of
+// src/kernel/writer.cc.
 #pragma once
 #include "xdp/denial.hh"
 
@@ -47,7 +49,8 @@ AZIMUTH_STEP move_pointer(Lane* lane, uint32_t later, uint32_t next) {
   return 0;
 }
 
-// Ends the name in the RR at `record` at `server_at`, with a pointer to `question_at`; later RRs move up.
+// Replaces the name's suffix at `server_at`, in the RR at `record`, by a pointer to `question_at`.
+// Later RRs move up.
 AZIMUTH_STEP replace_end(Lane* lane, uint32_t record) {
   if (lane == nullptr) return 0;
   const uint32_t next = next_record(lane, record);
@@ -57,6 +60,7 @@ AZIMUTH_STEP replace_end(Lane* lane, uint32_t record) {
     if (later >= lane->at) break;
     move_pointer(lane, later, next);
   }
+
   const uint32_t to = lane->server_at + 2;
   const uint32_t size = lane->at - next;
   write_u16(lane, lane->server_at, pointer | lane->question_at);
@@ -70,15 +74,17 @@ AZIMUTH_STEP replace_end(Lane* lane, uint32_t record) {
   return 0;
 }
 
-// 1 if the labels of a server up to `end` are those of the question up to `rest`. Else the longer side
-// drops its first label.
+// Returns 1 if the server's labels up to `end` equal the question's up to `rest`. Otherwise it
+// drops the first label of the longer one, or of both.
 AZIMUTH_STEP compare_ends(Lane* lane, uint32_t end, uint32_t rest) {
   if (lane == nullptr) return 0;
-  const uint32_t own = end - lane->server_at;
-  const uint32_t asked = rest - lane->question_at;
-  if (own == asked && same_labels(lane, lane->server_at, lane->question_at, own) != 0) return 1;
-  if (own >= asked) lane->server_at += 1 + message_u8(lane, lane->server_at);
-  if (own <= asked) lane->question_at += 1 + message_u8(lane, lane->question_at);
+  const uint32_t server_size = end - lane->server_at;
+  const uint32_t query_size = rest - lane->question_at;
+  if (server_size == query_size &&
+      same_labels(lane, lane->server_at, lane->question_at, server_size) != 0)
+    return 1;
+  if (server_size >= query_size) lane->server_at += 1 + message_u8(lane, lane->server_at);
+  if (server_size <= query_size) lane->question_at += 1 + message_u8(lane, lane->question_at);
   return 0;
 }
 
@@ -90,6 +96,7 @@ AZIMUTH_STEP shorten_server(Lane* lane, uint32_t record) {
   const uint32_t root = header_size + lane->name_size - 1;
   const uint32_t rest = message_u8(lane, end) == 0 ? root : message_u16(lane, end) & pointer_max;
   if (rest > root) return go_on;
+
   lane->server_at = record + rr_head_size;
   lane->question_at = header_size;
   AZIMUTH_ROLLED
@@ -100,7 +107,7 @@ AZIMUTH_STEP shorten_server(Lane* lane, uint32_t record) {
   return passed_name;
 }
 
-// Writes the NS records of the cut that was found, which are then the RRset found.
+// Writes the NS records of the cut that was found, and sets `lane->found` to their RRsetRef.
 AZIMUTH_STEP write_servers(Lane* lane) {
   if (lane == nullptr || table_at<Node>(lane->node).rrset_count > rrsets_max) return passed_answer;
   lane->found = find_rrset(lane->node, type_ns);
@@ -108,12 +115,14 @@ AZIMUTH_STEP write_servers(Lane* lane) {
   const uint32_t rrset = lane->home + table_at<RRsetRef>(lane->found).data;
   const uint32_t count = table_at<RRset>(rrset).count;
   if (count > servers_max) return passed_answer;
+
   uint32_t record = lane->at;
   lane->targets_at = record;
   const Reason copied =
       copy_rrset(lane, rrset, label_pos(lane, lane->encloser), label_pos(lane, lane->apex_label));
   if (copied != go_on) return copied;
   lane->authorities = count;
+
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < servers_max; i += 1, record = next_record(lane, record)) {
     if (record >= lane->at) break;
@@ -122,7 +131,7 @@ AZIMUTH_STEP write_servers(Lane* lane) {
   return go_on;
 }
 
-// The signed DS of the cut, or the proof that it has none (RFC 4035 §3.1.4).
+// Writes the signed DS of the cut, or the proof that it has none (RFC 4035 §3.1.4).
 AZIMUTH_STEP secure_referral(Lane* lane) {
   if (lane == nullptr) return passed_signed;
   const uint32_t owner = label_pos(lane, lane->encloser);
@@ -133,6 +142,7 @@ AZIMUTH_STEP secure_referral(Lane* lane) {
     const Reason proved = write_nsec(lane, lane->node, owner);
     return proved == is_missing ? go_on : proved;
   }
+
   const auto& ref = table_at<RRsetRef>(found);
   if (!has(ref.flags, RRsetFlag::Signed)) return go_on;
   const uint32_t apex = label_pos(lane, lane->apex_label);
@@ -141,7 +151,7 @@ AZIMUTH_STEP secure_referral(Lane* lane) {
   return copied;
 }
 
-// Whether the name at hand, which is in the zone, lies at or below the cut.
+// Whether the current name, which is in the zone, is at or below the cut.
 AZIMUTH_STEP is_glue(Lane* lane) {
   if (lane == nullptr) return 0;
   const auto& cut = table_at<Node>(lane->node);

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// From the question to the whole answer, in the lane: src/serving/answer/answer.ts and respond.ts.
+// Builds the sections of an answer in the lane, in the XDP program: it follows aliases, and writes
+// data, a denial or a referral. A function returns `go_on`, or the reason to pass the query to the
+// sockets. Twin of src/serving/answer/answer.ts and respond.ts.
 //
 //   resolve ► answer_name: find_answer, then steer or answer_static ► answer_hinted, write_servers or write_soa
 //      ▲ load_name ◄──┘ once more for each alias                      ► proofs ► add_addresses
 //
-// Eight functions may call one another, and picking needs five of them: so steps stand side by side in
-// resolve, and tell each other in the lane what is to be done.
+// eBPF allows a call depth of eight, and a pick needs five. So `resolve` calls the steps one after
+// the other instead of nesting them, and `lane->task` holds what is to be written next.
 #pragma once
 #include "xdp/hints.hh"
 #include "xdp/limit.hh"
@@ -19,12 +21,12 @@ namespace azimuth::xdp {
 constexpr uint32_t aliases_max = 8;
 // Each name of a chain may need a proof, and the last one two more.
 static_assert(aliases_max + 3 <= proofs_max);
-// What is to be written for a name.
+// Values of `lane->task`: what is to be written for the current name.
 constexpr uint32_t task_none = 0;
 constexpr uint32_t task_deny = 1;
 constexpr uint32_t task_refer = 2;
 constexpr uint32_t task_hints = 3;
-// These may give an alias.
+// These two may write an alias.
 constexpr uint32_t task_copy = 4;
 constexpr uint32_t task_steer = 5;
 
@@ -33,7 +35,7 @@ constexpr uint32_t targets_all = 2;
 constexpr uint32_t targets_glue = 1;
 constexpr uint32_t targets_siblings = 0;
 
-// The SOA of the zone, its TTL capped by the policy if the name is steered.
+// Writes the SOA of the zone. For a steered name, the policy caps its TTL.
 AZIMUTH_STEP write_soa(Lane* lane) {
   if (lane == nullptr) return passed_answer;
   const uint32_t to = lane->at;
@@ -47,7 +49,7 @@ AZIMUTH_STEP write_soa(Lane* lane) {
   return go_on;
 }
 
-// Adds the static addresses of one family of a node, whose name stands at `owner`.
+// Adds a node's static A or AAAA RRset. `owner` is the message offset of its name.
 AZIMUTH_STEP add_family(Lane* lane, uint32_t node, uint32_t type, uint32_t owner) {
   if (lane == nullptr) return passed_answer;
   if (table_at<Node>(node).rrset_count > rrsets_max) return passed_answer;
@@ -70,38 +72,44 @@ AZIMUTH_STEP is_seen(Lane* lane, uint32_t node) {
   return 0;
 }
 
-// SVCB or HTTPS in ServiceMode, whose target `.` is the owner (RFC 9460 §2.5.2).
-AZIMUTH_INLINE bool names_owner(Lane* lane, uint32_t at) {
+// Whether the RR is SVCB or HTTPS in ServiceMode, where the target `.` means the owner (RFC 9460
+// §2.5.2).
+AZIMUTH_INLINE bool targets_owner(Lane* lane, uint32_t at) {
   return (message_u16(lane, at + 2) & ~1u) == type_svcb &&
          message_u16(lane, at + rr_head_size) != 0;
 }
 
-// Adds the addresses of the name at `pos`, which the RR at `at` has, if it is in the zone. `owner` is
-// where the name stands that was answered.
-AZIMUTH_STEP add_target(Lane* lane, uint32_t at, uint32_t pos, uint32_t owner, uint32_t which) {
+// Adds the addresses of the target name at `pos` of the RR at `at`, if that name is in the zone.
+// `owner` is the message offset of the answered name.
+AZIMUTH_STEP add_target(Lane* lane, uint32_t at, uint32_t pos, uint32_t owner, uint32_t selection) {
   if (lane == nullptr) return passed_answer;
   const Reason loaded = load_name(lane, pos);
   if (loaded != go_on) return loaded;
-  const bool own = lane->label_count == 0 && names_owner(lane, at);
+
+  const bool is_owner = lane->label_count == 0 && targets_owner(lane, at);
   uint32_t node = lane->node;
-  if (own) {
+  if (is_owner) {
     lane->shard = lane->home;
   } else {
-    if (is_in_zone(lane) == 0 || (which != targets_all && is_glue(lane) != which)) return go_on;
+    if (is_in_zone(lane) == 0 || (selection != targets_all && is_glue(lane) != selection))
+      return go_on;
     node = probe_node(lane, 0, 0);
   }
+
   if (node == 0 || is_seen(lane, node) != 0) return go_on;
   lane->seen[below<additional_names_max>(lane->seen_count)] = node;
   lane->seen_count += 1;
-  const uint32_t name = own ? owner : pos;
+
+  const uint32_t name = is_owner ? owner : pos;
   Reason added = add_family(lane, node, type_a, name);
   if (added == go_on) added = add_family(lane, node, type_aaaa, name);
   // Only glue must not be left out (RFC 9471 §3.1).
-  return added == is_full && which != targets_glue ? go_on : added;
+  return added == is_full && selection != targets_glue ? go_on : added;
 }
 
-// Addresses of the names in the RRset found, which was copied to `from` and whose owner stands at `owner`.
-AZIMUTH_STEP add_addresses(Lane* lane, uint32_t from, uint32_t owner, uint32_t which) {
+// Adds the addresses of the targets of the found RRset, which was copied to `from`. `owner` is the
+// message offset of its owner name.
+AZIMUTH_STEP add_addresses(Lane* lane, uint32_t from, uint32_t owner, uint32_t selection) {
   if (lane == nullptr) return passed_answer;
   const auto& head = table_at<RRset>(lane->home + table_at<RRsetRef>(lane->found).data);
   const uint32_t count = head.count;
@@ -111,7 +119,7 @@ AZIMUTH_STEP add_addresses(Lane* lane, uint32_t from, uint32_t owner, uint32_t w
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < records_max; i += 1) {
     if (i >= count || lane->seen_count >= additional_names_max) break;
-    const Reason added = add_target(lane, at, at + target_at, owner, which);
+    const Reason added = add_target(lane, at, at + target_at, owner, selection);
     if (added != go_on) return added;
     at = next_record(lane, at);
   }
@@ -126,28 +134,30 @@ AZIMUTH_INLINE uint32_t answer_static(Lane* lane, uint32_t found) {
   const Reason copied =
       copy_records(lane, lane->home + ref.data, ref.flags, label_pos(lane, 0), apex);
   if (copied == go_on) lane->answers += lane->copied;
-  // This may be a loop of aliases, which the other kernels end before the answer is full.
+  // This may be a loop of aliases, which the other kernels stop before the answer is full.
   return copied == is_full && lane->is_alias != 0 && lane->depth != 0 ? passed_name : copied;
 }
 
-// What the rate limiter accounts the answer to: what a wildcard makes is about its owner.
+// Notes the subject of the answer for the rate limiter. A wildcard answer is counted for its
+// closest encloser.
 AZIMUTH_INLINE void note_subject(Lane* lane) {
   lane->about_kind = lane->is_made != 0 ? class_wildcard : class_positive;
   lane->about_name = lane->hash[below<32>(lane->encloser)];
   lane->about_apex = lane->hash[below<32>(lane->apex_label)];
 }
 
-// The RRset that answers is found: data, or with `is_alias` a CNAME in their stead.
+// Sets the task for the RRset that was found. `is_alias` is 1 if it is a CNAME to follow.
 AZIMUTH_INLINE Reason take_answer(Lane* lane, uint32_t found, uint32_t is_alias) {
   const uint32_t flags = table_at<RRsetRef>(found).flags;
   const bool tailored = has(flags, RRsetFlag::Steered) || has(flags, RRsetFlag::Hints);
-  // One scope cannot hold for a chain, so a tailored end is left to a query of its own
-  // (RFC 7871 §7.2.1).
-  const bool is_left = tailored && lane->depth != 0 && lane->ecs_family != 0;
+  // Write nothing. One ECS scope cannot hold for a whole chain, so the resolver must query a
+  // tailored target separately (RFC 7871 §7.2.1).
+  const bool is_omitted = tailored && lane->depth != 0 && lane->ecs_family != 0;
   lane->result = offsetof(Counters, hit);
-  if (is_alias == 0 || !is_left) lane->made += lane->is_made;
+  if (is_alias == 0 || !is_omitted) lane->made += lane->is_made;
   lane->task = task_none;
-  if (is_left) return go_on;
+  if (is_omitted) return go_on;
+
   lane->aliases += is_alias;
   lane->is_alias = is_alias;
   lane->found = found;
@@ -155,7 +165,7 @@ AZIMUTH_INLINE Reason take_answer(Lane* lane, uint32_t found, uint32_t is_alias)
   return go_on;
 }
 
-// The name at hand is delegated. Behind an alias that is passed.
+// Sets the task for a delegated name. After an alias, the query is passed instead.
 AZIMUTH_INLINE Reason take_referral(Lane* lane) {
   if (lane->depth != 0) return passed_name;
   lane->task = task_refer;
@@ -165,8 +175,9 @@ AZIMUTH_INLINE Reason take_referral(Lane* lane) {
   return go_on;
 }
 
-// The other kernels answer for such a node (src/serving/answer/reflect.ts). Types ascend and few are higher, so the
-// last one rules out nearly all nodes.
+// Whether the node has a REFLECT record, which only the other kernels answer
+// (src/serving/answer/reflect.ts). RRsets are sorted by type and few types are higher, so the last
+// RRset rules out nearly all nodes.
 AZIMUTH_INLINE bool has_reflect(uint32_t node) {
   const uint32_t count = table_at<Node>(node).rrset_count;
   if (count == 0) return false;
@@ -174,21 +185,23 @@ AZIMUTH_INLINE bool has_reflect(uint32_t node) {
   return table_at<RRsetRef>(last).type >= type_reflect && find_rrset(node, type_reflect) != 0;
 }
 
-// Zone, node and RRset of the name at hand, and so what is to be written.
+// Looks up the zone, node and RRset of the current name, and sets `lane->task`.
 AZIMUTH_INLINE uint32_t find_answer(Lane* lane) {
   lane->next = 0;
   lane->task = task_none;
-  const Reason known = find_zone(lane);
-  // At the end of a chain this only means that the rest is not ours to say.
-  if (known == passed_zone && lane->zone == 0 && lane->depth != 0) return go_on;
-  if (known != go_on) return known;
-  const Reason looked = find_source(lane);
-  if (looked != go_on && looked != is_delegated) return looked;
+  const Reason zone_reason = find_zone(lane);
+  // After an alias, this only means that the target is outside our zones.
+  if (zone_reason == passed_zone && lane->zone == 0 && lane->depth != 0) return go_on;
+  if (zone_reason != go_on) return zone_reason;
+
+  const Reason node_reason = find_source(lane);
+  if (node_reason != go_on && node_reason != is_delegated) return node_reason;
   if (lane->depth == 0) {
     note_subject(lane);
     lane->zone_tally = segment_at<Zone>(lane->zone).tally;
   }
-  if (looked == is_delegated) return take_referral(lane);
+  if (node_reason == is_delegated) return take_referral(lane);
+
   const uint32_t node = lane->node;
   lane->task = task_deny;
   if (node == 0) {
@@ -196,6 +209,7 @@ AZIMUTH_INLINE uint32_t find_answer(Lane* lane) {
     lane->rcode = rcode_nxdomain;
     return go_on;
   }
+
   if (table_at<Node>(node).rrset_count > rrsets_max) return passed_answer;
   const uint32_t found = find_rrset_inline(node, lane->type);
   if (found != 0) return take_answer(lane, found, 0);
@@ -203,14 +217,15 @@ AZIMUTH_INLINE uint32_t find_answer(Lane* lane) {
     const uint32_t alias = find_rrset(node, type_cname);
     if (alias != 0) return take_answer(lane, alias, 1);
   }
+
   if (has_reflect(node)) return passed_steering;
   lane->made += lane->is_made;
   lane->result = offsetof(Counters, nodata);
   return go_on;
 }
 
-// In a signed zone: the signatures of a steered RRset that was written from `from` on, and what will
-// need a proof.
+// In a signed zone: adds the signatures of a steered RRset written at `from`, and notes the proofs
+// that the answer needs.
 AZIMUTH_STEP secure_answer(Lane* lane, uint32_t from) {
   if (lane == nullptr) return passed_signed;
   if (lane->task == task_deny) return note_nodata(lane);
@@ -218,8 +233,8 @@ AZIMUTH_STEP secure_answer(Lane* lane, uint32_t from) {
   return lane->task != task_copy ? sign_steered(lane, from) : go_on;
 }
 
-// Writes what was found into the answer section; `lane->next` says where the name stands that goes on
-// with a chain.
+// Writes the found RRset into the answer section. For an alias, it sets `lane->next` to the message
+// offset of the target.
 AZIMUTH_INLINE Reason write_answer(Lane* lane) {
   const auto& ref = table_at<RRsetRef>(lane->found);
   const uint32_t from = lane->at;
@@ -231,22 +246,23 @@ AZIMUTH_INLINE Reason write_answer(Lane* lane) {
   } else {
     const Reason steered = steer(lane, ref.data);
     if (steered != go_on) return steered;
-    // With a client subnet only the first CNAME of a tailored chain (RFC 7871 §7.2.1).
+    // With a client subnet, the answer stops at the first steered CNAME (RFC 7871 §7.2.1).
     if (lane->has_cap != 0) lane->task = task_deny;
     else if (lane->is_alias != 0 && lane->ecs_family == 0) lane->next = from + rr_head_size;
   }
   return lane->is_secure != 0 ? secure_answer(lane, from) : go_on;
 }
 
-// Finds and writes the answer for the name at hand. A step, or the verifier would walk it for each alias.
+// Finds and writes the answer for the current name. It is a step, or the verifier would walk it
+// once for each alias.
 AZIMUTH_STEP answer_name(Lane* lane) {
   if (lane == nullptr) return passed_zone;
   const Reason looked = find_answer(lane);
   return looked != go_on || lane->task < task_copy ? looked : write_answer(lane);
 }
 
-// The question, and each alias that answers it.
-AZIMUTH_INLINE Reason follow(Lane* lane) {
+// Answers the queried name, and then the target of each alias.
+AZIMUTH_INLINE Reason follow_chain(Lane* lane) {
   AZIMUTH_ROLLED
   for (uint32_t depth = 0; depth <= aliases_max; depth += 1) {
     lane->depth = depth;
@@ -261,14 +277,15 @@ AZIMUTH_INLINE Reason follow(Lane* lane) {
 AZIMUTH_INLINE Reason refer(Lane* lane) {
   Reason reason = write_servers(lane);
   if (reason == go_on && lane->dnssec_ok != 0) reason = secure_referral(lane);
-  // What the asker cannot do without goes first, so that no sibling takes its room.
+  // Required glue goes first, so that optional sibling glue cannot take its space.
   if (reason == go_on) reason = add_addresses(lane, lane->targets_at, 0, targets_glue);
   return reason == go_on ? add_addresses(lane, lane->targets_at, 0, targets_siblings) : reason;
 }
 
-// The end of the chain, and the sections behind the answer section.
+// Finishes the last name of the chain, and writes the authority and additional sections.
 AZIMUTH_INLINE Reason complete(Lane* lane) {
   if (lane->task == task_refer) return refer(lane);
+
   const uint32_t owner = label_pos(lane, 0);
   if (lane->task == task_hints) {
     lane->targets_at = lane->at;
@@ -276,11 +293,13 @@ AZIMUTH_INLINE Reason complete(Lane* lane) {
     if (hinted == go_on && lane->is_secure != 0) hinted = secure_answer(lane, lane->targets_at);
     if (hinted != go_on) return hinted;
   }
+
   if (lane->task == task_deny) {
     Reason denied = write_soa(lane);
     if (denied == go_on && lane->is_secure != 0) denied = prove_negative(lane);
     if (denied != go_on) return denied;
   }
+
   if (lane->wildcard_count != 0) {
     const Reason proved = prove_wildcards(lane);
     if (proved != go_on) return proved;
@@ -288,7 +307,7 @@ AZIMUTH_INLINE Reason complete(Lane* lane) {
   return lane->targets_at == 0 ? go_on : add_addresses(lane, lane->targets_at, owner, targets_all);
 }
 
-// TC, and nothing but the question: the asker comes back over TCP (RFC 2181 §9).
+// Sets TC and removes all records, so that the client retries over TCP (RFC 2181 §9).
 AZIMUTH_INLINE void truncate(Lane* lane) {
   lane->at = lane->end;
   lane->answers = 0;
@@ -297,7 +316,7 @@ AZIMUTH_INLINE void truncate(Lane* lane) {
   lane->flags |= flag_truncated;
 }
 
-// Sections of the answer, or why there is none.
+// Writes the sections of the answer, or returns the reason to pass the query.
 AZIMUTH_INLINE uint32_t resolve(Lane* lane) {
   lane->at = lane->end;
   lane->answers = 0;
@@ -318,9 +337,11 @@ AZIMUTH_INLINE uint32_t resolve(Lane* lane) {
   lane->wildcard_count = 0;
   lane->proof_count = 0;
   lane->nodata = 0;
-  Reason reason = follow(lane);
+
+  Reason reason = follow_chain(lane);
   if (reason == go_on) reason = complete(lane);
   if (reason == go_on) return go_on;
+
   if (reason == is_full) {
     truncate(lane);
     return go_on;

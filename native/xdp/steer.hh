@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The records of a steered name: its policy's plan for the client, and the endpoints picked by it.
+// Answers a steered name in the XDP program: it finds the policy's plan for the client (plan.hh),
+// picks endpoints (choose.hh), and writes their A, AAAA or CNAME records. Other types are passed to
+// the sockets.
 #pragma once
 #include "xdp/affinity.hh"
 #include "xdp/plan.hh"
@@ -10,7 +12,7 @@ namespace azimuth::xdp {
 
 constexpr uint32_t kind_cname = 2;
 
-// Writes the CNAME of the first endpoint picked: a name has one (RFC 2181 §10.1).
+// Writes the CNAME of the first picked endpoint, since a name has only one (RFC 2181 §10.1).
 AZIMUTH_STEP write_target(Lane* lane, uint32_t ttl) {
   if (lane == nullptr) return passed_answer;
   const uint32_t to = lane->at;
@@ -19,6 +21,7 @@ AZIMUTH_STEP write_target(Lane* lane, uint32_t ttl) {
   if (size == 0) return passed_steering;
   const uint32_t from = segment_at<Directory>(lane->root).steering + endpoint.target;
   if (!fits(lane, rr_head_size + size)) return lacks_room(lane);
+
   write_u16(lane, to, pointer | label_pos(lane, 0));
   write_u16(lane, to + 2, type_cname);
   write_u16(lane, to + 4, class_in);
@@ -30,7 +33,8 @@ AZIMUTH_STEP write_target(Lane* lane, uint32_t ttl) {
   return go_on;
 }
 
-// The address of the family asked for, as two words of an Endpoint. Masks, so that loops need no branch.
+// The offset of the queried address in an Endpoint, and the masks of its two words, so that loops
+// need no branch.
 struct AddressField {
   uint32_t at;
   uint64_t masks[2];
@@ -45,17 +49,19 @@ AZIMUTH_INLINE AddressField address_field(Lane* lane) {
 AZIMUTH_STEP is_repeated(Lane* lane, uint32_t ref, uint32_t count) {
   if (lane == nullptr) return 0;
   const auto [at, masks] = address_field(lane);
-  const uint64_t* own = &table_at<uint64_t>(ref + at);
+  const uint64_t* address = &table_at<uint64_t>(ref + at);
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < answers_max; i += 1) {
     if (i >= count) break;
     const uint64_t* other = &table_at<uint64_t>(lane->picked[i] + at);
-    if ((((own[0] ^ other[0]) & masks[0]) | ((own[1] ^ other[1]) & masks[1])) == 0) return 1;
+    if ((((address[0] ^ other[0]) & masks[0]) | ((address[1] ^ other[1]) & masks[1])) == 0)
+      return 1;
   }
   return 0;
 }
 
-// False if all addresses picked differ in a hash of six bits, which spares comparing each with each.
+// Returns false if the picked addresses all differ in a 6-bit hash, which saves comparing each
+// pair.
 AZIMUTH_INLINE bool may_repeat(Lane* lane) {
   const auto [at, masks] = address_field(lane);
   uint64_t seen = 0;
@@ -73,7 +79,7 @@ AZIMUTH_INLINE bool may_repeat(Lane* lane) {
   return twice != 0;
 }
 
-// An address that several endpoints share stands once in an RRset (RFC 2181 §5).
+// Removes picked endpoints whose address repeats an earlier one (RFC 2181 §5).
 AZIMUTH_STEP drop_repeated(Lane* lane) {
   if (lane == nullptr || !may_repeat(lane)) return 0;
   const uint32_t count = lane->picked_count;
@@ -96,9 +102,11 @@ AZIMUTH_INLINE uint32_t write_picked(Lane* lane, uint32_t ttl) {
   const uint32_t type = lane->kind == 0 ? type_a : type_aaaa;
   const uint32_t size = lane->kind == 0 ? 4 : 16;
   if (!fits(lane, count * (rr_head_size + size))) return lacks_room(lane);
+
   const uint32_t owner = label_pos(lane, 0);
   const uint64_t first = wire_words(pointer | owner, type, class_in, 0) | uint64_t{ttl} << 48;
   const uint32_t second = ttl >> 16 | swap16(size) << 16;
+
   uint32_t to = lane->at;
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < answers_max; i += 1) {
@@ -116,22 +124,24 @@ AZIMUTH_INLINE uint32_t write_picked(Lane* lane, uint32_t ttl) {
     }
     to += rr_head_size + size;
   }
+
   lane->at = to;
   lane->answers += count;
   return go_on;
 }
 
-// The word that counts answers of this policy and POP; 0 for none.
+// Returns 1 plus the index of the counter for this policy and POP, or 0 if there is none.
 AZIMUTH_INLINE uint32_t find_tally(Lane* lane) {
   const uint32_t tally = row_word(lane, offsetof(Plan, tally));
   const uint32_t first = tally & ((1u << tally_word_bits) - 1);
-  const uint32_t own = first + (tally >> tally_word_bits) * lane->branch;
-  const uint32_t word = own + table_at<Endpoint>(lane->picked[0]).pop;
+  const uint32_t branch_counters = first + (tally >> tally_word_bits) * lane->branch;
+  const uint32_t word = branch_counters + table_at<Endpoint>(lane->picked[0]).pop;
   if (first < policy_tallies_at || word >= policy_tallies_at + tallies_max) return 0;
   return word - policy_tallies_at + 1;
 }
 
-// Only where variants are signed. A CNAME, and a hint in such a zone, has one endpoint in any case.
+// Whether the answer must stay within one bundle (choose.ts R5), which matters only if its variants
+// are signed. A CNAME, and a hint in such a zone, has only one endpoint anyway.
 AZIMUTH_INLINE bool is_bundled(Lane* lane) {
   const uint32_t bundled = static_cast<uint32_t>(PolicyFlag::BundledV4) << (lane->kind & 31);
   if ((table_at<Policy>(lane->policy).flags & bundled) == 0 || lane->kind == kind_cname)
@@ -141,8 +151,8 @@ AZIMUTH_INLINE bool is_bundled(Lane* lane) {
 }
 
 // The hash of the name whose machines answer (N4 of src/serving/answer/affinity.ts).
-AZIMUTH_INLINE uint32_t name_of(Lane* lane, uint32_t number, uint32_t hash) {
-  const auto& policy = table_at<Policy>(policy_ref(lane, number));
+AZIMUTH_INLINE uint32_t find_name_hash(Lane* lane, uint32_t policy_index, uint32_t hash) {
+  const auto& policy = table_at<Policy>(policy_ref(lane, policy_index));
   if (!has(policy.flags, PolicyFlag::TargetHash)) return hash;
   return table_at<uint32_t>(segment_at<Directory>(lane->root).steering + policy.name - 4);
 }
@@ -157,53 +167,64 @@ AZIMUTH_INLINE Reason choose_by_client(Lane* lane, uint32_t picker, uint32_t key
   return chosen;
 }
 
-// Picks endpoints of `lane->kind` by the zone's policy number `local`, for the name with this hash; none if
-// the policy has nothing for this client. `is_single`: the answer will have only one of them.
-AZIMUTH_INLINE uint32_t pick_inline(Lane* lane, uint32_t local, uint32_t hash, bool is_single) {
+// Picks endpoints of `lane->kind`, or none if the policy has nothing for this client.
+// `local_policy` is the number of the policy within the zone, and `hash` is the name's. `is_single`
+// means that the answer will use only one of them.
+AZIMUTH_INLINE uint32_t pick_inline(Lane* lane, uint32_t local_policy, uint32_t hash,
+                                    bool is_single) {
   const uint32_t steering = segment_at<Directory>(lane->root).steering;
-  const uint32_t number = table_word(lane->zone + segment_at<Zone>(lane->zone).policies, local);
+  const uint32_t policy_index =
+      table_word(lane->zone + segment_at<Zone>(lane->zone).policies, local_policy);
   lane->endpoints = steering + segment_at<Steering>(steering).endpoints;
   lane->picked_count = 0;
   lane->is_keyed = 0;
-  const Reason planned = find_plan(lane, number);
+
+  const Reason planned = find_plan(lane, policy_index);
   if (planned != go_on || lane->group_count == 0) return planned;
   const auto picker = static_cast<Picker>(lane->settings & 0xff);
-  // Only the steps of one row can be taken back.
+  // `step_back` can undo the round-robin steps of only one row.
   if (picker == Picker::Wrr && lane->stepped != 0 && lane->stepped_row != lane->row)
     return passed_steering;
-  const bool sticks = picker == Picker::Rendezvous || picker == Picker::Name;
-  const uint32_t key = sticks ? sticky_key(lane) : lane->random;
+
+  const bool is_sticky = picker == Picker::Rendezvous || picker == Picker::Name;
+  const uint32_t key = is_sticky ? sticky_key(lane) : lane->random;
   const bool bundled = is_bundled(lane);
-  const Reason chosen = picker == Picker::Name
-                            ? choose_by_name(lane, key, name_of(lane, number, hash), bundled)
-                            : choose_by_client(lane, static_cast<uint32_t>(picker), key, bundled);
+  const Reason chosen =
+      picker == Picker::Name
+          ? choose_by_name(lane, key, find_name_hash(lane, policy_index, hash), bundled)
+          : choose_by_client(lane, static_cast<uint32_t>(picker), key, bundled);
+
   const uint32_t used = is_single ? 1 : lane->picked_count;
-  if (sticks && (lane->is_keyed != 0 || lane->choices > used))
+  if (is_sticky && (lane->is_keyed != 0 || lane->choices > used))
     narrow_scope(lane, keyed_scope(lane));
   return chosen;
 }
 
-AZIMUTH_STEP pick(Lane* lane, uint32_t local, uint32_t hash, uint32_t is_single) {
-  return lane == nullptr ? passed_steering : pick_inline(lane, local, hash, is_single != 0);
+AZIMUTH_STEP pick(Lane* lane, uint32_t local_policy, uint32_t hash, uint32_t is_single) {
+  return lane == nullptr ? passed_steering : pick_inline(lane, local_policy, hash, is_single != 0);
 }
 
-// Answers from the zone's policy number `local`. One policy for an answer: what the lane keeps of it is
-// counted at the end. If it has nothing for this client, nothing is written and `lane->has_cap` is set.
-AZIMUTH_INLINE Reason steer(Lane* lane, uint32_t local) {
+// Picks and writes the records of the zone's policy `local_policy`. An answer can use only one
+// policy, because the lane keeps the counts of only one. If it has nothing for this client, nothing
+// is written and `lane->has_cap` is set.
+AZIMUTH_INLINE Reason steer(Lane* lane, uint32_t local_policy) {
   if (lane->steered != 0) return passed_steering;
   const uint32_t type = lane->is_alias != 0 ? type_cname : lane->type;
   // Records of other types have any size.
   if (type != type_a && type != type_aaaa && type != type_cname) return passed_steering;
+
   lane->kind = type == type_a ? 0 : type == type_aaaa ? 1 : kind_cname;
   lane->steered = 1;
-  const Reason picked = pick_inline(lane, local, lane->hash[0], lane->kind == kind_cname);
+  const Reason picked = pick_inline(lane, local_policy, lane->hash[0], lane->kind == kind_cname);
   if (picked != go_on) return picked;
+
   if (lane->picked_count == 0) {
     if ((lane->withheld >> (lane->kind & 31) & 1) == 0) lane->scope = 0;
     lane->result = offsetof(Counters, nodata);
     lane->has_cap = 1;
     return go_on;
   }
+
   lane->tally = find_tally(lane);
   return lane->kind == kind_cname ? write_target(lane, lane->ttl) : write_picked(lane, lane->ttl);
 }

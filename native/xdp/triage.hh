@@ -3,9 +3,10 @@
 // Drops queries of unknown clients while a processor gets more than it can answer, so that the queue of
 // the network card has room for the others. Also takes samples, as native/src/udp/sampler.hh does.
 //
-// A program sees no queue and cannot put a frame aside. So each processor has a budget of queries per
-// second, which src/runtime/dataplane/xdp/budget.ts sets. All queries are charged to it. Unknown clients get what
-// is left, clients with a valid cookie may overdraw it further, and regular networks are never dropped.
+// An XDP program sees no queue and cannot put a frame aside. So each processor has a budget of
+// queries per second, which src/runtime/dataplane/xdp/budget.ts sets. All queries are charged to
+// it. Unknown clients get what is left, clients with a valid cookie may overdraw it further, and
+// regular networks (known resolvers, kept in a Bloom filter) are never dropped.
 #pragma once
 #include "src/overload.hh"
 #include "xdp/bpf.hh"
@@ -31,12 +32,14 @@ AZIMUTH_INLINE const volatile OverloadHead& overload_head() {
   return load<const volatile OverloadHead>(value_of<MapNumber::overload>());
 }
 
-// 1 if the query at hand is dropped. Its cookie has been checked.
+// Charges the current query to the budget. Returns 1 if it must be dropped. Its cookie must already
+// be checked.
 AZIMUTH_STEP shed(Lane* lane) {
   if (lane == nullptr) return 0;
   const uint64_t interval = overload_head().xdp_interval_ns;
   const uint64_t now = fine_clock_ns();
   uint64_t ahead = lane->budget_ns > now ? lane->budget_ns - now : 0;
+
   if (ahead >= ahead_unknown_max * interval) {
     const uint32_t hash =
         network_hash(overload_head().key, network_of(lane->family, lane->asker_high));
@@ -49,37 +52,41 @@ AZIMUTH_STEP shed(Lane* lane) {
       return 1;
     }
   }
+
   if (ahead > ahead_max * interval) ahead = ahead_max * interval;
   lane->budget_ns = now + ahead + interval;
   return 0;
 }
 
-// Takes a sample of the query at hand, if one is due. Two processors that write at once spoil it, which
-// is not worth a locked instruction. The clock is too slow to be read for each query, so a processor that
-// finds no sample due leaves out more queries before it looks again. `queries` is 0 for one that
-// is passed on, since the thread that gets it samples too.
+// Takes a sample of the current query, if one is due. Two processors that write at once spoil the
+// sample, which is not worth a locked instruction. The clock is too slow to read for each query, so
+// a processor that finds no sample due skips more queries before the next check. `queries` is 0 for
+// a passed query, since the thread that receives it samples too.
 AZIMUTH_STEP sample(Lane* lane, uint32_t is_answered, uint32_t queries) {
   if (lane == nullptr) return 0;
   const uint32_t at = ring_at(load<const Constants>(value_of<MapNumber::constants>()).worker);
   auto& ring = overload_at<volatile SampleRing>(at);
+
   const uint32_t step = sample_step(clock_ns());
   const uint32_t steps = step - ring.taken_at;
   const uint32_t gap = steps == 0 ? lane->sample_gap * 2 + 1 : lane->sample_gap / steps / 2;
   lane->sample_gap = lane->unsampled = gap < sample_gap_max ? gap : sample_gap_max;
   if (steps == 0 || lane->size <= header_size) return 0;
+
   ring.taken_at = step;
   const uint32_t taken = ring.count;
-  auto& to = overload_at<volatile QuerySample>(at + sample_at(taken));
+  auto& entry = overload_at<volatile QuerySample>(at + sample_at(taken));
   const Network network = network_of(lane->family, lane->asker_high);
   const uint8_t* message = message_of(lane);
-  to.high = network.high;
-  to.low = network.low;
-  to.queries = queries;
-  to.is_noerror = is_answered != 0 && is_noerror(message[2], message[3]) ? 1 : 0;
+  entry.high = network.high;
+  entry.low = network.low;
+  entry.queries = queries;
+  entry.is_noerror = is_answered != 0 && is_noerror(message[2], message[3]) ? 1 : 0;
+
   const auto* name = reinterpret_cast<const uint64_t*>(message + header_size);
   AZIMUTH_ROLLED
-  for (uint32_t i = 0; i < sizeof to.name / 8; i += 1) {
-    reinterpret_cast<volatile uint64_t*>(to.name)[i] = name[i];
+  for (uint32_t i = 0; i < sizeof entry.name / 8; i += 1) {
+    reinterpret_cast<volatile uint64_t*>(entry.name)[i] = name[i];
   }
   ring.count = taken + 1;
   return 0;

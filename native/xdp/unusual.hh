@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Counts datagrams to the server's addresses that open_frame has not taken, so that an operator sees why
-// the sockets get them: an unknown VLAN or hardware address, two tags, options, fragments, bad checksums.
+// Counts the datagrams to the server's addresses that `open_frame` has rejected, so that an
+// operator can see that they bypass the XDP program. The causes are an unknown VLAN or MAC address,
+// two tags, IP options, fragments, or a bad checksum.
 #pragma once
 #include "xdp/frame.hh"
 
@@ -11,7 +12,8 @@ constexpr uint32_t extension_hop_by_hop = 0;
 constexpr uint32_t extension_fragment = 44;
 constexpr uint32_t extension_destination = 60;
 
-// These two put the destination into `door`, and give the offset of UDP in the packet; 0 if it has none.
+// These two put the destination address into `door`, the key of a listener (frame.hh). They return
+// the offset of the UDP header in the IP packet, or 0 if it has none.
 AZIMUTH_INLINE uint32_t find_udp_in_ipv4(uint8_t* ip, Door& door) {
   if (ip[9] != protocol_udp || (wire16(ip + 6) & 0x1fff) != 0) return 0;
   door.address[0] = octets<uint32_t>(ip + 16);

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The signatures of a steered answer, found by a hash of its records: src/serving/answer/variants.ts. An answer
-// that has none is passed, so that the other kernels report it.
+// Adds the signatures to a steered answer, in the XDP program. Every RRset that a policy can give,
+// a "variant", was signed in advance, and is found by a hash of its records. If there is no
+// signature, the query is passed to the sockets, whose kernel reports it. Twin of
+// src/serving/answer/variants.ts.
 #pragma once
 #include "src/variant_key.hh"
 #include "xdp/writer.hh"
 
 namespace azimuth::xdp {
 
-// Where the original TTL stands in the RDATA of an RRSIG (RFC 4034 §3.1).
+// Offset of the original TTL in the RDATA of an RRSIG (RFC 4034 §3.1).
 constexpr uint32_t original_ttl_at = 4;
 
-// The block of the steered RRset found (T10 of src/base/layout/table.ts); 0 for none.
+// Returns the block of signatures of the found RRset, or 0 (T10 of src/base/layout/table.ts).
 AZIMUTH_INLINE uint32_t find_variants(Lane* lane) {
   if (!has(table_at<RRsetRef>(lane->found).flags, RRsetFlag::Variants)) return 0;
   const auto& node = table_at<Node>(lane->node);
@@ -21,7 +23,7 @@ AZIMUTH_INLINE uint32_t find_variants(Lane* lane) {
   return lane->node + table_word(list, (lane->found - refs) / sizeof(RRsetRef));
 }
 
-// Adds the RR at `at` to the hash in the lane; gives where the next one stands.
+// Adds the RR at `at` to the hash in the lane. Returns the offset of the next RR.
 AZIMUTH_STEP hash_record(Lane* lane, uint32_t at, uint32_t seed) {
   if (lane == nullptr) return 0;
   const uint32_t size = message_u16(lane, at + 10);
@@ -36,12 +38,14 @@ AZIMUTH_STEP hash_record(Lane* lane, uint32_t at, uint32_t seed) {
   return from + size;
 }
 
-// The entry of the RRs from `from` to the end of the message; 0 for none.
+// Looks up the RRs from `from` to the end of the message in the block's perfect hash table. Returns
+// their entry, or 0.
 AZIMUTH_STEP find_variant(Lane* lane, uint32_t block, uint32_t from) {
   if (lane == nullptr) return 0;
   const auto& head = table_at<Variants>(block);
   const uint32_t count = head.count;
   if (count == 0) return 0;
+
   lane->variant = {0, 0};
   uint32_t at = from;
   AZIMUTH_ROLLED
@@ -49,6 +53,7 @@ AZIMUTH_STEP find_variant(Lane* lane, uint32_t block, uint32_t from) {
     if (at >= lane->at) break;
     at = hash_record(lane, at, head.seed);
   }
+
   const VariantHash hash = lane->variant;
   const uint32_t pilots = block + sizeof(Variants) + head.key_count * uint32_t{sizeof(VariantKey)};
   const uint32_t place =
@@ -65,6 +70,7 @@ AZIMUTH_STEP write_signature(Lane* lane, uint32_t covered, uint32_t key, uint32_
   const uint32_t signature_size = table_at<VariantKey>(key).signature_size;
   const uint32_t size = rrsig_fields_size + zone.apex_size + signature_size;
   if (!fits(lane, rr_head_size + size)) return lacks_room(lane);
+
   const uint32_t to = lane->at;
   __builtin_memcpy(message_at(lane, to), message_at(lane, covered), 10);
   write_u16(lane, to + 2, type_rrsig);
@@ -77,12 +83,13 @@ AZIMUTH_STEP write_signature(Lane* lane, uint32_t covered, uint32_t key, uint32_
   return go_on;
 }
 
-// Signs the steered RRset that was written from `from` on.
+// Appends the signatures of the steered RRset written at `from`.
 AZIMUTH_STEP sign_steered(Lane* lane, uint32_t from) {
   if (lane == nullptr) return passed_signed;
   const uint32_t block = find_variants(lane);
   const uint32_t entry = block == 0 ? 0 : find_variant(lane, block, from);
   if (entry == 0) return passed_signed;
+
   const uint32_t keys = table_at<Variants>(block).key_count;
   uint32_t key = block + sizeof(Variants);
   uint32_t signature = entry + sizeof(VariantEntry);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Records of the table, copied into the lane's message: src/serving/answer/writer.ts.
+// Copies RRsets from the table into the answer in the lane, in the XDP program, and patches their
+// compression pointers and TTLs. Twin of src/serving/answer/writer.ts.
 #pragma once
 #include "xdp/question.hh"
 
@@ -17,8 +18,8 @@ AZIMUTH_INLINE void write_u16(Lane* lane, uint32_t at, uint32_t value) {
   load<uint16_t>(message_at(lane, at)) = static_cast<uint16_t>(swap16(value));
 }
 
-// Four numbers of 16 bits as they go on the wire. What is written in one word can be read in one without
-// a wait.
+// Packs four 16-bit numbers in wire order. A word that is written whole can be read back without a
+// stall.
 AZIMUTH_INLINE uint64_t wire_words(uint32_t a, uint32_t b, uint32_t c, uint32_t d) {
   return swap64(uint64_t{a << 16 | b} << 32 | (c << 16 | d));
 }
@@ -27,10 +28,11 @@ AZIMUTH_INLINE bool fits(Lane* lane, uint32_t size) {
   return lane->at + size + lane->reserve <= lane->limit;
 }
 
-// Records do not fit. Where the client takes more than the interface carries, a socket may send them.
+// The result when records do not fit: truncate, or pass the query if only the interface's size
+// limit was too small. A socket may then send them.
 AZIMUTH_INLINE Reason lacks_room(Lane* lane) { return lane->is_cut != 0 ? passed_answer : is_full; }
 
-// Where a label of the name at hand stands in the message.
+// The message offset of a label of the current name.
 AZIMUTH_INLINE uint32_t label_pos(Lane* lane, uint32_t label) {
   return lane->label_pos[below<32>(label)];
 }
@@ -39,7 +41,7 @@ AZIMUTH_INLINE uint32_t next_record(Lane* lane, uint32_t at) {
   return at + rr_head_size + message_u16(lane, at + 10);
 }
 
-// Gives the `count` RRs from `at` on another owner than that of the question.
+// Points the owner names of the `count` RRs at `at` to `owner`, instead of the question.
 AZIMUTH_STEP patch_owners(Lane* lane, uint32_t at, uint32_t count, uint32_t owner) {
   if (lane == nullptr) return 0;
   uint32_t next = at;
@@ -60,10 +62,10 @@ AZIMUTH_STEP cap_ttls(Lane* lane, uint32_t from, uint32_t cap) {
   for (uint32_t i = 0; i < records_max; i += 1) {
     if (at >= lane->at) break;
     uint32_t& ttl = load<uint32_t>(message_at(lane, at + 6));
-    const uint64_t own = swap32(ttl);
+    const uint64_t record_ttl = swap32(ttl);
     // As a mask: with a branch the verifier would walk both ways for each record.
-    const uint64_t mask = 0 - at_most(own, cap);
-    ttl = swap32(static_cast<uint32_t>((own & mask) | (cap & ~mask)));
+    const uint64_t mask = 0 - at_most(record_ttl, cap);
+    ttl = swap32(static_cast<uint32_t>((record_ttl & mask) | (cap & ~mask)));
     at = next_record(lane, at);
   }
   return 0;
@@ -82,7 +84,8 @@ AZIMUTH_STEP append(Lane* lane, uint32_t from, uint32_t size) {
   return 0;
 }
 
-// Copies the RRset at absolute ref `rrset`, whose owner stands at `owner` and whose apex at `apex`.
+// Copies the RRset at absolute ref `rrset`. `owner` and `apex` are the message offsets of its owner
+// name and of the zone's apex.
 AZIMUTH_STEP copy_rrset(Lane* lane, uint32_t rrset, uint32_t owner, uint32_t apex) {
   if (lane == nullptr) return passed_answer;
   const auto& head = table_at<RRset>(rrset);
@@ -91,12 +94,14 @@ AZIMUTH_STEP copy_rrset(Lane* lane, uint32_t rrset, uint32_t owner, uint32_t ape
   const uint32_t to = lane->at;
   if (!fits(lane, size)) return lacks_room(lane);
   if (fixups > fixups_max) return passed_answer;
+
   const uint32_t from = rrset + sizeof(RRset);
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < answer_size_max; i += 8) {
     if (i >= size) break;
     load<uint64_t>(message_at(lane, to + i)) = table_at<uint64_t>(from + i);
   }
+
   const uint32_t list = from + size + (size & 1);
   AZIMUTH_ROLLED
   for (uint32_t i = 0; i < fixups_max; i += 1) {
@@ -106,6 +111,7 @@ AZIMUTH_STEP copy_rrset(Lane* lane, uint32_t rrset, uint32_t owner, uint32_t ape
     const uint32_t pos = place == place_apex ? apex : place == place_owner ? owner : to + place;
     write_u16(lane, at, pointer | pos);
   }
+
   lane->at = to + size;
   if (owner != header_size) patch_owners(lane, to, head.count, owner);
   return go_on;
@@ -131,7 +137,8 @@ AZIMUTH_STEP copy_signed(Lane* lane, uint32_t rrset, uint32_t owner, uint32_t ap
   return copied;
 }
 
-// As copy_signed; the signatures only if `flags` (rrsetFlags) has some and the client wants them.
+// Copies an RRset, with its signatures only if `flags` (rrsetFlags) has Signed and the client set
+// DO.
 AZIMUTH_INLINE Reason copy_records(Lane* lane, uint32_t rrset, uint32_t flags, uint32_t owner,
                                    uint32_t apex) {
   if (lane->is_secure != 0 && has(flags, RRsetFlag::Signed)) {
