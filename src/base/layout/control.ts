@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The control block: the current root, and the readers that still use an older one. */
+/**
+ * The binary layout of the control block, the shared memory through which a new table is published.
+ * It holds the current root, and for each reader thread the epoch (publication count) that it uses.
+ * P1 to P5 are invariants of src/serving/table/publish.ts.
+ */
 import { bytes, ref, struct, u32 } from "./schema.ts";
 
 export const readerStates = { ABSENT: 0, STARTING: 1, SERVING: 2, STOPPED: 3 } as const;

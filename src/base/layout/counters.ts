@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * One row per counter of the data plane: the field, the name in Prometheus, the help.
+ * Declares the counters and histograms of the data plane. Each row has a field name, a Prometheus
+ * name with labels, and a help text. `npm run gen` turns the rows into offsets for the kernels.
  *
  * A worker owns a block of f64 words and adds to it with plain stores; readers may see a value that
  * is one packet old. f64 and not u64, because both kernels add to it without a carry, exactly up to
@@ -38,7 +39,7 @@ const DNSTAP = "Messages for the dnstap receiver. They are dropped if it is miss
 const FORWARDED =
   "Queries for forwarded zones: answered from the cache, by a resolver, from an expired entry, not at all, or refused.";
 const FIRST = "Queries that were answered ahead of others in an overload, by reason.";
-const REFUSED =
+const DROPPED =
   "Requests that were dropped, by reason: `limited` (rate limit), `short` (no full header), `response` (not a request), `port` (source port 0), `send` (the answer could not be sent), `late` (overload).";
 const TCP =
   "TCP, TLS and HTTPS connections, by event: `accepted`, `refused` (limit per client or network), `timed-out` (idle or too old), `malformed`, `evicted` (closed to make room), `stalled` (the client reads nothing), `limited` (`streamMode`).";
@@ -114,7 +115,7 @@ export const counters = {
     "",
     "Requests and answers over a limit that got a truncated or another short answer.",
   ),
-  droppedLimited: row("azimuth_dropped_total", 'reason="limited"', REFUSED),
+  droppedLimited: row("azimuth_dropped_total", 'reason="limited"', DROPPED),
   badcookie: row("azimuth_rcode_total", 'rcode="BADCOOKIE"', RCODES),
   chaos: row("azimuth_chaos_total", "", "Answers about the server itself (RFC 4892)."),
   cookieValid: row("azimuth_cookies_total", 'server="valid"', COOKIES),
@@ -125,11 +126,11 @@ export const counters = {
     "",
     "Answers with an extended error (RFC 8914).",
   ),
-  droppedShort: row("azimuth_dropped_total", 'reason="short"', REFUSED),
-  droppedResponse: row("azimuth_dropped_total", 'reason="response"', REFUSED),
-  droppedPort: row("azimuth_dropped_total", 'reason="port"', REFUSED),
-  droppedSend: row("azimuth_dropped_total", 'reason="send"', REFUSED),
-  droppedLate: row("azimuth_dropped_total", 'reason="late"', REFUSED),
+  droppedShort: row("azimuth_dropped_total", 'reason="short"', DROPPED),
+  droppedResponse: row("azimuth_dropped_total", 'reason="response"', DROPPED),
+  droppedPort: row("azimuth_dropped_total", 'reason="port"', DROPPED),
+  droppedSend: row("azimuth_dropped_total", 'reason="send"', DROPPED),
+  droppedLate: row("azimuth_dropped_total", 'reason="late"', DROPPED),
   firstRegular: row("azimuth_overload_priority_total", 'reason="regular"', FIRST),
   firstCookie: row("azimuth_overload_priority_total", 'reason="cookie"', FIRST),
   tcpAccepted: row("azimuth_tcp_connections_total", 'event="accepted"', TCP),
@@ -247,9 +248,9 @@ export const typeCounters = {
   typeCaa: 257,
 } as const satisfies Partial<Record<CounterName, number>>;
 
-/** Measured by whoever receives and sends, so the kernels do not know it. */
+/** A histogram. The code that receives and sends packets measures it, not the kernels. */
 export interface HistogramRow {
-  /** In seconds, as Prometheus wants it. */
+  /** The Prometheus name. The unit is seconds. */
   readonly metric: string;
   readonly help: string;
 }
@@ -262,8 +263,8 @@ export const histograms = {
 } as const satisfies Record<string, HistogramRow>;
 
 /**
- * Upper bounds of all histograms. An answer alone takes some 5 µs and one of a full batch 100; from
- * 1 ms on something has held the thread up.
+ * Upper bounds of the buckets of all histograms. A single answer takes about 5 µs, and one in a
+ * full batch about 100. From 1 ms on, something has delayed the thread.
  */
 export const DURATION_BOUNDS_MICROS = [
   5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 20_000, 50_000, 100_000, 200_000, 500_000,

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The cache of forwarded zones, which the transfer thread writes while the kernels read it
+ * The binary layout of the cache of forwarded zones: a ring buffer of entries, and a
+ * set-associative index into it. The transfer thread writes it while the kernels read it
  * (src/serving/table/cache-entries.ts).
  *
  * Zeroed memory is an empty cache.
  */
 import { bytes, ms, struct, u8, u16, u32 } from "./schema.ts";
 
-/** What an entry is for, beside name, type and class. */
+/** Flags in the key of an entry, besides name, type and class. */
 export const forwardFlags = {
   DNSSEC_OK: 1,
   CHECKING_DISABLED: 2,

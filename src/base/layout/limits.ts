@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Every bound that both kernels share, with its reason. Relations among them are held by
- * test/unit/base/layout/limits.test.ts.
- * Generated copies: native/gen/limits.hh and docs/reference/gen/limits.md.
+ * The size limits and other constants that the TypeScript and C++ kernels share, each with its
+ * reason. Each is a row of `limits`, and is also exported as a plain constant.
+ * test/unit/base/layout/limits.test.ts checks the relations between them. Generated copies:
+ * native/gen/limits.hh and docs/reference/gen/limits.md.
  */
 
 export interface LimitRow {
@@ -336,14 +337,17 @@ export const NODE_TYPES_MAX = 255;
  *
  *   65,535 − 12 header − (owner + 4) question − 73 of a usual OPT
  *
- * Behind an alias, and from a wildcard, the question is another name and the set may not fit: that
- * answer is truncated, as with other servers, rather than that the zone is refused.
+ * After an alias or from a wildcard, the question is another name, so the RRset may not fit. That
+ * answer is truncated, as other servers do. The zone is not refused.
  */
 export function rrsetSizeMax(ownerSize: number): number {
   return RRSET_SIZE_MAX + 1 - ownerSize;
 }
 
-/** What answers have of a larger RRset. It is incomplete anyway, so it leaves room for every option. */
+/**
+ * The octets that answers keep of a larger RRset. It is incomplete anyway, so it leaves room for
+ * every option.
+ */
 export function cutRRsetSize(ownerSize: number): number {
   return TCP_SIZE_MAX - HEADER_SIZE - (ownerSize + 4) - OPT_SIZE_MAX;
 }

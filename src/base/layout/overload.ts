@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Overload memory: the regular resolvers for the threads that answer, and samples of their queries for
- * the control thread.
+ * The binary layout of the shared memory for handling overload. The answering threads write samples
+ * of their queries into it. The control thread reads them, and writes the networks of the regular
+ * resolvers, which get priority in an overload.
  *
  *   OverloadHead | REGULAR_FILTER_WORDS words | WORKERS_MAX × (SampleRing, SAMPLES_MAX × QuerySample)
  *

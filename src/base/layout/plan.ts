@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Plan memory: plans and groups, the only table words that change while they are read.
+ * The binary layout of plan memory, the shared memory that holds the current steering decisions.
+ * Unlike the table, it changes while the kernels read it. It has two kinds of rows:
  *
  *   plan    one row per policy and region: TTL, and which groups serve each address family
- *   group   the endpoints of one pool at one POP, with their weights and what of them lives
+ *   group   the endpoints of one pool at one POP, with their weights and their health
  *
- * Two levels, because they change at different times. A machine that fails changes words of its
- * group, which all regions and policies share. A POP that fails changes the rows that named it.
- * Health and ranking are settled before: a row names living groups alone, and a kernel follows it.
+ * There are two levels because they change at different times. A machine that fails changes only
+ * its group, which all regions and policies share. A POP that fails changes the plans that named
+ * it. Health and ranking are decided beforehand: a plan names only working groups, and a kernel
+ * just follows it.
  *
  * O1  Every word is valid by itself, so a mix of old and new words is a valid plan. Therefore the
  *     first group of a family has an entry of its own: a change of it is one store.
@@ -24,15 +26,21 @@ export const pickers = {
   WRR: 1,
   /** At random, in proportion to the weights. */
   RANDOM: 2,
-  /** Each endpoint by itself with P = weight / greatest weight; the heaviest always. */
+  /**
+   * Each endpoint independently, with probability weight / greatest weight. The heaviest is always
+   * picked.
+   */
   INDEPENDENT: 3,
   /** All endpoints that serve the region, up to ANSWERS_MAX. */
   ALL: 4,
-  /** A hash of the name picks a few endpoints of the client's group, and that of the client one of these. */
+  /**
+   * A hash of the name picks a few endpoints of the client's group, and a hash of the client picks
+   * one of these.
+   */
   NAME: 5,
   /** The entries are branches, and a hash of the truncated client picks one. */
   SHARES: 6,
-  /** The same at random. */
+  /** The entries are branches, and one is picked at random. */
   SHARES_RANDOM: 7,
 } as const;
 
@@ -44,7 +52,7 @@ export const BRANCH_FAMILIES_SHIFT = 13;
 export const BRANCH_POLICY_SHIFT = 16;
 export const BRANCH_WEIGHT_MAX = 2 ** BRANCH_FAMILIES_SHIFT - 1;
 
-/** What is answered when nothing of the policy lives in any family. */
+/** The answer when no endpoint of the policy is healthy in any family. */
 export const allDownRules = {
   /** The same as if everything were up. */
   ALL: 0,

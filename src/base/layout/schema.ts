@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The notation in which the binary layout is written: one row per field, offsets computed.
+ * The notation for the binary layouts in this folder: a struct is a list of fields, and their
+ * offsets are computed.
  *
  * Why a notation of our own and not a serialisation library: two kernels read the octets in place,
  * in the middle of a query. They need constant offsets, nothing else.
@@ -48,7 +49,7 @@ export const ref = (name: string, doc: string): Field => row("ref", 4, name, doc
 export const bytes = (name: string, count: number, doc: string): Field =>
   row("bytes", 1, name, doc, count);
 
-/** A struct with the offset of every field. Throws where a field would need padding. */
+/** Declares a struct. Throws if a field, or the end of the struct, would need padding. */
 export function struct(s: Struct): Struct {
   sizeOf(s);
   return s;
@@ -56,20 +57,20 @@ export function struct(s: Struct): Struct {
 
 /** Octet offset of each field, in order. */
 export function offsets(s: Struct): readonly number[] {
-  let at = 0;
+  let end = 0;
   return s.fields.map((field) => {
-    if (at % field.width !== 0) throw new Error(`${s.name}.${field.name} would need padding`);
-    const here = at;
-    at += field.width * field.count;
-    return here;
+    if (end % field.width !== 0) throw new Error(`${s.name}.${field.name} would need padding`);
+    const offset = end;
+    end += field.width * field.count;
+    return offset;
   });
 }
 
 /** Size of a struct in octets. */
 export function sizeOf(s: Struct): number {
-  const at = offsets(s);
+  const fieldOffsets = offsets(s);
   const last = s.fields.length - 1;
-  const end = last < 0 ? 0 : at[last]! + s.fields[last]!.width * s.fields[last]!.count;
+  const end = last < 0 ? 0 : fieldOffsets[last]! + s.fields[last]!.width * s.fields[last]!.count;
   if (end % 4 !== 0) throw new Error(`${s.name} is ${end} octets, not a multiple of 4`);
   return end;
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The settings of this node that both kernels need, and that may change while they run.
+ * The binary layout of the server's settings that both kernels need, and that a reload may change.
  *
  * There is one writer (src/runtime/dataplane/settings.ts) and a sequence word. Each kernel checks the word when a
  * batch begins, and if it changed, copies all settings into scratch memory of its own. So no query
@@ -23,8 +23,8 @@ export const settingsFlags = {
   /** Add extended errors to answers (RFC 8914). */
   EXTENDED_ERRORS: 2,
   /**
-   * Some zones are secondaries: how long they are good for is not in the table, and SOA queries with
-   * EXPIRE are answered where it is known (RFC 7314 §3.2).
+   * Some zones are secondaries. The table does not have their remaining lifetime, so SOA queries
+   * with the EXPIRE option take the slow path (RFC 7314 §3.2).
    */
   SLOW_EXPIRE: 4,
   /**
@@ -34,10 +34,13 @@ export const settingsFlags = {
   FORWARD: 8,
 } as const;
 
-/** Octets of an identity that stand for a number, in decimal digits (src/serving/answer/identity.ts). */
+/**
+ * Placeholder octets in an identity, which are replaced by a decimal number
+ * (src/serving/answer/identity.ts).
+ */
 export const identityMarks = { WORKER: 1, REVISION: 2 } as const;
 
-/** What the limiter does with what is over its limit. */
+/** The mode of a rate limit: off, only counted (a dry run), or enforced. */
 export const limitModes = { OFF: 0, DRY: 1, ON: 2 } as const;
 
 /** The response to a request that is over the limit of its address or network. */

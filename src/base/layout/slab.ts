@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A packet slot: the request arrives in it and the answer leaves from it.
+ * The binary layout of a packet slot: a header with the client's address and other metadata,
+ * followed by the DNS message. The answer overwrites the request in its slot. A slab is an array of
+ * slots, which a pump (the loop that receives and sends packets) shares with a kernel.
  *
  * The question keeps its place and its case (RFC 4343); the answer is written behind it.
  */
@@ -8,9 +10,9 @@ import { bytes, ms, struct, u8, u16, u32 } from "./schema.ts";
 
 export const transports = { UDP: 0, TCP: 1, TLS: 2, HTTPS: 3 } as const;
 
-/** What the kernel found out about a request, for those behind it. */
+/** Facts about a request that the kernel records for later stages. */
 export const slotFlags = {
-  /** It carried a server cookie of ours: its source address is no lie (RFC 7873 §5.2.5). */
+  /** It has a valid server cookie, so its source address is not spoofed (RFC 7873 §5.2.5). */
   VALID_COOKIE: 1,
 } as const;
 

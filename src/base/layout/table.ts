@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The contents of table memory: segments, each written once, verified once, then trusted.
+ * The binary layout of the table, the shared memory from which the kernels answer. It consists of
+ * segments. Each is written once, verified once, and then trusted. A ref is an octet offset.
  *
  *   root ─► Directory ─► IndexShard ─► Zone ─► ZoneShard: slots ─► Node ─► RRset
  *               │                        ├─► Denial: owners or hashes in order (signed zones)
@@ -8,15 +9,17 @@
  *               ├─► Map       client prefix → region, ECS scope
  *               └─► Steering  policies, endpoints, POPs and their names
  *
- * Why shards: one changed name replaces one shard, its zone header, one index shard and the
- * directory, some tens of kilobytes, however large the zone is. Path copying, never patching.
+ * Why shards: a change of one name replaces one shard, its zone header, one index shard and the
+ * directory. That is some tens of kilobytes, however large the zone is. Segments are copied along
+ * that path, and never changed in place.
  *
  * Invariants
  *   T1  A ref is relative to its segment, so that the digest does not depend on the segment's
  *       position. The fields called *absolute* are the only exceptions. They are in Directory,
  *       IndexShard and Zone, and their digests cover the children's digests instead.
  *   T2  Slots are a power of two, robin-hood ordered, no probe longer than `probeMax` ≤ PROBE_MAX.
- *   T3  Empty non-terminals are nodes, so existence is monotone along a name (RFC 8020).
+ *   T3  Empty non-terminals are nodes, so if a name exists, all its ancestors in the zone do (RFC
+ *       8020).
  *   T4  An RRset's template is wire form ready to copy: whole RRs with owner 0xC00C. A name in
  *       RDATA that ends like the apex, the owner or an earlier name is shortened, and ends in a
  *       pointer listed in the fix-ups. Only the pointers (and the owner, if it is not the
@@ -32,8 +35,8 @@
  *   T8  Records of an endpoint are a Node without an owner, at the next multiple of 4 behind its
  *       target. Their names are uncompressed, since they are written into answers for any owner,
  *       and in canonical form, as they are signed. Their TTL is that of the plan.
- *   T9  Of an RRset that is larger than a message, the template has the records that fit. The
- *       others lie between the slots and the first node of the shard (src/serving/table/overflow.ts).
+ *   T9  If an RRset is larger than a message, its template has the records that fit. The others are
+ *       between the slots and the first node of the shard (src/serving/table/overflow.ts).
  *   T10 The signatures of an RRset that depends on the client are a block of Variants behind the
  *       RRsets of its node. A node with such a block has, at the next multiple of 4 behind its
  *       owner, a u32 for each RRsetRef: the offset of its block from the node, or 0. So a query
@@ -128,7 +131,7 @@ export const zoneFlags = {
   SOURCE: 32,
 } as const;
 
-/** Outside the fingerprint, as `addedPolicyFlags` are. */
+/** Flags that are not part of the layout's fingerprint, like `addedPolicyFlags`. */
 export const addedZoneFlags = {
   /** Only the clients of its Access may query it (T11). */
   PRIVATE: 64,
@@ -211,9 +214,9 @@ export const nodeFlags = {
   APEX: 1,
   /** NS below the apex: a delegation. */
   CUT: 2,
-  /** Has a child `*`: a source of synthesis for what does not exist below it. */
+  /** Has a child `*`, a wildcard for the names below it that do not exist. */
   WILDCARD_CHILD: 4,
-  /** Lies below a cut or a DNAME: never an answer, at most glue. */
+  /** Is below a cut or a DNAME, so it is never an answer, at most glue. */
   OCCLUDED: 8,
   /** Owns a CNAME (static or steered). */
   ALIAS: 16,
@@ -240,7 +243,7 @@ export const rrsetFlags = {
   SIGNED: 4,
   /** SVCB or HTTPS with hints that are filled in for each answer (T6). */
   HINTS: 8,
-  /** Beside STEERED or HINTS: a block has the signatures of all that it can be (T10). */
+  /** With STEERED or HINTS: a block has the signatures of every variant of the RRset (T10). */
   VARIANTS: 16,
 } as const;
 
@@ -341,7 +344,10 @@ export const map = struct({
   ],
 });
 
-/** A leaf word: region | prefix length << 16 | layer << 24. */
+/**
+ * The kind of data that placed a network in its region. A leaf word is region | prefix length << 16
+ * | layer << 24.
+ */
 export const leafLayers = {
   DEFAULT: 0,
   CONTINENT: 1,
@@ -381,7 +387,10 @@ export const steering = struct({
 export const policyFlags = {
   /** Location comes from the resolver's address even if the query carries a client subnet. */
   IGNORE_ECS: 1,
-  /** Without a client subnet the last row of its plans counts, which is for the place of this server. */
+  /**
+   * Without a client subnet, the last row of its plans applies, which is for the site of this
+   * server.
+   */
   SITE: 2,
   /** In zones that Azimuth signs, the endpoints of an A answer are of one bundle (src/steering/rules/bundles.ts). */
   BUNDLED_V4: 4,
@@ -390,9 +399,15 @@ export const policyFlags = {
   BUNDLED_OTHER: 16,
 } as const;
 
-/** Outside the fingerprint: a table without them is as it was, and earlier verifiers refuse one that has them. */
+/**
+ * Flags that are not part of the layout's fingerprint. A table without them is unchanged, and older
+ * verifiers refuse one that has them.
+ */
 export const addedPolicyFlags = {
-  /** Of an ALIAS: the word before its Text is the hash of the target, by which the picker NAME goes. */
+  /**
+   * The policy belongs to an ALIAS. The word before its Text is the hash of the target, which the
+   * picker NAME uses.
+   */
   TARGET_HASH: 32,
 } as const;
 
@@ -415,9 +430,9 @@ export const policy = struct({
 export const endpointFlags = {
   V4: 1,
   V6: 2,
-  /** It answers with something else than an address: a CNAME target, records, or both. */
+  /** It has data other than an address: a CNAME target, records, or both. */
   OTHER: 4,
-  /** A Node with its records stands behind `target` (T8). */
+  /** A Node with its records follows `target` (T8). */
   RECORDS: 8,
 } as const;
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The state that the packing of an outgoing zone transfer keeps between messages
+ * The binary layout of the cursor of an outgoing zone transfer: the position in the current
+ * message, and the next record to pack. Both the TypeScript and the C++ packer use it
  * (src/serving/transfer/pack-shard.ts).
  */
 import { struct, u32 } from "./schema.ts";
