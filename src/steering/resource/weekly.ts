@@ -11,11 +11,11 @@ import type { Weekly } from "./types.ts";
 type Span = Weekly["spans"][number];
 
 const DAYS = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
-const GROUPS: Readonly<Record<string, readonly number[]>> = {
-  daily: [0, 1, 2, 3, 4, 5, 6],
-  weekdays: [0, 1, 2, 3, 4],
-  weekends: [5, 6],
-};
+const GROUPS: ReadonlyMap<string, readonly number[]> = new Map([
+  ["daily", [0, 1, 2, 3, 4, 5, 6]],
+  ["weekdays", [0, 1, 2, 3, 4]],
+  ["weekends", [5, 6]],
+]);
 const MINUTE_MS = 60_000;
 const DAY_MINUTES = 1440;
 const DAY_MS = DAY_MINUTES * MINUTE_MS;
@@ -37,7 +37,7 @@ export function parseWeekly(text: string): readonly Span[] | string {
 function parseDays(text: string): readonly number[] | string {
   const days = new Set<number>();
   for (const part of text.toLowerCase().split(",")) {
-    const group = GROUPS[part.trim()];
+    const group = GROUPS.get(part.trim());
     const ends = part.split(/[-\u2013]/).map((name) => parseDay(name.trim()));
     const error = ends.find((end) => typeof end === "string");
     if (group === undefined && (error !== undefined || ends.length > 2)) {

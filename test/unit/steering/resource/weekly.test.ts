@@ -27,6 +27,7 @@ test("days and times as people write them", () => {
 test("what is unclear is refused, with the way out", () => {
   const rows: Record<string, RegExp> = {
     "": /is not like/,
+    constructor: /constructor is not a day/,
     "T 18:00-23:00": /t is not a day: write Mon/,
     "Mo-We-Fr": /not a span of days/,
     "Montag 18:00-23:00": /not a day/,
