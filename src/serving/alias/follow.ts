@@ -16,13 +16,14 @@ import type { ShardNode } from "../table/shard-nodes.ts";
 
 export interface LocalZone {
   readonly policies: readonly string[];
-  /** Null if it does not exist. */
+  /** The node with this name; null if it does not exist. */
   nodeAt(name: Uint8Array): ShardNode | null;
 }
 
 /**
- * Null: there is no such zone here. "forwarded": its names are elsewhere. "empty": it has no data. "private": the ALIAS
- * would show its addresses to clients that may not query it.
+ * Finds the zone with this apex. Null: this server has no such zone. "forwarded": the zone is
+ * forwarded to another server. "empty": it has no data. "private": the ALIAS would show its
+ * addresses to clients that may not query it.
  */
 export type ZoneAt = (apex: string) => LocalZone | "forwarded" | "empty" | "private" | null;
 
@@ -40,34 +41,40 @@ type Step = { readonly ttlSecs?: number } & (
   | { readonly kind: "next"; readonly name: Uint8Array; readonly by?: AliasRegions | undefined }
 );
 
-/** Names of a chain. */
+/** The most names in a chain, the target included. */
 const CHAIN_MAX = 16;
 const STAR = Uint8Array.of(1, 0x2a);
 
 export function followAlias({ type, target, ...record }: Alias, zoneAt: ZoneAt): ChainEnd {
   let { ttlSecs, by } = record;
-  const passed: string[] = [];
+  const visited: string[] = [];
   for (let name = target; ; ) {
-    const isCircle = passed.includes(name);
-    if (passed.push(name) > CHAIN_MAX || isCircle) {
-      const what = isCircle ? "a loop" : `a chain of more than ${CHAIN_MAX} names`;
+    const isLoop = visited.includes(name);
+    if (visited.push(name) > CHAIN_MAX || isLoop) {
+      const problem = isLoop ? "a loop" : `a chain of more than ${CHAIN_MAX} names`;
       return {
         kind: "broken",
         name,
         ttlSecs,
-        reason: `it leads into ${what}: ${passed.join(" → ")}`,
+        reason: `it leads into ${problem}: ${visited.join(" → ")}`,
       };
     }
-    const step = stepFrom(nameFromText(name)!, Type[type], zoneAt);
+
+    const step = followName(nameFromText(name)!, Type[type], zoneAt);
     ttlSecs = Math.min(ttlSecs, step.ttlSecs ?? ttlSecs);
     if (step.kind === "remote") return { kind: "remote", name, ttlSecs, by };
     if (step.kind !== "next") return { ...step, name, ttlSecs };
+
     by ??= step.by;
     name = nameToText(lowerName(step.name));
   }
 }
 
-function stepFrom(name: Uint8Array, type: number, zoneAt: ZoneAt): Step {
+/**
+ * Takes one step of the chain: finds the closest zone that encloses `name`, and looks the name up
+ * there.
+ */
+function followName(name: Uint8Array, type: number, zoneAt: ZoneAt): Step {
   /** From the apex down to the name. */
   const path: Uint8Array[] = [];
   for (let top: Uint8Array | null = name; top !== null; top = parentName(top)) {
@@ -79,38 +86,41 @@ function stepFrom(name: Uint8Array, type: number, zoneAt: ZoneAt): Step {
       const reason = `${nameToText(top)} is private, and a zone with this ALIAS admits other clients`;
       return { kind: "broken", reason };
     }
-    if (zone !== null) return stepIn(zone, path, type);
+    if (zone !== null) return lookUpInZone(zone, path, type);
   }
   return { kind: "remote" };
 }
 
-function stepIn(zone: LocalZone, path: readonly Uint8Array[], type: number): Step {
+/** Descends along `path` from the apex, and stops early at a delegation, a DNAME or a wildcard. */
+function lookUpInZone(zone: LocalZone, path: readonly Uint8Array[], type: number): Step {
   const name = path.at(-1)!;
   let node: ShardNode | null = null;
-  for (const [i, above] of path.entries()) {
-    node = zone.nodeAt(above);
+  for (const [i, ancestor] of path.entries()) {
+    node = zone.nodeAt(ancestor);
     const isWildcard = node === null;
     node ??= zone.nodeAt(concat([STAR, path[i - 1]!]));
     if (node === null) return { kind: "static", addresses: [], isMissing: true };
     if ((node.flags & NODE_FLAG_CUT) !== 0) return { kind: "remote" };
     if (isWildcard) break;
-    if ((node.flags & NODE_FLAG_DNAME) === 0 || above === name) continue;
+    if ((node.flags & NODE_FLAG_DNAME) === 0 || ancestor === name) continue;
+
     const { ttl, rdatas } = node.rrsets.get(Type.DNAME)!;
-    const next = concat([name.subarray(0, -above.length), rdatas[0]!]);
+    const next = concat([name.subarray(0, -ancestor.length), rdatas[0]!]);
     if (next.length <= NAME_SIZE_MAX) return { kind: "next", name: next, ttlSecs: ttl };
-    return { kind: "broken", reason: `the DNAME ${nameToText(above)} makes the name too long` };
+    return { kind: "broken", reason: `the DNAME ${nameToText(ancestor)} makes the name too long` };
   }
-  return stepAt(node!, zone.policies, type);
+
+  return readStepOfNode(node!, zone.policies, type);
 }
 
-function stepAt(
+function readStepOfNode(
   { name, rrsets, steered }: ShardNode,
   policies: readonly string[],
   type: number,
 ): Step {
-  const own = steered.find((one) => one.type === type);
-  if (own !== undefined) {
-    const policy = policies[own.policy]!;
+  const steeredType = steered.find((entry) => entry.type === type);
+  if (steeredType !== undefined) {
+    const policy = policies[steeredType.policy]!;
     const alias = aliasOf(policy);
     if (alias === null) return { kind: "steered", policy };
     return {
@@ -120,13 +130,16 @@ function stepAt(
       by: alias.by,
     };
   }
-  if (steered.some((one) => one.type === Type.CNAME)) {
+
+  if (steered.some((entry) => entry.type === Type.CNAME)) {
     const reason = `${nameToText(name)} is a steered CNAME; give its endpoints a host instead of a target`;
     return { kind: "broken", reason };
   }
+
   const cname = rrsets.get(Type.CNAME);
   if (cname !== undefined) return { kind: "next", name: cname.rdatas[0]!, ttlSecs: cname.ttl };
-  const found = rrsets.get(type);
-  if (found === undefined) return { kind: "static", addresses: [] };
-  return { kind: "static", addresses: found.rdatas.map(addressText), ttlSecs: found.ttl };
+
+  const addressSet = rrsets.get(type);
+  if (addressSet === undefined) return { kind: "static", addresses: [] };
+  return { kind: "static", addresses: addressSet.rdatas.map(addressText), ttlSecs: addressSet.ttl };
 }

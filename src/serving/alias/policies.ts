@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Adds the hidden policies of ALIAS records to a desired state, with their pools, one POP and one map.
+ * Adds the hidden policies of ALIAS records to a desired state, with their pools, one POP and one
+ * map. An ALIAS is answered like a steered name, from a policy that is generated here and that the
+ * operator does not see.
  *
  * Invariants
- *   H1  Every id gets a policy, since a zone that names a missing one cannot be published.
- *   H2  Hidden things never exceed a limit of the table, which would refuse all steering. An ALIAS for
- *       which there is no room fails alone.
+ *   H1  Every ALIAS id gets a policy, since a zone that names a missing one cannot be published.
+ *   H2  Hidden resources never exceed a limit of the table, which would then refuse all steering.
+ *       An ALIAS for which there is no room fails alone.
  */
 
 import { HIDDEN_ID } from "../../base/common/alias-id.ts";
@@ -21,7 +23,7 @@ import type { Resolved } from "./resolve.ts";
 
 const POP: Pop = { id: HIDDEN_ID, latitude: 0, longitude: 0, country: "", capacity: 0 };
 
-/** All clients are in one region. */
+/** The map of policies without regions: all clients are in one region. */
 const MAP: GeoMap = {
   id: HIDDEN_ID,
   cityFile: "",
@@ -33,7 +35,7 @@ const MAP: GeoMap = {
   defaultLocation: "EU",
 };
 
-/** A family that has no address may get one at any time. */
+/** Kept short, because a target without an address of this family may get one at any time. */
 const NEGATIVE_TTL_SECS_MAX = 300;
 
 interface Hidden {
@@ -43,101 +45,134 @@ interface Hidden {
 
 export interface WithAliases {
   readonly state: DesiredState;
-  /** As they were given, unless the state made them fail. */
+  /**
+   * The resolved targets by ALIAS id. One that lacks room, its policy or its map is marked as
+   * failed.
+   */
   readonly resolved: ReadonlyMap<string, Resolved>;
 }
 
-/** `regionCount`: of a map, as far as it is known. */
+/**
+ * `targets` are the resolved targets by ALIAS id. `regionCount` gives the number of regions of a
+ * map, as far as it is known.
+ */
 export function addAliases(
   state: DesiredState,
-  given: ReadonlyMap<string, Resolved>,
+  targets: ReadonlyMap<string, Resolved>,
   regionCount: (map: string) => number,
 ): WithAliases {
-  if (given.size === 0) return { state, resolved: given };
+  if (targets.size === 0) return { state, resolved: targets };
+
   let endpointsLeft = state.pools.reduce<number>(
-    (left, one) => left - one.endpoints.length,
+    (left, pool) => left - pool.endpoints.length,
     ENDPOINTS_MAX,
   );
   const planned = withBranches(state.policies);
   const branches = Map.groupBy(planned, ({ id }) => policyOfBranch(id));
   let rowsLeft =
-    POLICY_REGIONS_MAX - given.size - countPlanRows(planned, ({ map }) => regionCount(map) + 1);
-  let branchesLeft = STAGE_POLICIES_MAX - planned.length - given.size;
-  const resolved = new Map(given);
+    POLICY_REGIONS_MAX - targets.size - countPlanRows(planned, ({ map }) => regionCount(map) + 1);
+  let branchesLeft = STAGE_POLICIES_MAX - planned.length - targets.size;
+
+  const resolved = new Map(targets);
   const pools = new Map<string, Pool>();
-  const policies = [...given.keys()].sort().map((id) => {
+  const policies = [...targets.keys()].sort().map((id) => {
     const fail = (note: string): Policy => {
-      resolved.set(id, { ...given.get(id)!, state: "failed", answers: [], notes: [note] });
-      return fixedPolicy(id, resolved.get(id)!).policy;
+      resolved.set(id, { ...targets.get(id)!, state: "failed", answers: [], notes: [note] });
+      return buildFixedPolicy(id, resolved.get(id)!).policy;
     };
-    const hidden = hiddenOf(id, given.get(id)!, state);
+
+    const hidden = buildHiddenPolicy(id, targets.get(id)!, state);
     if (hidden === null) return fail("its policy or its map is not configured");
-    const added = hidden.pools.filter((pool) => !pools.has(pool.id));
-    const endpoints = added.reduce((sum, pool) => sum + pool.endpoints.length, 0);
+
+    const newPools = hidden.pools.filter((pool) => !pools.has(pool.id));
+    const endpoints = newPools.reduce((sum, pool) => sum + pool.endpoints.length, 0);
     const { map, copyOf = "" } = hidden.policy;
-    const copied = (branches.get(copyOf)?.length ?? 1) - 1;
-    if (copied > Math.max(0, branchesLeft)) return fail("the table has no room for its shares");
-    const rows = map === HIDDEN_ID ? 0 : (regionCount(map) + 1) * (copied + 1);
+    const extraBranches = (branches.get(copyOf)?.length ?? 1) - 1;
+    if (extraBranches > Math.max(0, branchesLeft))
+      return fail("the table has no room for its shares");
+    const rows = map === HIDDEN_ID ? 0 : (regionCount(map) + 1) * (extraBranches + 1);
     if (endpoints > Math.max(0, endpointsLeft) || rows > Math.max(0, rowsLeft)) {
       return fail("the table has no room for its addresses or regions");
     }
+
     endpointsLeft -= endpoints;
     rowsLeft -= rows;
-    branchesLeft -= copied;
-    for (const pool of added) pools.set(pool.id, pool);
+    branchesLeft -= extraBranches;
+    for (const pool of newPools) pools.set(pool.id, pool);
     return hidden.policy;
   });
+
   const next = {
     ...state,
-    pops: withLast(state.pops, POP),
-    maps: withLast(state.maps, MAP),
+    pops: appendCached(state.pops, POP),
+    maps: appendCached(state.maps, MAP),
     pools: [...state.pools, ...[...pools.keys()].sort().map((id) => pools.get(id)!)],
     policies: [...state.policies, ...policies],
   };
   return { state: next, resolved };
 }
 
-const extended = new WeakMap<readonly unknown[], readonly unknown[]>();
+/** Caches the results of `appendCached`, so that an unchanged list keeps its identity. */
+const appendedLists = new WeakMap<readonly unknown[], readonly unknown[]>();
 
-function withLast<T>(list: readonly T[], last: T): readonly T[] {
-  if (!extended.has(list)) extended.set(list, [...list, last]);
-  return extended.get(list) as readonly T[];
+function appendCached<T>(list: readonly T[], last: T): readonly T[] {
+  if (!appendedLists.has(list)) appendedLists.set(list, [...list, last]);
+  return appendedLists.get(list) as readonly T[];
 }
 
-const made = new WeakMap<Resolved, Hidden & { readonly original: Policy | undefined }>();
+const hiddenCache = new WeakMap<Resolved, Hidden & { readonly original: Policy | undefined }>();
 
-function hiddenOf(id: string, resolved: Resolved, state: DesiredState): Hidden | null {
+/** Returns null if the policy or the map that the target needs is not configured. */
+function buildHiddenPolicy(id: string, resolved: Resolved, state: DesiredState): Hidden | null {
   const { policy, map } = resolved;
   const original = policy === undefined ? undefined : resourceOf(state.policies, policy);
   if (policy !== undefined && !original) return null;
   if (map !== undefined && !resourceOf(state.maps, map)) return null;
-  const known = made.get(resolved);
-  if (known !== undefined && known.original === original) return known;
-  const hidden = original ? copiedPolicy(id, original, resolved) : fixedPolicy(id, resolved);
-  made.set(resolved, { ...hidden, original });
+
+  const cached = hiddenCache.get(resolved);
+  if (cached !== undefined && cached.original === original) return cached;
+
+  const hidden = original
+    ? copyTargetPolicy(id, original, resolved)
+    : buildFixedPolicy(id, resolved);
+  hiddenCache.set(resolved, { ...hidden, original });
   return hidden;
 }
 
-/** It has the pools of the original, and so its health and its share of the load. */
-function copiedPolicy(id: string, original: Policy, { name, ttlSecs: most }: Resolved): Hidden {
+/**
+ * For a steered target: a copy of its policy with capped TTLs. The copy uses the pools of the
+ * original, and so has the same health and share of the load.
+ */
+function copyTargetPolicy(
+  id: string,
+  original: Policy,
+  { name, ttlSecs: ttlSecsMax }: Resolved,
+): Hidden {
   const policy = { ...original, id, copyOf: original.id, target: name };
   for (const key of ALIAS_TTL_OPTIONS) {
     const ttlSecs = original[key];
-    if (ttlSecs !== undefined) policy[key] = Math.min(ttlSecs, most);
+    if (ttlSecs !== undefined) policy[key] = Math.min(ttlSecs, ttlSecsMax);
   }
   return { policy, pools: [] };
 }
 
-/** A row without a pool follows `allDown`: NODATA, or SERVFAIL if nothing is known. */
-function fixedPolicy(id: string, { answers, ttlSecs, map = HIDDEN_ID }: Resolved): Hidden {
+/**
+ * A policy that answers with the resolved addresses, one row for each region. A row without a pool
+ * follows `allDown`: NODATA, or SERVFAIL if nothing is known.
+ */
+function buildFixedPolicy(id: string, { answers, ttlSecs, map = HIDDEN_ID }: Resolved): Hidden {
   const isKnown = answers.length > 0;
   const rows = (isKnown ? answers : [{ location: "default", addresses: [] }]).map(
-    ({ location, addresses }) => ({ location, pools: addresses.length ? [poolOf(addresses)] : [] }),
+    ({ location, addresses }) => ({
+      location,
+      pools: addresses.length ? [buildAddressPool(addresses)] : [],
+    }),
   );
+
   const policy: Policy = {
     id,
     map: isKnown ? map : HIDDEN_ID,
-    match: rows.map(({ location, pools }) => ({ location, pools: pools.map((one) => one.id) })),
+    match: rows.map(({ location, pools }) => ({ location, pools: pools.map((pool) => pool.id) })),
     order: "weight",
     spread: 1,
     toleranceRatio: 0,
@@ -155,14 +190,15 @@ function fixedPolicy(id: string, { answers, ttlSecs, map = HIDDEN_ID }: Resolved
     client: isKnown && map !== HIDDEN_ID ? "ecs" : "resolver",
     negativeTtlSecs: Math.min(ttlSecs, NEGATIVE_TTL_SECS_MAX),
   };
+
   return {
     policy,
-    pools: [...new Map(rows.flatMap((row) => row.pools).map((one) => [one.id, one])).values()],
+    pools: [...new Map(rows.flatMap((row) => row.pools).map((pool) => [pool.id, pool])).values()],
   };
 }
 
 /** Equal addresses give one pool, whichever records and regions have them. */
-function poolOf(addresses: readonly string[]): Pool {
+function buildAddressPool(addresses: readonly string[]): Pool {
   const endpoints = addresses.map((address) => ({
     id: address,
     pop: HIDDEN_ID,

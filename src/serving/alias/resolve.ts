@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides what one family of an ALIAS is answered with, from the end of its chain and from what the
- * resolver has said of a name elsewhere.
+ * Decides the answer of an ALIAS for one address family (A or AAAA). It starts from the end of the
+ * chain (follow.ts). If that is a name outside this server, it uses the stored results of resolver
+ * lookups, and serves stale addresses for a while when they fail.
  *
  * Invariants
  *   A1  The target's NXDOMAIN is never passed on: it would deny the whole name.
- *   A2  A region of which nothing is known gets the addresses of the default region.
+ *   A2  A region without a lookup result gets the addresses of the default region.
  */
 import type { Alias, AliasRegions } from "../../base/common/alias-id.ts";
 import { hashText, mixHash } from "../../base/common/hash.ts";
@@ -27,7 +28,7 @@ export interface RegionAnswer {
   readonly addresses: readonly string[];
 }
 
-/** Plain data. */
+/** The outcome for one ALIAS and family. Plain data. */
 export interface Resolved {
   readonly kind: ChainEnd["kind"];
   /** `waiting` and `failed` are answered with SERVFAIL, `stale` with the last addresses. */
@@ -37,21 +38,24 @@ export interface Resolved {
   readonly ttlSecs: number;
   /** The default region first. None for SERVFAIL, and for a steered target. */
   readonly answers: readonly RegionAnswer[];
-  /** Of the regions. */
+  /** The id of the map that defines the regions of `answers`. */
   readonly map?: string;
-  /** Of a steered target. */
+  /** The id of the policy of a steered target. */
   readonly policy?: string;
-  /** For the operator. */
+  /** Remarks for the operator. */
   readonly notes: readonly string[];
   /** UNIX time in milliseconds at which the last addresses are given up. */
   readonly staleUntilMs?: number;
 }
 
+/**
+ * Access to the resolver's results for names outside this server, to the maps, and to the clock.
+ */
 export interface Outside {
   readonly find: (lookup: Lookup) => Filtered | null;
   /** Why a lookup fails, also one that has never had an answer; null if it does not. */
   readonly failureOf: (lookup: Lookup) => string | null;
-  /** By row of `regions`; null while the map is not in force. */
+  /** The client subnet for each row of `by.regions`; null while the map is not published. */
   readonly subnetsOf: (by: AliasRegions) => readonly (string | null)[] | null;
   readonly nowMs: number;
 }
@@ -63,11 +67,12 @@ export function resolveAlias(type: Alias["type"], end: ChainEnd, outside: Outsid
   if (end.kind === "steered") return { ...base, policy: end.policy };
   if (end.kind === "static") {
     const notes = end.isMissing ? [`${name} does not exist`] : [];
-    return { ...base, answers: [answerOf("default", end.addresses, notes)], notes };
+    return { ...base, answers: [buildRegionAnswer("default", end.addresses, notes)], notes };
   }
-  const usual = ask({ name, type, location: "default" }, outside);
-  const resolved = { ...base, ...usual, ttlSecs: Math.min(ttlSecs, usual.ttlSecs) };
-  return end.by === undefined ? resolved : withRegions(resolved, type, end.by, outside);
+
+  const defaultRegion = readLookupOutcome({ name, type, location: "default" }, outside);
+  const resolved = { ...base, ...defaultRegion, ttlSecs: Math.min(ttlSecs, defaultRegion.ttlSecs) };
+  return end.by === undefined ? resolved : addRegionAnswers(resolved, type, end.by, outside);
 }
 
 interface Question {
@@ -77,79 +82,119 @@ interface Question {
   readonly subnet?: string;
 }
 
-type Asked = Omit<Resolved, "kind" | "name"> & { readonly ignoresSubnet?: true };
+type LookupOutcome = Omit<Resolved, "kind" | "name"> & { readonly ignoresSubnet?: true };
 
-function ask({ name, type, location, subnet }: Question, outside: Outside): Asked {
+/**
+ * Turns the stored result of one lookup into an answer and its state: ok, stale, waiting or failed.
+ */
+function readLookupOutcome(
+  { name, type, location, subnet }: Question,
+  outside: Outside,
+): LookupOutcome {
   const lookup = { kind: "host", name, ...(subnet !== undefined && { subnet }) } as const;
-  const [found, reason] = [outside.find(lookup), outside.failureOf(lookup)];
+  const [result, reason] = [outside.find(lookup), outside.failureOf(lookup)];
   const failure = `${name} cannot be resolved${reason === null ? "" : `: ${reason}`}`;
-  const lost: Asked = { ttlSecs: Infinity, answers: [], state: "failed", notes: [failure] };
-  if (found === null) return reason === null ? { ...lost, state: "waiting", notes: [] } : lost;
-  const { ttlSecs, failingSinceMs: since, failingFamily, ignoresSubnet, refusals = [] } = found;
+  const failed: LookupOutcome = {
+    ttlSecs: Infinity,
+    answers: [],
+    state: "failed",
+    notes: [failure],
+  };
+  if (result === null) return reason === null ? { ...failed, state: "waiting", notes: [] } : failed;
+
+  const {
+    ttlSecs,
+    failingSinceMs: failingSince,
+    failingFamily,
+    ignoresSubnet,
+    refusals = [],
+  } = result;
   const [key, family] = type === "A" ? (["v4", 4] as const) : (["v6", 6] as const);
-  const all = [...found.targets.values()].flatMap((one) => one[key] ?? []);
-  // Whoever may write an ALIAS reads its notes, and must not learn the addresses of inner names.
+  const addresses = [...result.targets.values()].flatMap((target) => target[key] ?? []);
+
+  // The note names no address: users who may write an ALIAS read it, and must not learn the
+  // addresses of internal names.
   const isRefused = refusals.some((text) => text.includes(":") === (family === 6));
   const notes = isRefused ? [REFUSED] : [];
-  if (found.missing) notes.push(`${name} does not exist`);
-  const answers = [{ ...answerOf(location, all, notes), ...(subnet !== undefined && { subnet }) }];
-  const known = {
+  if (result.missing) notes.push(`${name} does not exist`);
+  const answers = [
+    { ...buildRegionAnswer(location, addresses, notes), ...(subnet !== undefined && { subnet }) },
+  ];
+  const answer = {
     ttlSecs: ttlSecs ?? Infinity,
     answers,
     notes,
     ...(ignoresSubnet && { ignoresSubnet }),
   };
-  if (since === undefined || (failingFamily ?? family) !== family) return { ...known, state: "ok" };
-  const staleUntilMs = since + STALE_MS_MAX;
-  // That this family has no address may never have been answered, if the other one was.
-  const isUnknown = failingFamily !== undefined && all.length === 0;
-  if (isUnknown || outside.nowMs >= staleUntilMs) return lost;
-  return { ...known, state: "stale", notes: [failure, ...notes], staleUntilMs };
+
+  if (failingSince === undefined || (failingFamily ?? family) !== family)
+    return { ...answer, state: "ok" };
+  const staleUntilMs = failingSince + STALE_MS_MAX;
+  // If only the other family was ever answered, an empty list does not prove that this one has no
+  // address.
+  const isUnknown = failingFamily !== undefined && addresses.length === 0;
+  if (isUnknown || outside.nowMs >= staleUntilMs) return failed;
+  return { ...answer, state: "stale", notes: [failure, ...notes], staleUntilMs };
 }
 
-function withRegions(
-  usual: Resolved,
+/** Adds an answer for each region, from the lookup with that region's client subnet. */
+function addRegionAnswers(
+  defaultRegion: Resolved,
   type: Alias["type"],
   by: AliasRegions,
   outside: Outside,
 ): Resolved {
   const needsMap = by.regions.some(({ subnet }) => subnet === undefined);
   const subnets = needsMap ? outside.subnetsOf(by) : null;
-  const notes = [...usual.notes];
-  const all: Asked[] = [usual];
-  for (const [i, { location, subnet: given }] of by.regions.entries()) {
-    const subnet = given ?? subnets?.[i];
+  const notes = [...defaultRegion.notes];
+  const outcomes: LookupOutcome[] = [defaultRegion];
+
+  for (const [i, { location, subnet: configuredSubnet }] of by.regions.entries()) {
+    const subnet = configuredSubnet ?? subnets?.[i];
     if (subnet === null)
       notes.push(`map ${by.map} has no public network in ${location}; give a subnet`);
     if (subnet === null || subnet === undefined) continue;
-    const asked = ask({ name: usual.name, type, location, subnet }, outside);
-    // Scope 0 is valid for all networks (RFC 7871 §7.2.1). Only the first region goes on asking.
-    if (asked.ignoresSubnet && all.length === 1) {
+
+    const outcome = readLookupOutcome(
+      { name: defaultRegion.name, type, location, subnet },
+      outside,
+    );
+    // Scope 0 is valid for all networks (RFC 7871 §7.2.1), so only the first region is still looked
+    // up.
+    if (outcome.ignoresSubnet && outcomes.length === 1) {
       notes.push("the answer has scope 0: the target or the resolver ignores client subnets");
       break;
     }
-    notes.push(...asked.notes.map((note) => `${location}: ${note}`));
-    all.push(asked);
+    notes.push(...outcome.notes.map((note) => `${location}: ${note}`));
+    outcomes.push(outcome);
   }
-  if (usual.answers.length === 0) return { ...usual, notes };
-  const ends = all.flatMap(({ staleUntilMs }) => staleUntilMs ?? []);
-  const isStale = all.some(({ state }) => state === "stale" || state === "failed");
+
+  if (defaultRegion.answers.length === 0) return { ...defaultRegion, notes };
+  const staleDeadlines = outcomes.flatMap(({ staleUntilMs }) => staleUntilMs ?? []);
+  const isStale = outcomes.some(({ state }) => state === "stale" || state === "failed");
   return {
-    ...usual,
+    ...defaultRegion,
     state: isStale ? "stale" : "ok",
-    ttlSecs: Math.min(...all.map(({ ttlSecs }) => ttlSecs)),
-    answers: all.flatMap(({ answers }) => answers),
-    ...(all.length > 1 && { map: by.map }),
+    ttlSecs: Math.min(...outcomes.map(({ ttlSecs }) => ttlSecs)),
+    answers: outcomes.flatMap(({ answers }) => answers),
+    ...(outcomes.length > 1 && { map: by.map }),
     notes,
-    ...(ends.length > 0 && { staleUntilMs: Math.min(...ends) }),
+    ...(staleDeadlines.length > 0 && { staleUntilMs: Math.min(...staleDeadlines) }),
   };
 }
 
-/** Of too many addresses a hash chooses, so that few change when the set does. */
-function answerOf(location: string, all: readonly string[], notes: string[]): RegionAnswer {
-  if (all.length <= ANSWERS_MAX) return { location, addresses: all.toSorted() };
-  notes.push(`${ANSWERS_MAX} of its ${all.length} addresses are served`);
+/**
+ * If there are too many addresses, a hash chooses among them, so that few change when the set does.
+ */
+function buildRegionAnswer(
+  location: string,
+  addresses: readonly string[],
+  notes: string[],
+): RegionAnswer {
+  if (addresses.length <= ANSWERS_MAX) return { location, addresses: addresses.toSorted() };
+
+  notes.push(`${ANSWERS_MAX} of its ${addresses.length} addresses are served`);
   const rank = (address: string): number => mixHash(hashText(0, address));
-  const chosen = all.toSorted().sort((a, b) => rank(a) - rank(b));
+  const chosen = addresses.toSorted().sort((a, b) => rank(a) - rank(b));
   return { location, addresses: chosen.slice(0, ANSWERS_MAX).sort() };
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The client subnet that stands for a region: the first /24 of its largest public network in the map. */
+/**
+ * Chooses the client subnet (ECS) with which the target of an ALIAS is looked up for a region: the
+ * first /24 of the region's largest public IPv4 network in the map.
+ */
 import { ipv4Text } from "../../base/common/address.ts";
 import type { AliasRegions } from "../../base/common/alias-id.ts";
 import { leafLayers } from "../../base/layout/table.ts";
@@ -10,36 +13,44 @@ import { networksOf } from "../table/map-networks.ts";
 import { regionsOf } from "../table/map-regions.ts";
 import type { TableViews } from "../table/reader.ts";
 
-/** By row of `regions`; null where the map has no public network. */
+/** Gives a subnet for each row of `regions`; null where the map has no public network. */
 export type SubnetsOf = (regions: AliasRegions["regions"]) => readonly (string | null)[];
 
 const SUBNET_BITS = 24;
 
-/** Reads the map at `ref` once. */
+/** Reads the map at `ref` once. The returned function caches its results. */
 export function subnetsIn(views: TableViews, ref: number): SubnetsOf {
   const places = regionsOf(views, ref) ?? [];
-  const largest = largestNetworks(views, ref);
-  const known = new Map<string, readonly (string | null)[]>();
+  const largest = findLargestNetworks(views, ref);
+  const cache = new Map<string, readonly (string | null)[]>();
+
   const choose: SubnetsOf = (rows) => {
     const best = rows.map((): Prefix | null => null);
     for (const [region, network] of largest) {
       const row = places[region] === undefined ? -1 : matchLocation(places[region], rows);
       if (row >= 0 && network.length < (best[row]?.length ?? Infinity)) best[row] = network;
     }
-    return best.map((one) => one && `${ipv4Text(one.octets.with(3, 0))}/${SUBNET_BITS}`);
+    return best.map(
+      (network) => network && `${ipv4Text(network.octets.with(3, 0))}/${SUBNET_BITS}`,
+    );
   };
+
   return (rows) => {
     const key = rows.map(({ location }) => location).join("\n");
-    if (!known.has(key)) known.set(key, choose(rows));
-    return known.get(key)!;
+    if (!cache.has(key)) cache.set(key, choose(rows));
+    return cache.get(key)!;
   };
 }
 
-/** By region; of equally large ones the lowest. */
-function largestNetworks(views: TableViews, ref: number): ReadonlyMap<number, Prefix> {
+/**
+ * The largest public network of each region; among equally large ones, that with the lowest
+ * address.
+ */
+function findLargestNetworks(views: TableViews, ref: number): ReadonlyMap<number, Prefix> {
   const { starts, leaves } = networksOf(views, ref);
-  const inner = privatePrefixes.map((text) => parsePrefix(text) as Prefix);
+  const privateNetworks = privatePrefixes.map((text) => parsePrefix(text) as Prefix);
   const largest = new Map<number, Prefix>();
+
   for (let i = 0; i < leaves.length; i += 1) {
     const leaf = leaves[i]!;
     const region = leaf & 0xffff;
@@ -47,7 +58,7 @@ function largestNetworks(views: TableViews, ref: number): ReadonlyMap<number, Pr
     if (leaf >>> 24 === leafLayers.DEFAULT || leaf >>> 24 === leafLayers.PRIVATE) continue;
     if (length >= (largest.get(region)?.length ?? Infinity)) continue;
     const network: Prefix = { family: 4, octets: v4Octets(starts[i]!), length };
-    if (!inner.some((one) => covers(one, network))) largest.set(region, network);
+    if (!privateNetworks.some((range) => covers(range, network))) largest.set(region, network);
   }
   return largest;
 }
