@@ -6,24 +6,25 @@
  *   open       it has failed FAILURES_MAX times in a row and is left alone for RESET_MS
  *   half-open  one query tries it again, beside an upstream that works
  *
- * If none works, each is tried ten times a second. Perhaps only some names got no answer, because their
- * own servers are gone; then the next query for another name closes the breaker.
+ * If no upstream works, each is tried ten times a second. Perhaps only some names got no answer,
+ * because their authoritative servers are down; then the next query for another name closes the
+ * breaker.
  *
- * Packages for breakers call the upstream themselves. Here the state is needed before that, so that a
- * query goes to an upstream that works, and nobody waits for the trial of another.
+ * Circuit breaker libraries call the upstream themselves. Here the state is needed before the call,
+ * so that a query goes to a working upstream and no client waits for the trial of another.
  */
 
 /** Failures in a row that open a breaker. */
 export const FAILURES_MAX = 5;
 export const RESET_MS = 30_000;
-/** The same if no other upstream works: then a trial costs nobody anything. */
+/** Replaces RESET_MS if no upstream works: then a trial delays no client. */
 const RESET_ALONE_MS = 100;
 
 export type BreakerState = "closed" | "open" | "half-open";
 
 export interface Breaker {
   state: BreakerState;
-  /** In a row. */
+  /** Consecutive failures. */
   failures: number;
   /** When it was opened or tried, on the clock of the callers. Milliseconds. */
   openedAt: number;
@@ -48,21 +49,30 @@ export function noteFailure(breaker: Breaker, now: number): void {
 /** The upstreams to ask: the first, and the next ones if it fails. */
 export interface Choice<T> {
   readonly order: readonly T[];
-  /** To be asked at the same time as the first, because its breaker is half-open now; null for none. */
+  /**
+   * Queried at the same time as the first, because its breaker has just become half-open; null for
+   * none.
+   */
   readonly trial: T | null;
 }
 
-/** `upstreams` are in the operator's order. The trial must be followed by a note. */
+/**
+ * `upstreams` are in the operator's order. The caller must report the outcome of the trial with
+ * `noteAnswer` or `noteFailure`.
+ */
 export function choose<T extends { readonly breaker: Breaker }>(
   upstreams: readonly T[],
   now: number,
 ): Choice<T> {
   const order = upstreams.filter(({ breaker }) => breaker.state === "closed");
-  const isAlone = order.length === 0;
-  const resetMs = isAlone ? RESET_ALONE_MS : RESET_MS;
+  const isNoneClosed = order.length === 0;
+  const resetMs = isNoneClosed ? RESET_ALONE_MS : RESET_MS;
   const trial = upstreams.find(({ breaker: { state, openedAt } }) => {
-    return (state === "open" || (isAlone && state === "half-open")) && now - openedAt >= resetMs;
+    return (
+      (state === "open" || (isNoneClosed && state === "half-open")) && now - openedAt >= resetMs
+    );
   });
+
   if (trial !== undefined) {
     trial.breaker.state = "half-open";
     trial.breaker.openedAt = now;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Answers of upstream resolvers, by question, in memory that the kernels read (src/serving/answer/cached.ts).
+ * The cache of forwarded zones: answers of upstream resolvers, by question. The transfer thread
+ * writes it into shared memory, and the kernels answer from it (src/serving/answer/cached.ts).
  *
  * Whole answers are kept and not RRsets, so a false record in an answer affects no other question. An
  * answer stays beyond its TTL for the time when no upstream works (RFC 8767).
@@ -33,13 +34,19 @@ import { putEntry, type Ring, removeEntries, removeEntry } from "./ring.ts";
 
 /** RFC 8767 §5 suggests one to three days. */
 const STALE_MS_MAX = 86_400_000;
-/** Clients of further rules are answered by the transfer thread. */
+/**
+ * The most access rules in one entry. Clients that match only later rules are answered by the
+ * transfer thread.
+ */
 const RULES_MAX = Math.floor(DATA_SIZE_MAX / at.FORWARD_RULE_SIZE);
 
 export interface CacheKey extends Question {
   readonly dnssecOk: boolean;
   readonly cd: boolean;
-  /** Of the zone: a kernel whose table has other zones must not apply the wrong access list. */
+  /**
+   * The number of labels of the zone's apex. It keeps a kernel whose table has other zones from
+   * applying the wrong access list.
+   */
   readonly apexLabels: number;
 }
 
@@ -56,7 +63,7 @@ export interface Cached {
   readonly isFresh: boolean;
 }
 
-/** Times are milliseconds as in a packet slot. */
+/** `now` is in milliseconds on the wrapping 32-bit clock that packet slots use. */
 export interface AnswerCache {
   readonly octets: number;
   find(key: CacheKey, now: number): Cached | null;
@@ -67,7 +74,10 @@ export interface AnswerCache {
   /** False after `forbid`, and if the rules were evicted. */
   hasRules(apex: Uint8Array): boolean;
   forbid(apex: Uint8Array): void;
-  /** Removes what is too old. Call it regularly: after 49 days the clock wraps, and it would look new. */
+  /**
+   * Removes entries that are too old even for stale answers. Call it regularly: after 49 days the
+   * clock wraps, and they would look new.
+   */
   sweep(now: number): void;
   clear(): void;
 }
@@ -75,14 +85,16 @@ export interface AnswerCache {
 /** Takes over `memory`, and empties it. `seed` is a random number. */
 export function createAnswerCache(memory: TableViews, seed: number): AnswerCache {
   const ring: Ring = { memory, octets: 0 };
-  const field = (entry: number, offset: number): number => memory.u32[(entry + offset) >> 2]!;
-  const ttlOf = (entry: number): number => field(entry, at.FORWARD_ENTRY_TTL_SECS);
+  const readField = (entry: number, offset: number): number => memory.u32[(entry + offset) >> 2]!;
+  const ttlOf = (entry: number): number => readField(entry, at.FORWARD_ENTRY_TTL_SECS);
   const ageOf = (entry: number, now: number): number =>
     elapsedMs(readMs(memory.i32, entry + at.FORWARD_ENTRY_STORED_MS), now);
-  const isGone = (entry: number, now: number): boolean =>
+  const isTooOld = (entry: number, now: number): boolean =>
     ageOf(entry, now) >= ttlOf(entry) * 1000 + STALE_MS_MAX;
+
   clearEntries(memory);
   memory.i32[at.FORWARD_RING_SEED >> 2] = seed;
+
   return {
     get octets() {
       return ring.octets;
@@ -90,7 +102,8 @@ export function createAnswerCache(memory: TableViews, seed: number): AnswerCache
     find(key, now) {
       const place = findEntry(memory, answerKey(key));
       const entry = entryAt(place);
-      if (place === 0 || isGone(entry, now)) return null;
+      if (place === 0 || isTooOld(entry, now)) return null;
+
       const from = dataAt(memory, entry);
       const octets = memory.u8.slice(from, from + dataSizeOf(memory, entry));
       const answer = cachedAnswer(octets, octets[3]! & 15, ttlOf(entry));
@@ -102,7 +115,7 @@ export function createAnswerCache(memory: TableViews, seed: number): AnswerCache
     allow: (apex, rules, now) => putEntry(ring, rulesKey(apex), packRules(rules), 0, now),
     hasRules: (apex) => findEntry(memory, rulesKey(apex)) !== 0,
     forbid: (apex) => removeEntry(ring, rulesKey(apex)),
-    sweep: (now) => removeEntries(ring, (entry) => isGone(entry, now)),
+    sweep: (now) => removeEntries(ring, (entry) => isTooOld(entry, now)),
     clear() {
       clearEntries(memory);
       ring.octets = 0;
@@ -121,8 +134,8 @@ function rulesKey(apex: Uint8Array): EntryKey {
   return { name, from: 0, to: name.length, question: 0, variant: FORWARD_FLAG_RULES };
 }
 
-function packRules(all: readonly ClientRule[]): Uint8Array {
-  const rules = all.slice(0, RULES_MAX);
+function packRules(allRules: readonly ClientRule[]): Uint8Array {
+  const rules = allRules.slice(0, RULES_MAX);
   const out = new Uint8Array(rules.length * at.FORWARD_RULE_SIZE);
   for (const [i, { prefix, tls }] of rules.entries()) {
     const rule = i * at.FORWARD_RULE_SIZE;

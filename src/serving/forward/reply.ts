@@ -2,10 +2,11 @@
 /**
  * Turns the answer of an upstream resolver into the answers for our clients.
  *
- * An answer is packed once, when it comes. For each client only its id, its question and the TTLs are
- * written into a copy, and OPT is put behind it.
+ * An answer is packed once, when it arrives. For each client only its id, its question and the TTLs
+ * are written into a copy, and OPT is appended.
  *
- * RFC 1035 §7.3 which answers belong to a question; RFC 2308 §5 negative answers; RFC 8767 §4 old ones.
+ * RFC 1035 §7.3 which answers belong to a question; RFC 2308 §5 negative answers; RFC 8767 §4 stale
+ * ones.
  */
 import { composeMessage, composeOpt } from "../../dns/protocol/compose.ts";
 import { EdnsOption, Rcode, Type } from "../../dns/protocol/iana.ts";
@@ -29,8 +30,8 @@ const FAILURE_TTL_SECS = 5;
 const STALE_TTL_SECS = 30;
 const EDE_STALE = 3;
 /**
- * Errors that may come without the question, since the server need not have read it. None of them says
- * anything about a name; all other replies must match (RFC 5452 §9.1).
+ * Errors that may come without the question, since the server need not have read it. None of them
+ * is a statement about a name; all other replies must match (RFC 5452 §9.1).
  */
 const BARE_RCODES: ReadonlySet<number> = new Set([
   Rcode.FORMERR,
@@ -44,11 +45,11 @@ const BARE_RCODES: ReadonlySet<number> = new Set([
 /** An answer without OPT, as it is kept. */
 export interface CachedAnswer {
   readonly octets: Uint8Array;
-  /** Where TTLs stand in `octets`. */
+  /** The offsets of the TTLs in `octets`. */
   readonly ttlsAt: Uint16Array;
-  /** With the upper bits. */
+  /** The extended RCODE, with the upper bits from OPT. */
   readonly rcode: number;
-  /** How long it may be used; 0: for those who wait for it now. */
+  /** How long it may be used; 0: only for the clients that are already waiting. */
   readonly ttlSecs: number;
 }
 
@@ -57,6 +58,7 @@ export function mismatch(message: Message, id: number, asked: Question): string 
   if (!message.qr || message.id !== id) return "the answer has another id";
   const [question] = message.questions;
   if (question === undefined && BARE_RCODES.has(message.rcode)) return null;
+
   const isSame =
     question !== undefined &&
     message.questions.length === 1 &&
@@ -72,6 +74,7 @@ export function mismatch(message: Message, id: number, asked: Question): string 
  */
 export function truncatedHead(reply: Uint8Array): Message | null {
   if (reply.length < HEADER_SIZE || (reply[2]! & 0x02) === 0) return null;
+
   const questionSize = get16(reply, 4) === 0 ? 0 : nameSize(reply, HEADER_SIZE, reply.length) + 4;
   const head = Uint8Array.from(reply.subarray(0, HEADER_SIZE + questionSize));
   const message = readMessage(head.fill(0, 6, HEADER_SIZE));
@@ -91,31 +94,36 @@ export function keepAnswer(message: Message, question: Question): CachedAnswer {
     cd: false,
     ra: true,
     questions: [question],
-    authorities: withinMinimum(message.authorities),
+    authorities: capTtlsAtSoaMinimum(message.authorities),
     edns: null,
   });
-  return cachedAnswer(octets, message.rcode, ttlOf(message));
+  return cachedAnswer(octets, message.rcode, computeCacheTtl(message));
 }
 
-/** `octets` are those of keepAnswer. */
+/** `octets` must come from `keepAnswer`. */
 export function cachedAnswer(octets: Uint8Array, rcode: number, ttlSecs: number): CachedAnswer {
-  return { octets, ttlsAt: ttlPlaces(octets), rcode, ttlSecs };
+  return { octets, ttlsAt: findTtlOffsets(octets), rcode, ttlSecs };
 }
 
-/** RFC 2308 §3: the TTL of its SOA tells clients how long a denial holds, and it counts down. */
-function withinMinimum(authorities: Message["authorities"]): Message["authorities"] {
+/**
+ * Caps the TTLs of a negative answer at the MINIMUM of its SOA. Clients cache the denial for the
+ * TTL of the SOA, which counts down (RFC 2308 §3).
+ */
+function capTtlsAtSoaMinimum(authorities: Message["authorities"]): Message["authorities"] {
   const soa = authorities.find(({ type, rdata }) => type === Type.SOA && rdata.length >= 22);
   if (soa === undefined) return authorities;
   const minimum = get32(soa.rdata, soa.rdata.length - 4);
   return authorities.map((record) => ({ ...record, ttl: Math.min(record.ttl, minimum) }));
 }
 
-function ttlOf({ rcode, answers, authorities, additionals }: Message): number {
+function computeCacheTtl({ rcode, answers, authorities, additionals }: Message): number {
   if (rcode !== Rcode.NOERROR && rcode !== Rcode.NXDOMAIN) return FAILURE_TTL_SECS;
+
   const soa = authorities.find(({ type }) => type === Type.SOA);
   const isNegative = rcode === Rcode.NXDOMAIN || soa !== undefined || answers.length === 0;
-  // RFC 2308 §5: without a SOA nobody says how long it holds.
+  // RFC 2308 §5: a negative answer without a SOA has no lifetime, so it is not cached.
   if (isNegative && (soa === undefined || soa.rdata.length < 22)) return 0;
+
   const minimum = soa === undefined ? TTL_SECS_MAX : get32(soa.rdata, soa.rdata.length - 4);
   // RFC 2181 §8: a TTL with the highest bit set counts as 0.
   const ttls = [...answers, ...authorities, ...additionals].map(({ ttl }) =>
@@ -124,26 +132,26 @@ function ttlOf({ rcode, answers, authorities, additionals }: Message): number {
   return Math.min(minimum, isNegative ? NEGATIVE_TTL_SECS_MAX : TTL_SECS_MAX, ...ttls);
 }
 
-/** Where the TTLs of a message stand that composeMessage has made, with one question. */
-function ttlPlaces(octets: Uint8Array): Uint16Array {
+/** The offsets of all TTLs in a message from `composeMessage` that has one question. */
+function findTtlOffsets(octets: Uint8Array): Uint16Array {
   const count = get16(octets, 6) + get16(octets, 8) + get16(octets, 10);
-  const places = new Uint16Array(count);
-  let at = afterName(octets, HEADER_SIZE) + 4;
+  const offsets = new Uint16Array(count);
+  let offset = skipName(octets, HEADER_SIZE) + 4;
   for (let i = 0; i < count; i += 1) {
-    at = afterName(octets, at) + 4;
-    places[i] = at;
-    at += 6 + get16(octets, at + 4);
+    offset = skipName(octets, offset) + 4;
+    offsets[i] = offset;
+    offset += 6 + get16(octets, offset + 4);
   }
-  return places;
+  return offsets;
 }
 
-function afterName(octets: Uint8Array, from: number): number {
-  let at = from;
-  while (octets[at] !== 0) {
-    if (octets[at]! >= 0xc0) return at + 2;
-    at += 1 + octets[at]!;
+function skipName(octets: Uint8Array, from: number): number {
+  let offset = from;
+  while (octets[offset] !== 0) {
+    if (octets[offset]! >= 0xc0) return offset + 2;
+    offset += 1 + octets[offset]!;
   }
-  return at + 1;
+  return offset + 1;
 }
 
 /** The answer for a client, with its `edns`; truncated if it has more than `room` octets. */
@@ -155,31 +163,35 @@ export function writeAnswer(
   room: number,
 ): Uint8Array {
   const isStale = ageSecs > 0 && ageSecs >= ttlSecs;
-  const opt = edns === null ? [] : composeOpt(isStale ? withReason(edns, EDE_STALE) : edns, rcode);
+  const opt =
+    edns === null ? [] : composeOpt(isStale ? addExtendedError(edns, EDE_STALE) : edns, rcode);
   const { name } = request.questions[0]!;
-  const isCut = octets.length + opt.length > room;
-  const end = isCut ? HEADER_SIZE + name.length + 4 : octets.length;
+  const isTruncated = octets.length + opt.length > room;
+  const end = isTruncated ? HEADER_SIZE + name.length + 4 : octets.length;
+
   const out = new Uint8Array(end + opt.length);
   out.set(octets.subarray(0, end));
   out.set(opt, end);
-  // As the client has written it (RFC 4343 §4.1); other names may point to it.
+  // The name keeps the case that the client used (RFC 4343 §4.1); other names may point to it.
   out.set(name, HEADER_SIZE);
+
   const view = new DataView(out.buffer);
   view.setUint16(0, request.id);
-  out[2] = 0x80 | (isCut ? 0x02 : 0) | (request.rd ? 0x01 : 0);
+  out[2] = 0x80 | (isTruncated ? 0x02 : 0) | (request.rd ? 0x01 : 0);
   out[3] = 0x80 | (request.cd ? 0x10 : 0) | (rcode & 15);
-  if (isCut) out.fill(0, 6, HEADER_SIZE);
+
+  if (isTruncated) out.fill(0, 6, HEADER_SIZE);
   else {
-    for (const at of ttlsAt) {
-      const left = Math.max(view.getUint32(at) - ageSecs, 0);
-      view.setUint32(at, isStale ? STALE_TTL_SECS : left);
+    for (const ttlOffset of ttlsAt) {
+      const left = Math.max(view.getUint32(ttlOffset) - ageSecs, 0);
+      view.setUint32(ttlOffset, isStale ? STALE_TTL_SECS : left);
     }
   }
   if (edns !== null) view.setUint16(10, view.getUint16(10) + 1);
   return out;
 }
 
-function withReason(edns: Edns, code: number): Edns {
+function addExtendedError(edns: Edns, code: number): Edns {
   const reason = { code: EdnsOption.EDE, data: Uint8Array.of(0, code) };
   return { ...edns, options: [...edns.options, reason] };
 }

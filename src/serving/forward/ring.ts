@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Writes entries into the cache of forwarded zones, and keeps the invariants of
- * src/serving/table/cache-entries.ts. There is one writer. It may end at any point: the last store names the
- * entry in the index.
+ * src/serving/table/cache-entries.ts. There is one writer. It may die at any point, because only
+ * its last store makes an entry visible in the index. The index is set-associative: a hash selects
+ * a set of slots ("ways"). Each way holds a "place", the position of its entry in the ring plus 1,
+ * or 0 if it is free.
  *
  * New entries are appended to a ring, and take the room of the oldest. An old entry that was used
  * since it was written is moved to the front instead (the second chance of CLOCK). So a flood of
@@ -27,14 +29,17 @@ import {
 } from "../table/cache-entries.ts";
 import type { TableViews } from "../table/reader.ts";
 
-/** Up to so many octets nothing is evicted from the ring: replaced entries give the room. */
+/**
+ * While live entries take at most this many octets, none is evicted from the ring: replaced entries
+ * give the room.
+ */
 const SPARSE_OCTETS = (FORWARD_OCTETS / 4) * 3;
 const OLDEST = at.FORWARD_RING_OLDEST >> 2;
 const NEXT = at.FORWARD_RING_NEXT >> 2;
 
 export interface Ring {
   readonly memory: TableViews;
-  /** Of the entries that the index names. */
+  /** The total size of the entries that the index refers to. */
   octets: number;
 }
 
@@ -48,10 +53,12 @@ export function putEntry(
 ): void {
   removeEntry(ring, key);
   if (data.length > DATA_SIZE_MAX) return;
+
   const { memory } = ring;
   const { u8, u16, i32 } = memory;
   const name = key.name.subarray(key.from, key.to);
   makeRoom(ring, entrySize(name.length, data.length));
+
   const entry = entryAt(i32[NEXT]!);
   const hash = hashOf(memory, key);
   i32[(entry + at.FORWARD_ENTRY_HASH) >> 2] = hash;
@@ -63,51 +70,62 @@ export function putEntry(
   u8[entry + at.FORWARD_ENTRY_NAME_SIZE] = name.length;
   u8.set(name, entry + at.FORWARD_ENTRY_SIZE);
   u8.set(data, dataAt(memory, entry));
-  link(ring, freeWay(ring, hash));
+
+  linkEntry(ring, claimWay(ring, hash));
 }
 
 export function removeEntry(ring: Ring, key: EntryKey): void {
   const place = findEntry(ring.memory, key);
-  if (place !== 0) unlink(ring, wayOf(ring.memory, place));
+  if (place !== 0) unlinkEntry(ring, findWay(ring.memory, place));
 }
 
-/** `isGone` gets the offset of each entry. */
+/** Removes each entry for whose offset `isGone` returns true. */
 export function removeEntries(ring: Ring, isGone: (entry: number) => boolean): void {
   if (ring.octets === 0) return;
   for (let way = WAYS_AT; way < ENTRIES_AT; way += at.FORWARD_WAY_SIZE) {
     const place = placeIn(ring.memory, way);
-    if (place !== 0 && isGone(entryAt(place))) unlink(ring, way);
+    if (place !== 0 && isGone(entryAt(place))) unlinkEntry(ring, way);
   }
 }
 
+/**
+ * Frees the oldest entries until `wanted` octets fit. Those that get a second chance move to the
+ * front.
+ */
 function makeRoom(ring: Ring, wanted: number): void {
   const { memory } = ring;
   const { u8, i32 } = memory;
   // Readers may mark entries as fast as they are moved, so one round is the limit.
   let moved = 0;
+
   while (((i32[NEXT]! - i32[OLDEST]!) | 0) + wanted > FORWARD_OCTETS) {
     const oldest = i32[OLDEST]!;
     const entry = entryAt(oldest);
     const size = sizeAt(memory, entry);
-    const way = wayOf(memory, oldest + 1);
-    const stays =
+    const way = findWay(memory, oldest + 1);
+    const getsSecondChance =
       way !== 0 &&
       moved < FORWARD_OCTETS &&
       (ring.octets <= SPARSE_OCTETS || u8[way + at.FORWARD_WAY_USED] !== 0);
-    if (way !== 0) unlink(ring, way);
+
+    if (way !== 0) unlinkEntry(ring, way);
     setOldest(i32, oldest + size);
-    if (!stays) continue;
+    if (!getsSecondChance) continue;
     u8.copyWithin(entryAt(i32[NEXT]!), entry, entry + size);
-    link(ring, way);
+    linkEntry(ring, way);
     moved += size;
   }
 }
 
-/** If the set is full, the oldest of its entries that were not used goes, or the oldest of all. */
-function freeWay(ring: Ring, hash: number): number {
+/**
+ * Returns a free way in the set of `hash`. If the set is full, it evicts the oldest unused entry,
+ * or else the oldest of all.
+ */
+function claimWay(ring: Ring, hash: number): number {
   const { memory } = ring;
   const { u8, i32 } = memory;
   const set = setAt(hash);
+
   let chosen = set;
   let lowest = Number.POSITIVE_INFINITY;
   for (let way = set; way < set + SET_SIZE; way += at.FORWARD_WAY_SIZE) {
@@ -118,31 +136,33 @@ function freeWay(ring: Ring, hash: number): number {
     chosen = way;
     lowest = rank;
   }
-  unlink(ring, chosen);
+
+  unlinkEntry(ring, chosen);
   return chosen;
 }
 
 /** Publishes the entry that was written at `next`. */
-function link(ring: Ring, way: number): void {
+function linkEntry(ring: Ring, way: number): void {
   const { u8, u16, i32 } = ring.memory;
   const position = i32[NEXT]!;
   const entry = entryAt(position);
   const size = sizeAt(ring.memory, entry);
   i32[NEXT] = position + size;
   ring.octets += size;
+
   u16[(way + at.FORWARD_WAY_TAG) >> 1] = i32[(entry + at.FORWARD_ENTRY_HASH) >> 2]! >>> 16;
   u8[way + at.FORWARD_WAY_USED] = 0;
   Atomics.store(i32, (way + at.FORWARD_WAY_PLACE) >> 2, position + 1);
 }
 
-function unlink(ring: Ring, way: number): void {
+function unlinkEntry(ring: Ring, way: number): void {
   const { memory } = ring;
   ring.octets -= sizeAt(memory, entryAt(placeIn(memory, way)));
   Atomics.store(memory.i32, (way + at.FORWARD_WAY_PLACE) >> 2, 0);
 }
 
-/** The way that names an entry; 0 if it was removed. */
-function wayOf(memory: TableViews, place: number): number {
+/** The way that refers to the entry at `place`; 0 if the entry was removed. */
+function findWay(memory: TableViews, place: number): number {
   const set = setAt(memory.i32[(entryAt(place) + at.FORWARD_ENTRY_HASH) >> 2]!);
   for (let way = set; way < set + SET_SIZE; way += at.FORWARD_WAY_SIZE) {
     if (placeIn(memory, way) === place) return way;
