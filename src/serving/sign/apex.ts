@@ -31,7 +31,7 @@ export const NSEC3_PARAMETERS = Uint8Array.of(1, 0, 0, 0, 0);
 const DELETE_CDS = Uint8Array.of(0, 0, 0, 0, 0);
 const DELETE_CDNSKEY = Uint8Array.of(0, 0, 3, 0, 0);
 
-/** In the order of their RRSIGs. */
+/** The keys that have this role, in the order of their RRSIGs. */
 export function keysThat({ keys }: SigningSpec, use: "signsKeys" | "signsZone"): KeyUse[] {
   return keys.filter((key) => key[use]).sort((a, b) => a.algorithm - b.algorithm || a.tag - b.tag);
 }
@@ -44,25 +44,29 @@ export function denialTtlOf({ ttl, rdatas: [rdata] }: RRset): number {
 /** Refuses a spec with keys by which no validator would accept the zone. */
 export function checkSpec(spec: SigningSpec, apex: Uint8Array): void {
   const zone = nameToText(apex);
-  const unusable = (what: string): never => refuse("DNSSEC_KEYS_UNUSABLE", `${zone}: ${what}`);
+  const refuseKeys = (problem: string): never =>
+    refuse("DNSSEC_KEYS_UNUSABLE", `${zone}: ${problem}`);
+
   const tags = new Set<string>();
   for (const key of spec.keys) {
     const { algorithm, tag } = key;
     const dnskey = dnskeyOf(key);
     if (keyTag(dnskey) !== tag || dnskey[3] !== algorithm) {
-      unusable(`the key with the tag ${tag} does not match its DNSKEY`);
+      refuseKeys(`the key with the tag ${tag} does not match its DNSKEY`);
     }
-    if (tags.has(`${algorithm} ${tag}`)) unusable(`two keys have the tag ${tag}`);
+    if (tags.has(`${algorithm} ${tag}`)) refuseKeys(`two keys have the tag ${tag}`);
     tags.add(`${algorithm} ${tag}`);
   }
+
   const published = spec.keys.filter((key) => key.isPublished);
-  if (!published.some((key) => key.signsKeys)) unusable("no published key signs the DNSKEY set");
-  if (!published.some((key) => key.signsZone)) unusable("no published key signs the zone");
+  if (!published.some((key) => key.signsKeys)) refuseKeys("no published key signs the DNSKEY set");
+  if (!published.some((key) => key.signsZone)) refuseKeys("no published key signs the zone");
+
   if (keysThat(spec, "signsZone").length > VARIANT_KEYS_MAX) {
-    unusable(`more than ${VARIANT_KEYS_MAX} keys sign the zone`);
+    refuseKeys(`more than ${VARIANT_KEYS_MAX} keys sign the zone`);
   }
   if (spec.denial === "nsec3" && apex.length + HASH_LABEL_SIZE > NAME_SIZE_MAX) {
-    unusable("the name of the zone is too long for NSEC3; use `denial: nsec`");
+    refuseKeys("the name of the zone is too long for NSEC3; use `denial: nsec`");
   }
 }
 
@@ -81,11 +85,13 @@ export function servedApex(
     else rrsets.set(type, { owner, type, ttl, rdatas: canonicalSet(type, rdatas) });
   };
   const foreign = (type: number): readonly Uint8Array[] => node.rrsets.get(type)?.rdatas ?? [];
+
   const soa = rrsets.get(Type.SOA)!;
-  const rdatas = soa.rdatas.map((one) =>
-    soaWithSerial(one, serialAdd(soaSerial(one), serialOffset)),
+  const rdatas = soa.rdatas.map((rdata) =>
+    soaWithSerial(rdata, serialAdd(soaSerial(rdata), serialOffset)),
   );
   rrsets.set(Type.SOA, { ...soa, rdatas });
+
   if (rrsets.delete(Type.ZONEMD)) {
     warnings.push(finding("DNSSEC_ZONEMD", `the ZONEMD of ${nameToText(owner)} is not served`));
   }
@@ -94,32 +100,43 @@ export function servedApex(
   const ttl = spec.dnskeyTtlSecs;
   const published = spec.keys.filter((key) => key.isPublished).map(dnskeyOf);
   put(Type.DNSKEY, ttl, [...published, ...foreign(Type.DNSKEY)]);
-  warnings.push(...foreign(Type.DNSKEY).flatMap((one) => checkForeign(one, spec, owner)));
+  warnings.push(...foreign(Type.DNSKEY).flatMap((dnskey) => checkForeignKey(dnskey, spec, owner)));
+
   const forParent = spec.keys.filter((key) => key.isForParent).map(dnskeyOf);
-  const digests = forParent.map((one) => dsRdata(owner, one, DS_SHA256, (_, all) => digest(all)));
-  for (const [type, own, deletion] of [
+  const digests = forParent.map((dnskey) =>
+    dsRdata(owner, dnskey, DS_SHA256, (_, octets) => digest(octets)),
+  );
+  for (const [type, ownRdatas, deletion] of [
     [Type.CDS, digests, DELETE_CDS],
     [Type.CDNSKEY, forParent, DELETE_CDNSKEY],
   ] as const) {
-    // The request to remove the DS may only stand alone.
-    const others = foreign(type).filter((one) => own.length === 0 || !sameOctets(one, deletion));
-    put(type, ttl, spec.deletesDs ? [deletion] : [...own, ...others]);
+    // The record that requests removal of the DS must be alone in its RRset.
+    const others = foreign(type).filter(
+      (rdata) => ownRdatas.length === 0 || !sameOctets(rdata, deletion),
+    );
+    put(type, ttl, spec.deletesDs ? [deletion] : [...ownRdatas, ...others]);
   }
+
   put(Type.NSEC3PARAM, denialTtlOf(soa), spec.denial === "nsec3" ? [NSEC3_PARAMETERS] : []);
   return { ...node, rrsets };
 }
 
-/** Such a key is still published: the answers of its provider need it. */
-function checkForeign(dnskey: Uint8Array, { keys }: SigningSpec, apex: Uint8Array): Fault[] {
+/**
+ * Warns of another provider's DNSKEY with an unused algorithm or a colliding tag. The key is still
+ * published, because the answers of that provider need it.
+ */
+function checkForeignKey(dnskey: Uint8Array, { keys }: SigningSpec, apex: Uint8Array): Fault[] {
   if (keys.some((key) => sameOctets(dnskeyOf(key), dnskey))) return [];
+
   const [algorithm, tag] = [dnskey[3], keyTag(dnskey)];
-  const alike = keys.filter((key) => key.algorithm === algorithm);
-  const which = `the DNSKEY with the tag ${tag} in ${nameToText(apex)}`;
-  if (!alike.some((key) => key.signsZone)) {
-    const detail = `${which} has the algorithm ${algorithm}, with which the zone is not signed`;
+  const sameAlgorithm = keys.filter((key) => key.algorithm === algorithm);
+  const keyText = `the DNSKEY with the tag ${tag} in ${nameToText(apex)}`;
+  if (!sameAlgorithm.some((key) => key.signsZone)) {
+    const detail = `${keyText} has the algorithm ${algorithm}, with which the zone is not signed`;
     return [finding("DNSSEC_FOREIGN_KEY", `${detail}; remove it, or set the same \`algorithm\``)];
   }
-  if (!alike.some((key) => key.tag === tag)) return [];
-  const detail = `${which} has the tag of one of the zone's own keys; replace one of the two`;
+
+  if (!sameAlgorithm.some((key) => key.tag === tag)) return [];
+  const detail = `${keyText} has the tag of one of the zone's own keys; replace one of the two`;
   return [finding("DNSSEC_FOREIGN_KEY", detail)];
 }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Collects what is to be signed, signs it with one call for each key, and verifies a sample.
+ * Makes RRSIGs in batches: collects the messages to sign, signs them with one call for each key,
+ * and verifies a sample.
  *
  * Invariants
- *   B1  Of each call, one signature is verified by the DNSKEY record alone, and so is each one of a
- *       DNSKEY or SOA. A private key that does not match its record, or a broken library, ends here.
+ *   B1  At least one signature of each call is verified with the DNSKEY record alone, and so is
+ *       every signature of a DNSKEY or SOA. This catches a private key that does not match its
+ *       record, and a broken library.
  *   B2  A signature is reused only if all octets that it covers are equal.
  *
  * RFC 4034 §3.1 RRSIG, §3.1.8.1 what is signed, §6 canonical form and order.
@@ -22,19 +24,21 @@ import type { Window } from "../table/signed-facts.ts";
 import { refuse } from "./refusal.ts";
 import type { PublicKey, Signer } from "./types.ts";
 
-/** What one key is to sign. */
+/** The messages that one key is to sign. */
 interface Queue {
+  /** The messages, one after the other; `ends` has the end offset of each. */
   readonly w: Writer;
   readonly ends: number[];
+  /** For each message, the callback that receives its signature. */
   readonly takers: ((signature: Uint8Array) => void)[];
-  /** Messages that are verified in any case. */
+  /** The indices of the messages that are always verified (SOA and DNSKEY). */
   readonly checked: number[];
 }
 
 export interface Batch {
   readonly apex: Uint8Array;
   readonly queues: Map<PublicKey, Queue>;
-  /** Called when all signatures are there. */
+  /** Callbacks that run after all signatures are made. */
   readonly afterwards: (() => void)[];
 }
 
@@ -56,6 +60,7 @@ export function rrsigFields(
 ): Uint8Array {
   const fields = new Uint8Array(RRSIG_FIELDS_SIZE);
   const isWildcard = owner[0] === 1 && owner[1] === 0x2a;
+
   putNumber(fields, 0, 2, type);
   fields[2] = key.algorithm;
   fields[3] = labelCount(owner) - (isWildcard ? 1 : 0);
@@ -66,9 +71,9 @@ export function rrsigFields(
   return fields;
 }
 
-/** The low `size` octets, as on the wire. */
-function putNumber(octets: Uint8Array, at: number, size: number, value: number): void {
-  for (let i = 0; i < size; i += 1) octets[at + i] = value >>> (8 * (size - 1 - i));
+/** Writes the low `size` octets of `value` in network order. */
+function putNumber(octets: Uint8Array, offset: number, size: number, value: number): void {
+  for (let i = 0; i < size; i += 1) octets[offset + i] = value >>> (8 * (size - 1 - i));
 }
 
 /** Whether an RRSIG names this key. */
@@ -76,16 +81,16 @@ export function isOfKey(rrsig: Uint8Array, { algorithm, tag }: PublicKey): boole
   return rrsig[2] === algorithm && get16(rrsig, 16) === tag;
 }
 
-/** In canonical form and order, each once. */
+/** Returns the RDATAs in canonical form and order, without duplicates. */
 export function canonicalSet(type: number, rdatas: readonly Uint8Array[]): readonly Uint8Array[] {
-  const lowered = lowersNames(type) ? rdatas.map((one) => canonicalRdata(type, one)) : rdatas;
+  const lowered = lowersNames(type) ? rdatas.map((rdata) => canonicalRdata(type, rdata)) : rdatas;
   if (lowered.length === 1) return lowered;
   return lowered
     .toSorted((a, b) => compareOctets(a, 0, a.length, b, 0, b.length))
-    .filter((one, i, all) => i === 0 || !sameOctets(one, all[i - 1]!));
+    .filter((rdata, i, all) => i === 0 || !sameOctets(rdata, all[i - 1]!));
 }
 
-/** `rdatas` are canonical. */
+/** Writes the octets that an RRSIG signs (RFC 4034 §3.1.8.1). `rdatas` must be canonical. */
 function putMessage(
   w: Writer,
   fields: Uint8Array,
@@ -97,38 +102,43 @@ function putMessage(
   putOctets(w, apex);
   for (const rdata of rdatas) {
     putOctets(w, owner);
-    const at = skip(w, 10);
+    // TYPE and TTL are copied from the RRSIG fields, and CLASS is IN.
+    const offset = skip(w, 10);
     const { octets } = w;
-    octets[at] = fields[0]!;
-    octets[at + 1] = fields[1]!;
-    octets[at + 3] = 1;
-    for (let i = 4; i < 8; i += 1) octets[at + i] = fields[i]!;
-    putNumber(octets, at + 8, 2, rdata.length);
+    octets[offset] = fields[0]!;
+    octets[offset + 1] = fields[1]!;
+    octets[offset + 3] = 1;
+    for (let i = 4; i < 8; i += 1) octets[offset + i] = fields[i]!;
+    putNumber(octets, offset + 8, 2, rdata.length);
     putOctets(w, rdata);
   }
 }
 
-/** Has canonical `rdatas` signed. `take` is called by `signBatch`. */
+/** Queues canonical `rdatas` for signing. `signBatch` passes the signature to `onSigned`. */
 export function addToBatch(
   batch: Batch,
   key: PublicKey,
   fields: Uint8Array,
   { owner, rdatas }: Pick<RRset, "owner" | "rdatas">,
-  take: (signature: Uint8Array) => void,
+  onSigned: (signature: Uint8Array) => void,
 ): void {
   let queue = batch.queues.get(key);
   if (queue === undefined) {
     queue = { w: createWriter(), ends: [], takers: [], checked: [] };
     batch.queues.set(key, queue);
   }
+
   const type = get16(fields, 0);
   if (type === Type.SOA || type === Type.DNSKEY) queue.checked.push(queue.ends.length);
   putMessage(queue.w, fields, batch.apex, owner, rdatas);
   queue.ends.push(queue.w.at);
-  queue.takers.push(take);
+  queue.takers.push(onSigned);
 }
 
-/** The RDATA of an RRSIG for each key. Those that `before` lacks are filled in by `signBatch`. */
+/**
+ * Returns the RDATA of an RRSIG for each key. Signatures in `before` are reused if they still fit;
+ * the other elements stay empty until `signBatch` fills them in.
+ */
 export function signRRset(
   batch: Batch,
   rrset: RRset,
@@ -140,15 +150,19 @@ export function signRRset(
   const { owner, type, rdatas } = rrset;
   const isSame =
     before?.rdatas.length === rdatas.length &&
-    rdatas.every((one, i) => equalRdata(type, one, before.rdatas[i]!));
+    rdatas.every((rdata, i) => equalRdata(type, rdata, before.rdatas[i]!));
+
   const rrsigs = new Array<Uint8Array>(keys.length);
   for (let i = 0; i < keys.length; i += 1) {
     const fields = rrsigFields(rrset, keys[i]!, window);
-    const known = isSame ? before.signatures.find((one) => hasFields(one, fields)) : undefined;
-    if (known !== undefined) {
-      rrsigs[i] = known;
+    const reusable = isSame
+      ? before.signatures.find((rrsig) => hasFields(rrsig, fields))
+      : undefined;
+    if (reusable !== undefined) {
+      rrsigs[i] = reusable;
       continue;
     }
+
     const records = { owner, rdatas: canonicalSet(type, rdatas) };
     addToBatch(batch, keys[i]!, fields, records, (signature) => {
       const rrsig = scratchOctets(fields.length + apex.length + signature.length);
@@ -161,11 +175,12 @@ export function signRRset(
   return rrsigs;
 }
 
+/** Whether an RRSIG begins with `fields`, a result of `rrsigFields`. */
 export function hasFields(rrsig: Uint8Array, fields: Uint8Array): boolean {
   return compareOctets(rrsig, 0, RRSIG_FIELDS_SIZE, fields, 0, RRSIG_FIELDS_SIZE) === 0;
 }
 
-/** Gives the number of signatures that were made. */
+/** Signs all queued messages, and returns the number of signatures made. */
 export function signBatch({ apex, queues, afterwards }: Batch, signer: Signer): number {
   let made = 0;
   for (const [key, { w, ends, takers, checked }] of queues) {
@@ -173,14 +188,17 @@ export function signBatch({ apex, queues, afterwards }: Batch, signer: Signer): 
     const signatures = signer.sign(key, { octets, ends: Uint32Array.from(ends) });
     const size = signatures.length / ends.length;
     const signatureOf = (i: number): Uint8Array => signatures.subarray(i * size, (i + 1) * size);
+
     for (const i of checked.length > 0 ? checked : [ends.length - 1]) {
       if (signer.verify(key, octets.subarray(ends[i - 1] ?? 0, ends[i]), signatureOf(i))) continue;
-      const which = `the key with the tag ${key.tag} of ${nameToText(apex)}`;
-      refuse("DNSSEC_NOT_VERIFIED", `${which} made a signature that its DNSKEY does not verify`);
+      const keyText = `the key with the tag ${key.tag} of ${nameToText(apex)}`;
+      refuse("DNSSEC_NOT_VERIFIED", `${keyText} made a signature that its DNSKEY does not verify`);
     }
+
     for (let i = 0; i < takers.length; i += 1) takers[i]!(signatureOf(i));
     made += ends.length;
   }
+
   for (const finish of afterwards) finish();
   return made;
 }

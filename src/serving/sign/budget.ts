@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How many signatures the steered names of a configuration need, known before any is made.
+ * Counts the signatures that the steered names of a configuration need (the "budget"), before any
+ * is made. Each RRset that a policy can answer with (a "variant") needs its own.
  *
  * The owner is signed too, so a policy counts again for each of its names: ten thousand names with a
  * hundred endpoints are millions of signatures at each renewal. A server refuses more than its limit.
@@ -21,29 +22,33 @@ export interface BudgetTerm {
   readonly policy: string;
   readonly type: string;
   readonly names: number;
-  /** For each name, at most. */
+  /** The most variants that one of the names has. */
   readonly variants: number;
-  /** Of one key: the variants of each name, and the proof that it has none. */
+  /**
+   * Signatures per key: for each name, its variants and the proof that it has no records of the
+   * type.
+   */
   readonly signatures: number;
 }
 
 type Use = Pick<BudgetTerm, "policy" | "type" | "names">;
 
-/** The largest first. */
+/** The terms of a zone's budget, the largest first. */
 export function termsOf(state: PoolsAndPolicies, { steered }: Pick<Zone, "steered">): BudgetTerm[] {
-  const terms = usesOf(steered).map((use) => {
+  const terms = countPolicyUses(steered).map((use) => {
     const variants = countVariants([state], use.policy, typeNumber(use.type));
     return { ...use, variants, signatures: use.names * (variants + 1) };
   });
   return terms.sort((a, b) => b.signatures - a.signatures);
 }
 
-/** A zone may have a million names, and keeps the same list while pools change. */
-const counted = new WeakMap<SteeredNames, readonly Use[]>();
+/** A cache, because a zone may have a million names and keeps the same list while pools change. */
+const usesCache = new WeakMap<SteeredNames, readonly Use[]>();
 
-function usesOf(steered: SteeredNames): readonly Use[] {
-  const before = counted.get(steered);
-  if (before !== undefined) return before;
+function countPolicyUses(steered: SteeredNames): readonly Use[] {
+  const cached = usesCache.get(steered);
+  if (cached !== undefined) return cached;
+
   const uses = new Map<string, Use>();
   for (const { value: rows, count } of groupKeys(packedNames(steered), 0)) {
     for (const { policy, types } of rows) {
@@ -53,8 +58,9 @@ function usesOf(steered: SteeredNames): readonly Use[] {
       }
     }
   }
-  counted.set(steered, [...uses.values()]);
-  return counted.get(steered)!;
+
+  usesCache.set(steered, [...uses.values()]);
+  return usesCache.get(steered)!;
 }
 
 export function isBundledPolicy(state: PoolsAndPolicies, policyId: string): boolean {
@@ -64,7 +70,7 @@ export function isBundledPolicy(state: PoolsAndPolicies, policyId: string): bool
 export type Budgeted = Pick<DesiredState, "pools" | "policies" | "zones">;
 
 export interface Budget {
-  /** Of the steered names of all signed zones, for one key. */
+  /** Signatures per key for the steered names of all signed zones. */
   readonly signatures: number;
   readonly largest: (BudgetTerm & { readonly apex: string }) | null;
 }
@@ -77,6 +83,7 @@ export function budgetOf(state: Budgeted): Budget {
   let signatures = 0;
   let largest: Budget["largest"] = null;
   if (state.policies.length === 0) return { signatures, largest };
+
   for (const zone of listBudgetedZones(state.zones)) {
     for (const term of termsOf(state, zone)) {
       signatures += term.signatures;
@@ -95,7 +102,7 @@ export function budgetExcess({ signatures, largest }: Budget, variantsMax: numbe
   return `${sum}. The largest part is in ${largest.apex}: ${termText(largest)}; ${advice}`;
 }
 
-/** The same as a finding, at the policy that needs most. */
+/** Reports an exceeded budget as a fault at the policy that needs the most signatures. */
 export function budgetFaults(state: Budgeted, variantsMax: number, placeOf: PlaceOf): Fault[] {
   const budget = budgetOf(state);
   const detail = budgetExcess(budget, variantsMax);
@@ -103,7 +110,7 @@ export function budgetFaults(state: Budgeted, variantsMax: number, placeOf: Plac
   return [fault("DNSSEC_BUDGET", placeOf(["policies", budget.largest!.policy], "key"), detail)];
 }
 
-/** `policy www, A: 3 names with 100 variants each`. */
+/** For example `policy www, A: 3 names with 100 variants each`. */
 export function termText({ policy, type, names, variants }: BudgetTerm): string {
   const each = `${variants} ${variants === 1 ? "variant" : "variants"}`;
   return `policy ${policy}, ${type}: ${names === 1 ? `1 name with ${each}` : `${names} names with ${each} each`}`;

@@ -2,8 +2,10 @@
 /**
  * The order of a zone's NSEC or NSEC3 chain, and the RDATA of its records.
  *
- * A link is known by the key that it has in a denial segment (table/denial-key.ts). The segments in
- * force are the order, so an edit only lists the keys that come and go. A new chain is all `added`.
+ * A "link" is one NSEC or NSEC3 record of the chain. It is identified by its sort key in a denial
+ * segment (table/denial-key.ts): the hash for NSEC3, the encoded name for NSEC. The published
+ * segments already hold the order, so an edit only lists added and removed keys. In a new chain all
+ * keys are `added`.
  *
  * RFC 4034 §4.1 NSEC; RFC 4035 §2.3 which names and types; RFC 5155 §3.2, §7.1 NSEC3.
  */
@@ -24,18 +26,20 @@ import type { SigningSpec } from "./types.ts";
 
 export type Denial = SigningSpec["denial"];
 
-/** Key `i` is `octets[at[i], at[i + 1])`, and was the one with the number `order[i]` when it was added. */
+/**
+ * Sorted key `i` is `octets[at[i], at[i + 1])`. `order[i]` is its index in the order of insertion.
+ */
 export interface SortedKeys {
   readonly octets: Uint8Array;
   readonly at: Uint32Array;
   readonly order: Uint32Array;
 }
 
-/** The denial segments in force. */
+/** The published denial segments, which an edit starts from. */
 export interface KeptChain {
   readonly views: TableViews;
   readonly refs: Uint32Array;
-  /** Keys that go, by apexKey. */
+  /** The keys that the edit removes, as strings from `apexKey`. */
   readonly removed: ReadonlySet<string>;
 }
 
@@ -44,7 +48,7 @@ export interface Chain {
   readonly added: SortedKeys;
 }
 
-/** Only NSEC3 has links for empty non-terminals. */
+/** Whether a node gets a link. Only NSEC3 has links for empty non-terminals. */
 export function isLink(denial: Denial, flags: number, typeCount: number): boolean {
   return (flags & NODE_FLAG_OCCLUDED) === 0 && (denial === "nsec3" || typeCount > 0);
 }
@@ -61,8 +65,10 @@ export function keyOf(denial: Denial, labels: Uint8Array, apex: Uint8Array): Uin
     sha1(scratch, 0, labels.length + apex.length, hash, 0);
     return hash;
   }
+
   let count = 0;
-  for (let at = 0; at < labels.length; at += 1 + labels[at]!) labelAt[count++] = at;
+  for (let offset = 0; offset < labels.length; offset += 1 + labels[offset]!)
+    labelAt[count++] = offset;
   return scratch.slice(0, putNameKey(scratch, labels, labelAt, 0, count));
 }
 
@@ -70,7 +76,7 @@ export function keyOfName(denial: Denial, name: Uint8Array, apex: Uint8Array): U
   return keyOf(denial, name.subarray(0, name.length - apex.length), apex);
 }
 
-/** The inverse for NSEC. */
+/** The inverse of `keyOfName`, for NSEC. In a key, 0 ends a label and 1 escapes the next octet. */
 export function nameOfKey(key: Uint8Array, apex: Uint8Array): Uint8Array {
   let from = NAME_SIZE_MAX - apex.length;
   scratch.set(apex, from);
@@ -86,12 +92,16 @@ export function nameOfKey(key: Uint8Array, apex: Uint8Array): Uint8Array {
   return scratch.slice(from, NAME_SIZE_MAX);
 }
 
-/** `list` calls `add` with each key. They are moved into their order, so that a search reads less memory. */
+/**
+ * Sorts the keys that `list` passes to `add`. They are copied into their order, so that a search
+ * reads less memory.
+ */
 export function collectKeys(list: (add: (key: Uint8Array) => void) => void): SortedKeys {
   const w = createWriter(64);
   const ends = [0];
   list((key) => ends.push(putOctets(w, key) + key.length));
   const order = sortKeys(w.octets, Uint32Array.from(ends));
+
   const octets = new Uint8Array(w.at);
   const at = new Uint32Array(ends.length);
   for (let i = 0, to = 0; i < order.length; i += 1) {
@@ -108,11 +118,14 @@ export function keyNumbered({ octets, at }: SortedKeys, i: number): Uint8Array {
 
 /** The key that follows `key`; after the last one, the first. */
 export function keyAfter(chain: Chain, key: Uint8Array): Uint8Array {
-  return firstAbove(chain, key) ?? firstAbove(chain, null)!;
+  return findLowestKeyAbove(chain, key) ?? findLowestKeyAbove(chain, null)!;
 }
 
-/** Null stands before all keys. */
-function firstAbove({ kept, added }: Chain, key: Uint8Array | null): Uint8Array | null {
+/**
+ * The lowest key above `key`, among the added and the kept ones. A null `key` is lower than all
+ * keys.
+ */
+function findLowestKeyAbove({ kept, added }: Chain, key: Uint8Array | null): Uint8Array | null {
   const { octets, at, order } = added;
   let low = 0;
   for (let high = key === null ? 0 : order.length; low < high; ) {
@@ -122,24 +135,29 @@ function firstAbove({ kept, added }: Chain, key: Uint8Array | null): Uint8Array 
     if (compareOctets(octets, from, size, key!, 0, key!.length) <= 0) low = middle + 1;
     else high = middle;
   }
-  const next = low < order.length ? keyNumbered(added, low) : null;
-  if (kept === null) return next;
+  const nextAdded = low < order.length ? keyNumbered(added, low) : null;
+  if (kept === null) return nextAdded;
+
   const { views, refs, removed } = kept;
   const place = key === null ? null : placeOfKey(views, refs, key);
   let entry = place === null ? 0 : place.entry + (place.isThere ? 1 : 0);
   for (let segment = place?.segment ?? 0; segment < refs.length; segment += 1, entry = 0) {
     for (; entry < entryCount(views, refs[segment]!); entry += 1) {
-      const own = entryKey(views, refs[segment]!, entry);
-      if (next !== null && compareOctets(next, 0, next.length, own, 0, own.length) < 0) return next;
-      if (removed.size === 0 || !removed.has(apexKey(own))) return own;
+      const keptKey = entryKey(views, refs[segment]!, entry);
+      if (
+        nextAdded !== null &&
+        compareOctets(nextAdded, 0, nextAdded.length, keptKey, 0, keptKey.length) < 0
+      )
+        return nextAdded;
+      if (removed.size === 0 || !removed.has(apexKey(keptKey))) return keptKey;
     }
   }
-  return next;
+  return nextAdded;
 }
 
 /**
- * The key in force in front of a key that comes or goes. Of the links that stay, only those get another
- * successor.
+ * The published key that precedes an added or removed key. Of the remaining links, only these get
+ * another successor.
  */
 export function keptKeyBefore({ views, refs }: KeptChain, key: Uint8Array): Uint8Array {
   const { segment, entry } = placeOfKey(views, refs, key);
@@ -148,16 +166,16 @@ export function keptKeyBefore({ views, refs }: KeptChain, key: Uint8Array): Uint
   return entryKey(views, ref, entryCount(views, ref) - 1);
 }
 
-/** `types` ascend. */
+/** The type bitmap of RFC 4034 §4.1.2. `types` must be in ascending order. */
 export function typeBitmap(types: readonly number[]): number[] {
   const octets: number[] = [];
-  let head = -1;
+  let windowStart = -1;
   for (const type of types) {
-    if (octets[head] !== type >> 8) head = octets.push(type >> 8, 0) - 2;
-    const at = head + 2 + ((type & 0xff) >> 3);
-    while (octets.length <= at) octets.push(0);
-    octets[at]! |= 0x80 >> (type & 7);
-    octets[head + 1] = at - head - 1;
+    if (octets[windowStart] !== type >> 8) windowStart = octets.push(type >> 8, 0) - 2;
+    const offset = windowStart + 2 + ((type & 0xff) >> 3);
+    while (octets.length <= offset) octets.push(0);
+    octets[offset]! |= 0x80 >> (type & 7);
+    octets[windowStart + 1] = offset - windowStart - 1;
   }
   return octets;
 }
@@ -175,6 +193,7 @@ export function denialRdata(
 ): Uint8Array {
   const next = denial === "nsec" ? nameOfKey(nextKey, apex) : nextKey;
   const bitmapAt = denial === "nsec" ? next.length : NSEC3_BITMAP_AT;
+
   const rdata = new Uint8Array(bitmapAt + bitmap.length);
   if (denial === "nsec3") rdata.set([...NSEC3_PARAMETERS, SHA1_SIZE]);
   rdata.set(next, bitmapAt - next.length);

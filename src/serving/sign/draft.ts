@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A zone while it is signed: all that its nodes and links depend on. Plain data, for any thread. */
+/**
+ * The inputs that all steps of signing one zone share: its source, keys, validity windows and NSEC
+ * or NSEC3 chain. They are plain data, so any thread can sign a part of the zone. A "slice" is a
+ * share of the zone whose signatures have one validity window and are renewed together
+ * (windows.ts).
+ */
 import { NODE_FLAG_APEX } from "../../base/layout/gen/enums.ts";
 import type { CreateHash } from "../../dns/zone/zonemd.ts";
 import type { Digest } from "../table/digest.ts";
@@ -18,25 +23,29 @@ export interface Tools {
 
 export interface Draft {
   readonly source: Source;
-  /** It stands for the apex of the source (apex.ts). */
+  /** Replaces the apex node of the source (apex.ts). */
   readonly apexNode: ShardNode;
   /** Keys for DNSKEY, CDS and CDNSKEY, and for all other types. */
   readonly keySigners: readonly PublicKey[];
   readonly zoneSigners: readonly PublicKey[];
+  /** The validity period of the signatures of each slice. */
   readonly windows: readonly Window[];
   readonly denial: Denial;
   readonly denialTtl: number;
+  /** The steering states whose answers must all have signatures. */
   readonly states: readonly PoolsAndPolicies[];
-  /** As in its facts. */
+  /** See `SignedFacts.flattened`. */
   readonly flattened: SignedFacts["flattened"];
-  /** The signed zone in force, if its signatures may be reused. */
+  /** The published signed zone, if its signatures may be reused. */
   readonly before: ZoneInTable | null;
-  /** Whether that has the same spec. If not, a tag of `keySigners` may have meant another key. */
+  /**
+   * Whether `before` has the same spec. If not, a tag of `keySigners` may have meant another key.
+   */
   readonly isSameSpec: boolean;
   readonly chain: Chain;
 }
 
-/** What is known before the chain is. */
+/** The part of a draft that is known before its chain. */
 export type Basis = Omit<Draft, "chain">;
 
 export function servedNode({ apexNode }: Basis, node: ShardNode): ShardNode {

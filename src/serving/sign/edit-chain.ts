@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The denial segments after an edit. Those that stay have their digest and no octets. */
+/**
+ * Updates the NSEC or NSEC3 segments of a signed zone after an edit. An unchanged segment is
+ * returned with its digest and without octets.
+ */
 import { assert } from "../../base/common/assert.ts";
 import { sameOctets } from "../../base/common/octets.ts";
 import { Type } from "../../dns/protocol/iana.ts";
@@ -20,12 +23,13 @@ import { type Place, sourceNode, type ZoneInTable } from "./source.ts";
 
 export interface EditedChain {
   readonly segments: readonly BuiltSegment[];
-  /** By their numbers: those with NSEC3 records in a slice that is due. */
+  /** The segments with NSEC3 records whose signatures are due for renewal, by index. */
   readonly due: ReadonlyMap<number, Place>;
+  /** The number of signatures made. */
   readonly made: number;
 }
 
-/** As `editDenial` takes them. */
+/** The removed and the added records, as `editDenial` takes them. */
 interface Changes {
   readonly before: readonly RRset[];
   readonly after: readonly RRset[];
@@ -36,13 +40,16 @@ export function editChain(draft: Draft, plan: EditPlan, tools: Tools): EditedCha
   const { views, header } = draft.before!;
   const isHashed = draft.denial === "nsec3";
   const { before, after, made } = isHashed
-    ? signChanged(draft, plan, tools)
-    : listOwners(draft, plan);
+    ? signChangedNsec3(draft, plan, tools)
+    : listChangedNsecOwners(draft, plan);
+
   const edited = editDenial({ views, header, before, after, digest: tools.digest });
   assert(edited !== null, "the chain in force has the links of its source");
   const { segments } = edited;
+
   const due = new Map<number, Place>();
   if (!isHashed || plan.dueSlices.size === 0) return { segments, due, made };
+
   for (const [i, place] of placesOf(segments, draft.before!).entries()) {
     const sliceAt = (entry: number) => sliceOfHash(draft, entryKey(place.views, place.ref, entry));
     const [first, last] = [sliceAt(0), sliceAt(entryCount(place.views, place.ref) - 1)];
@@ -51,17 +58,17 @@ export function editChain(draft: Draft, plan: EditPlan, tools: Tools): EditedCha
   return { segments, due, made };
 }
 
-/** The segments of NSEC have only the owners. */
-function listOwners({ source, chain }: Draft, { removed }: EditPlan): Changes {
-  const standIn = (key: Uint8Array): RRset => {
+/** NSEC segments hold only the owners, so placeholder records are enough. */
+function listChangedNsecOwners({ source, chain }: Draft, { removed }: EditPlan): Changes {
+  const toPlaceholder = (key: Uint8Array): RRset => {
     const owner = nameOfKey(key, source.built.apex);
     return { owner, type: Type.NSEC, ttl: 0, rdatas: [owner] };
   };
-  const after = Array.from(chain.added.order, (_, i) => standIn(keyNumbered(chain.added, i)));
-  return { before: removed.map(standIn), after, made: 0 };
+  const after = Array.from(chain.added.order, (_, i) => toPlaceholder(keyNumbered(chain.added, i)));
+  return { before: removed.map(toPlaceholder), after, made: 0 };
 }
 
-function signChanged(draft: Draft, plan: EditPlan, { signer }: Tools): Changes {
+function signChangedNsec3(draft: Draft, plan: EditPlan, { signer }: Tools): Changes {
   const { source } = draft;
   const { apex } = source.built;
   const links = new Map<string, { hash: Uint8Array; record: RRset }>();
@@ -70,12 +77,14 @@ function signChanged(draft: Draft, plan: EditPlan, { signer }: Tools): Changes {
     const bitmap = rdatas[0]!.subarray(NSEC3_BITMAP_AT);
     links.set(apexKey(hash), { hash, record: { ...linkRecord(draft, hash, bitmap), ttl } });
   }
+
   for (const name of plan.names.values().flatMap((names) => names.values())) {
     const node = sourceNode(source, name);
     if (node === null || !isLink("nsec3", node.flags, 0)) continue;
     const hash = keyOfName("nsec3", name, apex);
     links.set(apexKey(hash), { hash, record: hashedRecord(draft, hash, node) });
   }
+
   const batch = createBatch(apex);
   const before = plan.removed.flatMap((hash) => hashedInForce(draft, hash));
   const after: RRset[] = [];
@@ -88,7 +97,7 @@ function signChanged(draft: Draft, plan: EditPlan, { signer }: Tools): Changes {
   return { before, after, made: signBatch(batch, signer) };
 }
 
-/** Those without octets are segments of `zone`, in its order. */
+/** Finds the memory of each segment. Those without octets are segments of `zone`, in its order. */
 export function placesOf(segments: readonly BuiltSegment[], zone: ZoneInTable): Place[] {
   const { views, header } = zone;
   let kept = 0;

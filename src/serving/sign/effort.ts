@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Rough costs of signing, in microseconds. Planning reports each cost before it has it, so a caller can
- * stop a plan that is too long for its thread.
+ * Rough costs of signing, in microseconds. Planning reports each cost before it does the work, so a
+ * caller can stop a plan that would block its thread too long.
  */
 import type { PublicKey } from "./types.ts";
 
-/** May throw. */
+/** Reports a cost. It may throw to stop the planning. */
 export type Spend = (micros: number) => void;
 
 export const COST = {
   /** To walk over the nodes of a shard in place. */
   walk: 10,
-  /** To compare a shard with its version in force. */
+  /** To compare a shard with its published version. */
   compare: 50,
-  /** To find that a name of it has changed. */
+  /** To find that a name of the shard has changed. */
   differ: 8,
-  /** To read a node as a value. */
+  /** To decode a node into an object. */
   read: 2,
   /** To read, sort and hash the records of a node for a ZONEMD. */
   zonemd: 20,
@@ -26,7 +26,10 @@ export const COST = {
 /** ECDSAP256SHA256 and ED25519. */
 const QUICK_ALGORITHMS: ReadonlySet<number> = new Set([13, 15]);
 
-/** Of one RRset or variant, with all the work around its signatures. */
+/**
+ * The cost of signing one RRset or variant with all `keys`, including the work around the
+ * signatures.
+ */
 export function signingCost(keys: readonly PublicKey[]): number {
   return keys.reduce((sum, key) => sum + (QUICK_ALGORITHMS.has(key.algorithm) ? 40 : 1000), 0);
 }

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The RRsets that secondaries get in the place of steered ones, in a zone that Azimuth signs.
+ * Chooses the static ("flattened") RRsets that secondaries get in the place of steered ones, in a
+ * zone that Azimuth signs.
  *
- * They are those of the wanted steering, as in other zones. But the chain lists every type that any
- * version of a policy can give, and a secondary that lacked one could not prove that. So where the wanted
- * policy sends no records of a type, those of its other public endpoints, of a staged twin or of the steering in
- * force stand in. Those of `net/` and `asn/` rules never do.
+ * They come from the desired steering, as in other zones. But the NSEC or NSEC3 chain lists every
+ * type that any version of a policy can give, and a secondary that lacked one could not prove its
+ * absence. So if the desired policy sends no records of a type, they are taken from its other
+ * public endpoints, from its staged twin, or from the published steering. Endpoints of `net/` and
+ * `asn/` rules are never used.
  */
 
 import { typeText } from "../../dns/protocol/iana.ts";
@@ -20,16 +22,16 @@ import { numberSets, unitOf } from "./rdata-sets.ts";
 export type FlatRecords = Pick<RRset, "ttl" | "rdatas">;
 
 export interface Flattening {
-  /** A digest of all that the policy is flattened to, for any type. */
+  /** A digest of the flattened records of the policy, over all types. */
   versionOf(policyId: string): string;
   /** In canonical form and order; null if the policy has no variant of the type. */
   recordsOf(policyId: string, type: number): FlatRecords | null;
 }
 
-/** By the list of a job, all of whose names ask. */
+/** Cached by the list of states, which all names of a signing job share. */
 const flattenings = new WeakMap<object, Flattening>();
 
-/** `states`: the wanted one last. */
+/** `states` ends with the desired state. The result is cached. */
 export function flatteningOf(states: readonly PoolsAndPolicies[]): Flattening {
   const flattening = flattenings.get(states) ?? makeFlattening(states);
   flattenings.set(states, flattening);
@@ -38,43 +40,43 @@ export function flatteningOf(states: readonly PoolsAndPolicies[]): Flattening {
 
 function makeFlattening(states: readonly PoolsAndPolicies[]): Flattening {
   const records = new Map<string, FlatRecords | null>();
-  const flatsOf = (policyId: string): readonly Flat[] =>
+  const listByPreference = (policyId: string): readonly FlatPolicy[] =>
     states.toReversed().flatMap((state) => {
       const twin = policiesOf(state).get(policyId)?.staged?.policy;
-      return [policyId, twin].flatMap((id) => (id === undefined ? [] : flatOf(state, id)));
+      return [policyId, twin].flatMap((id) => (id === undefined ? [] : getFlatPolicy(state, id)));
     });
   return {
     versionOf(policyId) {
-      // Of equal keys the last one stays.
+      // The last of equal keys wins, so the most preferred version goes last.
       const byType = new Map(
-        flatsOf(policyId)
+        listByPreference(policyId)
           .toReversed()
           .flatMap(({ digests }) => [...digests]),
       );
       return textDigest([...byType].map((pair) => pair.join()).sort());
     },
-    recordsOf(policyId, number) {
-      const type = typeText(number);
+    recordsOf(policyId, typeCode) {
+      const type = typeText(typeCode);
       const key = `${policyId} ${type}`;
       if (!records.has(key)) {
-        const flat = flatsOf(policyId).find(({ digests }) => digests.has(type));
-        records.set(key, flat === undefined ? null : recordsOf(flat, number));
+        const flat = listByPreference(policyId).find(({ digests }) => digests.has(type));
+        records.set(key, flat === undefined ? null : buildFlatRecords(flat, typeCode));
       }
       return records.get(key)!;
     },
   };
 }
 
-function listForType(choice: Choice, type: string): readonly Endpoint[] {
+function listEndpointsForType(choice: Choice, type: string): readonly Endpoint[] {
   const sent = choice.listSent(type);
   return sent.length > 0 ? sent : choice.listPublic();
 }
 
-function recordsOf(choice: Choice, type: number): FlatRecords {
+function buildFlatRecords(choice: Choice, type: number): FlatRecords {
   const mnemonic = typeText(type);
-  const rdatas = flattenedRdatas(mnemonic, listForType(choice, mnemonic));
-  const all = rdatas.map((one) => canonicalRdata(type, one));
-  return { ttl: choice.ttlSecs, rdatas: numberSets(new Map([[type, all]])).rdatas };
+  const rdatas = flattenedRdatas(mnemonic, listEndpointsForType(choice, mnemonic));
+  const canonical = rdatas.map((rdata) => canonicalRdata(type, rdata));
+  return { ttl: choice.ttlSecs, rdatas: numberSets(new Map([[type, canonical]])).rdatas };
 }
 
 /** `SignedFacts.flattened` of a zone with these policies. */
@@ -87,36 +89,46 @@ export function flattenedVersions(
   return policyIds.map(flatteningOf(states).versionOf);
 }
 
-interface Flat extends Choice {
-  /** Of TTL and records, by the types that it has. */
+interface FlatPolicy extends Choice {
+  /** For each type that the policy has, a digest of its TTL and records. */
   readonly digests: ReadonlyMap<string, string>;
 }
 
-/** By the index of a configuration, and by policy: each zone asks at each change. */
-const flats = new WeakMap<
+/**
+ * Cached by the policy index of a configuration, and by policy id, because every zone needs them at
+ * every change.
+ */
+const flatPolicyCache = new WeakMap<
   object,
-  { readonly orders: Orders; readonly byPolicy: Map<string, Flat> }
+  { readonly orders: Orders; readonly byPolicy: Map<string, FlatPolicy> }
 >();
 
-function flatOf(state: PoolsAndPolicies, policyId: string): Flat {
+function getFlatPolicy(state: PoolsAndPolicies, policyId: string): FlatPolicy {
   const byId = policiesOf(state);
   const { orders = NO_ORDERS } = state;
-  if (flats.get(byId)?.orders !== orders) flats.set(byId, { orders, byPolicy: new Map() });
+  if (flatPolicyCache.get(byId)?.orders !== orders)
+    flatPolicyCache.set(byId, { orders, byPolicy: new Map() });
 
-  const known = flats.get(byId)!.byPolicy;
-  const flat = known.get(policyId) ?? makeFlat(choiceOf(state, byId, policyId));
-  known.set(policyId, flat);
+  const cached = flatPolicyCache.get(byId)!.byPolicy;
+  const flat = cached.get(policyId) ?? makeFlatPolicy(choiceOf(state, byId, policyId));
+  cached.set(policyId, flat);
   return flat;
 }
 
-function makeFlat(choice: Choice): Flat {
+function makeFlatPolicy(choice: Choice): FlatPolicy {
   const { ttlSecs } = choice;
-  const others = choice.listPublic().flatMap(({ records = [] }) => records.map(({ type }) => type));
+  const otherTypes = choice
+    .listPublic()
+    .flatMap(({ records = [] }) => records.map(({ type }) => type));
+
   const digests = new Map<string, string>();
-  for (const type of new Set(["A", "AAAA", "CNAME", ...others])) {
-    const all = listForType(choice, type).flatMap((one) => unitOf(one, type)?.split("\n") ?? []);
-    const texts = type === "CNAME" ? all.slice(0, 1) : [...new Set(all)].sort();
+  for (const type of new Set(["A", "AAAA", "CNAME", ...otherTypes])) {
+    const recordTexts = listEndpointsForType(choice, type).flatMap(
+      (endpoint) => unitOf(endpoint, type)?.split("\n") ?? [],
+    );
+    const texts = type === "CNAME" ? recordTexts.slice(0, 1) : [...new Set(recordTexts)].sort();
     if (texts.length > 0) digests.set(type, textDigest([ttlSecs, texts]));
   }
+
   return { ...choice, digests };
 }

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The RRsets that SVCB and HTTPS records with `auto` hints can give in a zone that Azimuth signs.
+ * Lists the RRsets ("variants") that SVCB and HTTPS records with `auto` address hints can give in a
+ * zone that Azimuth signs. Each needs its own signature.
  *
- * Static addresses are filled in as they are. Steered ones come from a single endpoint, and only for
- * the first steered target (src/serving/answer/hints.ts). It gives both of its addresses, one, or none: so
- * n endpoints make 3 n + 1 variants.
+ * Static addresses are filled in as they are. Steered ones come from a single endpoint, and only
+ * for the first steered target (src/serving/answer/hints.ts). An endpoint gives its IPv4 address,
+ * its IPv6 address or both, and there may be none: so n endpoints make 3 n + 1 variants.
  */
 
 import { fillHints } from "../../dns/protocol/fill-hints.ts";
@@ -26,8 +27,8 @@ export type HintSource = (
   type: number,
 ) => string | readonly Uint8Array[] | null;
 
-/** The addresses of one endpoint that an answer has. */
-type Pair = Pick<Endpoint, "v4" | "v6">;
+/** The addresses that one answer takes from its endpoint. */
+type AddressPair = Pick<Endpoint, "v4" | "v6">;
 
 export function hintVariantsOf(
   states: readonly PoolsAndPolicies[],
@@ -35,7 +36,7 @@ export function hintVariantsOf(
   sourceOf: HintSource,
 ): TypeVariants {
   const steered = steeredHints(template, sourceOf);
-  const filled = pairsOf(states, steered).map((pair) =>
+  const filled = listAddressPairs(states, steered).map((pair) =>
     template.rdatas.map((rdata) =>
       fillHints(template.owner, rdata, (target, type) => {
         const source = sourceOf(target, type);
@@ -46,6 +47,7 @@ export function hintVariantsOf(
       }),
     ),
   );
+
   const { rdatas, numbersOf } = numberSets(new Map(filled.entries()));
   const sets = new Map(filled.map((_, i) => [numbersOf(i).join(), numbersOf(i)]));
   return packVariants(template.ttl, rdatas, [...sets.values()]);
@@ -59,30 +61,37 @@ export interface SteeredHint {
 
 /** The hints of an RRset that a policy fills, in the order of its records. */
 export function steeredHints({ owner, rdatas }: RRset, sourceOf: HintSource): SteeredHint[] {
-  const found: SteeredHint[] = [];
+  const hints: SteeredHint[] = [];
   for (const rdata of rdatas) {
     fillHints(owner, rdata, (target, type) => {
       const policy = sourceOf(target, type);
-      if (typeof policy === "string") found.push({ target, type, policy });
+      if (typeof policy === "string") hints.push({ target, type, policy });
       return null;
     });
   }
-  return found;
+  return hints;
 }
 
-function pairsOf(states: readonly PoolsAndPolicies[], steered: readonly SteeredHint[]): Pair[] {
+/**
+ * Every combination of addresses that the first steered target can have: none, one family, or both.
+ */
+function listAddressPairs(
+  states: readonly PoolsAndPolicies[],
+  steered: readonly SteeredHint[],
+): AddressPair[] {
   const endpointsOf = (type: number): readonly Endpoint[] | null => {
     const hint = steered.find(
-      (one) => one.type === type && equalName(one.target, steered[0]!.target),
+      (candidate) => candidate.type === type && equalName(candidate.target, steered[0]!.target),
     );
     if (hint === undefined) return null;
     return offersOf(states, hint.policy).flatMap(({ endpoints }) => endpoints);
   };
-  const [ofA, ofAaaa] = [endpointsOf(Type.A), endpointsOf(Type.AAAA)];
+
+  const [endpointsForA, endpointsForAaaa] = [endpointsOf(Type.A), endpointsOf(Type.AAAA)];
   return [
     { v4: null, v6: null },
-    ...(ofA ?? []).map(({ v4 }) => ({ v4, v6: null })),
-    ...(ofAaaa ?? []).map(({ v6 }) => ({ v4: null, v6 })),
-    ...(ofAaaa === null ? [] : (ofA ?? [])),
+    ...(endpointsForA ?? []).map(({ v4 }) => ({ v4, v6: null })),
+    ...(endpointsForAaaa ?? []).map(({ v6 }) => ({ v4: null, v6 })),
+    ...(endpointsForAaaa === null ? [] : (endpointsForA ?? [])),
   ];
 }

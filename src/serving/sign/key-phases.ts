@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The phases of a zone's keys as a table: what each waits for, and what happens to the keys at its end.
+ * The phases of DNSSEC key rollovers as a table: what each phase waits for, which phase follows,
+ * and how the keys change at its end.
  *
  * RFC 6781 §4.1.1.1 ZSK, §4.1.2 KSK, §4.1.3 single key, §4.1.4 algorithm; RFC 7583 §3 the waits;
  * RFC 8078 §4 removal of the DS.
  */
 import type { KeyState, Phase, ZoneKey } from "./key-state.ts";
 
-/** `zone`, `dnskey`: those records of the phase before have left the caches. `ds`: so has the old DS. */
+/**
+ * What a phase waits for. `zone`, `dnskey`: the zone's signatures or the DNSKEY set of the previous
+ * phase have expired from caches. `ds`: the old DS has.
+ */
 export type Wait = "zone" | "dnskey" | "ds";
 
 interface PhaseRow {
@@ -15,30 +19,36 @@ interface PhaseRow {
   readonly next: Phase;
   /** What happens at its end, in words. */
   readonly text: string;
-  /** What becomes of a key then; null if it is removed. */
+  /** The key as it is after the phase; null if it is removed. */
   readonly change: (key: ZoneKey, all: readonly ZoneKey[]) => ZoneKey | null;
 }
 
-/** For a DS whose TTL was never seen: that of most top-level domains. */
+/** Assumed for a DS whose TTL was never observed. It is the TTL that most top-level domains use. */
 export const DS_TTL_UNKNOWN_SECS = 86_400;
 
-/** Where a new key can sign the zone, it does so alone. */
-function handOver(key: ZoneKey, all: readonly ZoneKey[]): ZoneKey {
+/**
+ * Hands the signing of the zone to the new key: other keys stop if a new key of their algorithm can
+ * do it.
+ */
+function handOverZoneSigning(key: ZoneKey, allKeys: readonly ZoneKey[]): ZoneKey {
   if (key.side === "new") return { ...key, signsZone: key.role !== "ksk" };
-  const hasHeir = all.some(
+
+  const hasSuccessor = allKeys.some(
     ({ side, role, algorithm }) => side === "new" && role !== "ksk" && algorithm === key.algorithm,
   );
-  if (!hasHeir) return key;
-  const isKept = key.role === "csk" && key.side === undefined;
-  return { ...key, signsZone: false, role: isKept ? "ksk" : key.role };
+  if (!hasSuccessor) return key;
+
+  const staysAsKsk = key.role === "csk" && key.side === undefined;
+  return { ...key, signsZone: false, role: staysAsKsk ? "ksk" : key.role };
 }
 
-const withNewCds = (key: ZoneKey): ZoneKey => {
+const pointCdsAtNewKey = (key: ZoneKey): ZoneKey => {
   return { ...key, isForParent: key.side === "new" && key.role !== "zsk" };
 };
-const finish = ({ side, ...key }: ZoneKey): ZoneKey | null => (side === "old" ? null : key);
+/** Removes an old key, and clears the side of a new one. */
+const finishRollover = ({ side, ...key }: ZoneKey): ZoneKey | null => (side === "old" ? null : key);
 
-const ROWS: Readonly<Record<Exclude<Phase, "steady" | "off">, PhaseRow>> = {
+const PHASE_ROWS: Readonly<Record<Exclude<Phase, "steady" | "off">, PhaseRow>> = {
   signing: {
     waits: ["zone", "dnskey"],
     next: "steady",
@@ -49,25 +59,25 @@ const ROWS: Readonly<Record<Exclude<Phase, "steady" | "off">, PhaseRow>> = {
     waits: ["dnskey"],
     next: "zsk-active",
     text: "the new key begins to sign the zone",
-    change: handOver,
+    change: handOverZoneSigning,
   },
   "zsk-active": {
     waits: ["zone"],
     next: "steady",
     text: "the rollover ends, and unused keys are removed",
-    change: finish,
+    change: finishRollover,
   },
   "ksk-published": {
     waits: ["dnskey"],
     next: "ksk-ds",
     text: "CDS and CDNSKEY name the new key, and its DS can go to the parent",
-    change: (key, all) => withNewCds(handOver(key, all)),
+    change: (key, all) => pointCdsAtNewKey(handOverZoneSigning(key, all)),
   },
   "ksk-ds": {
     waits: ["ds", "zone"],
     next: "steady",
     text: "the old key is removed",
-    change: finish,
+    change: finishRollover,
   },
   "algorithm-signing": {
     waits: ["zone"],
@@ -80,7 +90,7 @@ const ROWS: Readonly<Record<Exclude<Phase, "steady" | "off">, PhaseRow>> = {
     waits: ["dnskey"],
     next: "algorithm-ds",
     text: "CDS and CDNSKEY name the new key, and its DS can go to the parent",
-    change: withNewCds,
+    change: pointCdsAtNewKey,
   },
   "algorithm-ds": {
     waits: ["ds"],
@@ -92,10 +102,11 @@ const ROWS: Readonly<Record<Exclude<Phase, "steady" | "off">, PhaseRow>> = {
     waits: ["dnskey"],
     next: "steady",
     text: "the signatures of the old algorithm are removed",
-    change: finish,
+    change: finishRollover,
   },
 };
 
+/** The row that applies while signing is being turned off. */
 const LEAVING: PhaseRow = {
   waits: ["ds"],
   next: "off",
@@ -103,26 +114,33 @@ const LEAVING: PhaseRow = {
   change: () => null,
 };
 
-/** Null if nothing is under way. */
+/** The row of the current phase; null if no change is under way. */
 export function phaseRow({ phase, isLeaving, keys }: KeyState): PhaseRow | null {
   if (isLeaving) return LEAVING;
   if (phase === "steady" || phase === "off") return null;
-  // A KSK has left no signatures in the zone.
+
+  // A KSK has made no signatures in the zone, so its removal need not wait for them.
   const isKskAlone = keys.every(({ side, role }) => side !== "old" || role === "ksk");
-  return phase === "ksk-ds" && isKskAlone ? { ...ROWS[phase], waits: ["ds"] } : ROWS[phase];
+  return phase === "ksk-ds" && isKskAlone
+    ? { ...PHASE_ROWS[phase], waits: ["ds"] }
+    : PHASE_ROWS[phase];
 }
 
 export function awaitsParent(state: KeyState): boolean {
   return phaseRow(state)?.waits.includes("ds") === true;
 }
 
-/** When the phase may end; null while that depends on something that has not been seen yet. */
+/**
+ * The earliest end of the phase, in UNIX seconds; null while it depends on something that has not
+ * been observed yet.
+ */
 export function phaseEnd(state: KeyState): number | null {
   const row = phaseRow(state);
   const { servedAt, zoneTtl, dnskeyTtl, ds, policy } = state;
   if (row === null || servedAt === null) return null;
   if (awaitsParent(state) && ds.changedAt === null) return null;
-  // Nobody was given a DS while it was too early for one.
+
+  // While the standing is `early` no DS was handed out, so none can be cached.
   const dsTtlSecs = ds.ttlSecs ?? (ds.standing === "early" ? 0 : DS_TTL_UNKNOWN_SECS);
   const ends: Record<Wait, number> = {
     zone: zoneTtl.until,

@@ -17,7 +17,7 @@ export const DNSKEY_HEAD_SIZE = 4;
 
 /** The hash functions of DS records, by digest type. SHA-1 is only for comparing with a parent's DS. */
 export const DS_HASHES = { 1: "sha1", 2: "sha256", 4: "sha384" } as const;
-/** That of the DS records which Azimuth makes (RFC 8624 §3.3). */
+/** The digest type of the DS records that Azimuth makes (RFC 8624 §3.3). */
 export const DS_SHA256 = 2;
 export type DigestType = keyof typeof DS_HASHES;
 export type Digest = (name: (typeof DS_HASHES)[DigestType], octets: Uint8Array) => Uint8Array;
@@ -41,7 +41,7 @@ export function flagsOf(dnskey: Uint8Array): number {
   return (dnskey[0]! << 8) | dnskey[1]!;
 }
 
-/** Not for algorithm 1, which has another rule and may not be used. */
+/** The key tag (RFC 4034 appendix B). Algorithm 1 has another rule, but may not be used. */
 export function keyTag(dnskey: Uint8Array): number {
   let sum = 0;
   for (let i = 0; i < dnskey.length; i += 1) sum += i % 2 === 0 ? dnskey[i]! << 8 : dnskey[i]!;
@@ -50,7 +50,7 @@ export function keyTag(dnskey: Uint8Array): number {
 
 /** The key that the RDATA of a DNSKEY record describes. */
 export function keyOfDnskey(dnskey: Uint8Array, digest: Digest): PublicKey {
-  // From the algorithm on: a key keeps its id if its flags change.
+  // The id hashes the RDATA from the algorithm on, so a key keeps its id if its flags change.
   const id = hexText(digest("sha256", dnskey.subarray(DNSKEY_HEAD_SIZE - 1)), 0, 8);
   return {
     id,

@@ -1,28 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The way back from each phase of a rollover.
+ * Computes how a key rollover is aborted from each of its phases.
  *
- * New keys that no resolver can depend on yet leave at once. Later the two sides change places, and the
- * usual phases lead to the former keys, with the usual waits.
+ * New keys that no resolver can depend on yet are removed at once. In later phases the old and new
+ * keys swap sides, and the normal phases lead back to the former keys, with the normal waits.
  */
 import type { Position } from "./key-rollovers.ts";
 import type { KeyState, ZoneKey } from "./key-state.ts";
 
-/** A text says why there is none. */
+/**
+ * Returns the phase and keys with which the abort begins, or a text with the reason why it is
+ * impossible.
+ */
 export function rolloverReversal({ phase, keys, isLeaving }: KeyState): Position | string {
   if (isLeaving) return "signing is being turned off: set `dnssec: on` to keep the zone signed";
   switch (phase) {
     case "zsk-published":
-      return { phase: "steady", keys: withoutNew(keys.map(asFormerKsk)) };
+      return { phase: "steady", keys: dropNewKeys(keys.map(restoreFormerKsk)) };
     case "ksk-published":
     case "algorithm-signing":
-      return { phase: "steady", keys: withoutNew(keys) };
+      return { phase: "steady", keys: dropNewKeys(keys) };
     case "ksk-ds":
-      return { phase, keys: keys.map(swappedKsk) };
+      return { phase, keys: keys.map(swapKskSide) };
     case "algorithm-published":
-      return { phase: "algorithm-withdrawn", keys: keys.map(withdrawn) };
+      return { phase: "algorithm-withdrawn", keys: keys.map(withdrawNewAlgorithm) };
     case "algorithm-ds":
-      return { phase, keys: keys.map(swapped) };
+      return { phase, keys: keys.map(swapSide) };
     case "zsk-active":
     case "algorithm-withdrawn":
       return "the rollover is in its last phase, and finishing it is faster than reverting it";
@@ -31,27 +34,28 @@ export function rolloverReversal({ phase, keys, isLeaving }: KeyState): Position
   }
 }
 
-function withoutNew(keys: readonly ZoneKey[]): ZoneKey[] {
+function dropNewKeys(keys: readonly ZoneKey[]): ZoneKey[] {
   return keys.flatMap(({ side, ...key }) => (side === "new" ? [] : key));
 }
 
-/** On the way to a single key, the new side is the KSK. */
-function asFormerKsk(key: ZoneKey): ZoneKey {
+/** In a change to a single key, the "new" key is the former KSK, which must not be dropped. */
+function restoreFormerKsk(key: ZoneKey): ZoneKey {
   return key.side === "new" && key.role === "csk" ? { ...key, role: "ksk", side: "old" } : key;
 }
 
-function swapped(key: ZoneKey): ZoneKey {
+function swapSide(key: ZoneKey): ZoneKey {
   if (key.side === "new") return { ...key, side: "old", isForParent: false };
   return { ...key, side: "new", isForParent: key.signsKeys && key.role !== "zsk" };
 }
 
-function swappedKsk(key: ZoneKey): ZoneKey {
+function swapKskSide(key: ZoneKey): ZoneKey {
   if (key.side === undefined) return key;
   const signsZone = key.side === "old" && key.role === "csk" && key.signsKeys;
-  return { ...swapped(key), signsZone };
+  return { ...swapSide(key), signsZone };
 }
 
-function withdrawn(key: ZoneKey): ZoneKey {
+/** Swaps the sides, and unpublishes the keys of the new algorithm. */
+function withdrawNewAlgorithm(key: ZoneKey): ZoneKey {
   if (key.side === "old") return { ...key, side: "new" };
   return { ...key, side: "old", isPublished: false, signsKeys: false };
 }

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which rollover a zone needs, which keys that takes, and how they join those that it has. */
+/**
+ * Starts DNSSEC key rollovers: decides which rollover is due, whether an operator may start one,
+ * which new keys it needs, and how they join the zone's keys. The later phases are in
+ * key-phases.ts.
+ */
 import type { SigningPolicy } from "../../steering/resource/types.ts";
 import {
   activeKey,
@@ -12,27 +16,29 @@ import {
 import type { PublicKey } from "./types.ts";
 
 /**
- * `zsk` also makes a pair of a single key, which stays as the KSK. `single` is the way back: the KSK takes
- * over the zone. So neither needs the parent.
+ * `zsk` also splits a single key (CSK) into a pair; the old key stays as the KSK. `single` is the
+ * reverse: the KSK takes over the signing of the zone. Neither changes the DS at the parent.
  */
 export type Rollover = "zsk" | "ksk" | "algorithm" | "single";
 
+/** A point in a rollover: the phase, and the keys with their jobs in it. */
 export type Position = Pick<KeyState, "phase" | "keys">;
 
+/** A key that has to be generated. */
 export interface KeyNeed {
   readonly algorithm: number;
   readonly role: Role;
 }
 
-/** The keys of a zone that begins with this policy. */
+/** The keys to generate when a zone is first signed with this policy. */
 export function firstNeeds(policy: SigningPolicy): KeyNeed[] {
   const { algorithm = DEFAULT_ALGORITHM, zskSecs } = policy;
   const roles: Role[] = zskSecs === undefined ? ["csk"] : ["ksk", "zsk"];
   return roles.map((role) => ({ algorithm, role }));
 }
 
-/** An imported zone may have several. */
-function algorithmsOf({ keys }: KeyState): number[] {
+/** The algorithms of the signing keys. An imported zone may have several. */
+function listSigningAlgorithms({ keys }: KeyState): number[] {
   return [...new Set(keys.filter(signs).map(({ algorithm }) => algorithm))];
 }
 
@@ -42,47 +48,60 @@ function hasZsk({ keys }: KeyState, algorithm?: number): boolean {
   );
 }
 
-function hasAlone(state: KeyState, algorithm: number): boolean {
-  return algorithmsOf(state).every((one) => one === algorithm);
+function usesOnlyAlgorithm(state: KeyState, algorithm: number): boolean {
+  return listSigningAlgorithms(state).every((used) => used === algorithm);
 }
 
-/** The next rollover that the policy asks for. `at` may have passed. */
+/**
+ * The next rollover that the policy requires, and its time in UNIX seconds, which may be in the
+ * past.
+ */
 export function plannedRollover(state: KeyState): { kind: Rollover; at: number } | null {
   const { policy, shape, keys, since } = state;
   if (state.phase !== "steady" || state.isLeaving) return null;
-  if (policy.algorithm !== undefined && !hasAlone(state, policy.algorithm)) {
+
+  if (policy.algorithm !== undefined && !usesOnlyAlgorithm(state, policy.algorithm)) {
     return { kind: "algorithm", at: since };
   }
   if (shape === "pair" && !hasZsk(state)) return { kind: "zsk", at: since };
   if (shape === "single" && hasZsk(state)) return { kind: "single", at: since };
-  const endOf = (used: readonly ZoneKey[], secs: number | undefined): number =>
-    Math.min(...used.map((key) => key.since)) + (secs ?? Number.POSITIVE_INFINITY);
-  const zskAt = endOf(
+
+  const computeExpiry = (used: readonly ZoneKey[], lifetimeSecs: number | undefined): number =>
+    Math.min(...used.map((key) => key.since)) + (lifetimeSecs ?? Number.POSITIVE_INFINITY);
+  const zskAt = computeExpiry(
     keys.filter((key) => key.signsZone),
     policy.zskSecs,
   );
-  // Without a DS it would wait for the parent for ever, and hold up those of the ZSK.
-  const kskAt = endOf(
+  // Without a DS, a KSK rollover would wait for the parent for ever, and block the ZSK rollovers.
+  const kskAt = computeExpiry(
     keys.filter((key) => key.signsKeys && key.role !== "zsk"),
     state.ds.standing === "seen" ? policy.kskSecs : undefined,
   );
+
   const at = Math.min(zskAt, kskAt);
   return Number.isFinite(at) ? { kind: at === kskAt ? "ksk" : "zsk", at } : null;
 }
 
-/** A parent may take weeks, and a leaked ZSK cannot wait for that. */
-function canRest({ phase, keys }: KeyState): boolean {
+/**
+ * Whether a KSK rollover that waits for the parent can be paused for a ZSK rollover. A parent may
+ * take weeks, and a leaked ZSK cannot wait for that.
+ */
+function canPauseKskRollover({ phase, keys }: KeyState): boolean {
   return phase === "ksk-ds" && keys.every(({ side, role }) => side === undefined || role === "ksk");
 }
 
-/** After the rollover of the ZSK, that of the KSK goes on. */
+/**
+ * Resumes a paused KSK rollover once the ZSK rollover has ended. Any other position is returned as
+ * it is.
+ */
 export function resumed(position: Position): Position {
-  const resting = position.keys.filter(({ restingSide }) => restingSide !== undefined);
-  if (position.phase !== "steady" || resting.length === 0) return position;
+  const pausedKeys = position.keys.filter(({ restingSide }) => restingSide !== undefined);
+  if (position.phase !== "steady" || pausedKeys.length === 0) return position;
+
   // Version 0.3.0 does not resume it, and may have given these keys other jobs since.
   const isIntact =
-    resting.every(({ role }) => role === "ksk") &&
-    resting.some(({ restingSide }) => restingSide === "new");
+    pausedKeys.every(({ role }) => role === "ksk") &&
+    pausedKeys.some(({ restingSide }) => restingSide === "new");
   const keys = position.keys.map(({ restingSide: side, ...key }) =>
     isIntact && side ? { ...key, side, isForParent: side === "new" } : key,
   );
@@ -95,15 +114,16 @@ export function rolloverRefusal(state: KeyState, kind: Rollover): string {
   if (phase === "off") return "the zone is not signed";
   if (state.isLeaving) return "signing is being turned off";
   if (phase === "signing") return "the first keys have not reached all caches yet";
-  if (kind === "zsk" && canRest(state)) return "";
+  if (kind === "zsk" && canPauseKskRollover(state)) return "";
   if (phase !== "steady") {
     return `another rollover is under way (${phase}): wait for its end, or run \`azimuth dnssec abort\``;
   }
+
   if (kind === "zsk" && !hasZsk(state) && policy.zskSecs === undefined) {
     return "the zone has a single key: roll `ksk`, or set `zskDays` to get a ZSK";
   }
   const { algorithm = DEFAULT_ALGORITHM } = policy;
-  if (kind === "algorithm" && hasAlone(state, algorithm)) {
+  if (kind === "algorithm" && usesOnlyAlgorithm(state, algorithm)) {
     return `the zone has algorithm ${algorithm} already: set \`algorithm\` in its signing policy`;
   }
   return "";
@@ -112,7 +132,7 @@ export function rolloverRefusal(state: KeyState, kind: Rollover): string {
 export function rolloverNeeds(state: KeyState, kind: Rollover): KeyNeed[] {
   if (kind === "algorithm") return firstNeeds(state.policy);
   if (kind === "single") return [];
-  return algorithmsOf(state).map((algorithm) => {
+  return listSigningAlgorithms(state).map((algorithm) => {
     if (kind === "zsk") return { algorithm, role: "zsk" };
     return { algorithm, role: hasZsk(state, algorithm) ? "ksk" : "csk" };
   });
@@ -123,34 +143,39 @@ export function takenTags({ keys, removed }: KeyState): number[] {
   return [...keys, ...removed].map(({ tag }) => tag);
 }
 
-/** The first phase of a rollover. `made`: a key for each of `rolloverNeeds`, in that order. */
+/**
+ * The first phase of a rollover. `newKeys` has a key for each result of `rolloverNeeds`, in that
+ * order.
+ */
 export function rolloverStart(
   state: KeyState,
   kind: Rollover,
-  made: readonly PublicKey[],
+  newKeys: readonly PublicKey[],
   now: number,
 ): Position {
   const jobs =
     kind === "algorithm" ? { isPublished: false, signsKeys: false } : { signsZone: false };
   const added = rolloverNeeds(state, kind).map(({ role }, i): ZoneKey => {
-    return { ...activeKey(made[i]!, role, now), ...jobs, isForParent: false, side: "new" };
+    return { ...activeKey(newKeys[i]!, role, now), ...jobs, isForParent: false, side: "new" };
   });
+
   const isOld = (key: ZoneKey): boolean => {
     if (kind === "algorithm") return true;
     if (kind === "ksk") return key.role !== "zsk" || !hasZsk(state, key.algorithm);
     return key.role === "zsk";
   };
-  const isHeir = (key: ZoneKey): boolean =>
+  const becomesSingleKey = (key: ZoneKey): boolean =>
     key ===
     state.keys.find(
-      (one) => one.algorithm === key.algorithm && one.role !== "zsk" && one.signsKeys,
+      (other) => other.algorithm === key.algorithm && other.role !== "zsk" && other.signsKeys,
     );
   const kept = state.keys.map((key): ZoneKey => {
     const { side, ...rest } = key;
     if (side !== undefined) return { ...rest, restingSide: side };
     if (isOld(key)) return { ...key, side: "old" };
-    return kind === "single" && isHeir(key) ? { ...key, role: "csk", side: "new" } : key;
+    return kind === "single" && becomesSingleKey(key) ? { ...key, role: "csk", side: "new" } : key;
   });
+
   const phases = { zsk: "zsk-published", single: "zsk-published", ksk: "ksk-published" } as const;
   const phase = kind === "algorithm" ? "algorithm-signing" : phases[kind];
   return { phase, keys: [...kept, ...added] };

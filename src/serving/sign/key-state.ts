@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The state of a zone's keys: one public row of the store, from which the signing spec follows.
- * It holds the policy too, so a zone stays signed and renewed when its line `dnssec` is removed.
+ * The state of a zone's DNSSEC keys: the keys, the phase of their rollover, and what it waits for.
+ * It is one row of the store, without secrets, and the signing spec (types.ts) is derived from it.
+ * It holds the policy too, so a zone stays signed and renewed when its `dnssec` setting is removed.
  *
  * Times are seconds of UNIX time. key-steps.ts has the changes of a state.
  */
@@ -35,11 +36,11 @@ export type Phase = (typeof PHASES)[number];
 
 export interface ZoneKey extends KeyUse {
   readonly role: Role;
-  /** Its lifetime counts from here. */
+  /** The start of its lifetime. */
   readonly since: number;
   /** Its side in the running rollover. */
   readonly side?: "new" | "old" | undefined;
-  /** Its side in a rollover of the KSK that rests while the ZSK is replaced. */
+  /** Its side in a KSK rollover that is paused while the ZSK is replaced. */
   readonly restingSide?: "new" | "old" | undefined;
   /** It was imported without its private half, and has no file. */
   readonly isPublicOnly?: true | undefined;
@@ -54,17 +55,25 @@ export interface Cached {
 }
 
 export interface ParentDs {
-  /** `early`: caches may still have the unsigned zone, so there is no CDS. */
+  /**
+   * `early`: caches may still have the unsigned zone, so no CDS is published. `wanted`: the parent
+   * should get a DS. `seen`: the parent has one.
+   */
   readonly standing: "early" | "wanted" | "seen";
   /** The largest TTL that was seen since the last change of the DS; null if none was. */
   readonly ttlSecs: number | null;
-  /** Since when the parent has what the present step asks of it. */
+  /**
+   * When the parent was first seen with the change that the current phase needs; null until then.
+   */
   readonly changedAt: number | null;
-  /** The operator has confirmed that, so the parent need not be reachable. */
+  /** The operator has confirmed the change, so the parent need not be reachable. */
   readonly isConfirmed: boolean;
 }
 
-/** What holds a zone up, in words. It is in the row so that every server can show it. */
+/**
+ * What blocks the next phase, as texts for the operator. They are in the row so that every server
+ * can show them.
+ */
 export interface Obstacles {
   readonly servers: readonly string[];
   readonly parent: string;
@@ -79,16 +88,19 @@ export interface KeyState {
   readonly denial: SigningSpec["denial"];
   readonly schedule: Schedule;
   readonly keys: readonly ZoneKey[];
-  /** Those that have left last. Caches may have them, so their tags are not used again. */
+  /** The most recently removed keys. Caches may have them, so their tags are not used again. */
   readonly removed: readonly Pick<PublicKey, "id" | "tag">[];
   readonly phase: Phase;
   /** When the phase began, or `isLeaving` changed. */
   readonly since: number;
-  /** `dnssec: off` is under way. A rollover rests meanwhile. */
+  /** `dnssec: off` is under way. A rollover is paused meanwhile. */
   readonly isLeaving: boolean;
   /** In phase `off`: another signer has taken over, so the parent may still have a DS. */
   readonly isHandedOver?: true | undefined;
-  /** What a change of the policy has asked for, until it is reached. */
+  /**
+   * Whether a change of the policy has asked for a single key or a KSK/ZSK pair, until that is
+   * reached.
+   */
   readonly shape: "single" | "pair" | null;
   /** When all servers were seen to serve this phase. Its waits begin then. */
   readonly servedAt: number | null;
@@ -102,9 +114,12 @@ export interface KeyState {
 
 export const NO_OBSTACLES: Obstacles = { servers: [], parent: "", keys: "" };
 
-/** Begins the obstacle of DS records that fit no key. Version 0.3.0 writes it too, and would not clear a flag. */
+/**
+ * The prefix of the obstacle about DS records that match no key. A flag cannot replace it: version
+ * 0.3.0 writes this text too, and would not clear a flag.
+ */
 export const DS_MISMATCH = "the parent of";
-/** The obstacle if it is of that kind, else "". */
+/** Returns the obstacle if it is a DS mismatch, else "". */
 export const mismatchIn = (obstacle: string): string =>
   obstacle.startsWith(DS_MISMATCH) ? obstacle : "";
 
@@ -115,14 +130,15 @@ export const NO_DS: ParentDs = {
   isConfirmed: false,
 };
 
-/** RSASHA1 has another number for zones with NSEC3 (RFC 5155 §2). */
-const WITHOUT_NSEC3 = 5;
+/** RSASHA1 (5) cannot be used with NSEC3, for which it has another number (RFC 5155 §2). */
+const ALGORITHM_WITHOUT_NSEC3 = 5;
 
 const specs = new WeakMap<KeyState, SigningSpec>();
 
 export function specOf(state: KeyState): SigningSpec {
-  const known = specs.get(state);
-  if (known !== undefined) return known;
+  const cached = specs.get(state);
+  if (cached !== undefined) return cached;
+
   const { step, keys, isLeaving, policy, schedule } = state;
   const hasCds = !isLeaving && state.ds.standing !== "early";
   const spec: SigningSpec = {
@@ -133,9 +149,12 @@ export function specOf(state: KeyState): SigningSpec {
     deletesDs: isLeaving,
     ...(state.isHandedOver && { isHandedOver: true }),
     dnskeyTtlSecs: policy.dnskeyTtlSecs,
-    denial: keys.some(({ algorithm }) => algorithm === WITHOUT_NSEC3) ? "nsec" : state.denial,
+    denial: keys.some(({ algorithm }) => algorithm === ALGORITHM_WITHOUT_NSEC3)
+      ? "nsec"
+      : state.denial,
     schedule,
   };
+
   specs.set(state, spec);
   return spec;
 }
@@ -147,7 +166,7 @@ export function signingKeyIds(state: KeyState): string[] {
   return state.keys.filter(signs).map(({ id }) => id);
 }
 
-/** A key that does all that its role asks. */
+/** A published key that has all the jobs of its role. */
 export function activeKey(key: PublicKey, role: Role, since: number): ZoneKey {
   const { id, algorithm, tag, dnskey } = key;
   const jobs = {
@@ -158,20 +177,24 @@ export function activeKey(key: PublicKey, role: Role, since: number): ZoneKey {
   return { id, algorithm, tag, dnskey, isPublished: true, ...jobs, role, since };
 }
 
-/** Of a zone that begins to be signed. All keys are used, in the roles that their flags suggest. */
+/**
+ * The state of a zone that begins to be signed. All keys are used, in the roles that their flags
+ * suggest.
+ */
 export function firstState(
   policy: SigningPolicy,
   keys: readonly PublicKey[],
   now: number,
 ): KeyState {
-  const isEntry = (key: PublicKey): boolean => (flagsOf(dnskeyOf(key)) & 1) === 1;
+  const hasSepFlag = (key: PublicKey): boolean => (flagsOf(dnskeyOf(key)) & 1) === 1;
   const roleOf = (key: PublicKey): Role => {
     const isPair = keys.some(
-      (other) => other.algorithm === key.algorithm && isEntry(other) !== isEntry(key),
+      (other) => other.algorithm === key.algorithm && hasSepFlag(other) !== hasSepFlag(key),
     );
     if (!isPair) return "csk";
-    return isEntry(key) ? "ksk" : "zsk";
+    return hasSepFlag(key) ? "ksk" : "zsk";
   };
+
   const { validitySecs, renewSecs } = policy;
   return {
     format: KEY_STATE_FORMAT,
@@ -204,24 +227,33 @@ export interface ImportedKey extends Partial<Omit<KeyUse, keyof PublicKey>> {
 /** What is known of the zone as its former signer serves it. */
 export interface Imported {
   readonly keys: readonly ImportedKey[];
-  /** What our serial has to be ahead of that of the source. Not given: 1. */
+  /** How far our serial must be ahead of that of the source. The default is 1. */
   readonly serialOffset?: number | undefined;
   readonly denial?: SigningSpec["denial"] | undefined;
   readonly dnskeyTtlSecs?: number | undefined;
   readonly largestTtlSecs?: number | undefined;
 }
 
-/** Of a zone that is signed already. Keys that sign nothing stay until a rollover of their role. */
+/**
+ * The state of a zone that another signer has signed so far. Keys that sign nothing stay until a
+ * rollover of their role.
+ */
 export function importedState(policy: SigningPolicy, imported: Imported, now: number): KeyState {
   const { serialOffset = 1, dnskeyTtlSecs = 0, largestTtlSecs = 0 } = imported;
   const first = firstState(policy, [], now);
-  const keys = imported.keys.map(({ key, role, ...given }): ZoneKey => {
-    const usual = activeKey(key, role, now);
-    const { isPublished = true, signsKeys = usual.signsKeys, signsZone = usual.signsZone } = given;
-    const { isForParent = usual.isForParent && isPublished && signsKeys } = given;
+
+  const keys = imported.keys.map(({ key, role, ...overrides }): ZoneKey => {
+    const defaults = activeKey(key, role, now);
+    const {
+      isPublished = true,
+      signsKeys = defaults.signsKeys,
+      signsZone = defaults.signsZone,
+    } = overrides;
+    const { isForParent = defaults.isForParent && isPublished && signsKeys } = overrides;
     const jobs = { isPublished, signsKeys, signsZone, isForParent };
-    return { ...usual, ...jobs, ...(given.isPublicOnly && { isPublicOnly: true }) };
+    return { ...defaults, ...jobs, ...(overrides.isPublicOnly && { isPublicOnly: true }) };
   });
+
   return {
     ...first,
     denial: policy.denial ?? imported.denial ?? "nsec",
@@ -234,7 +266,7 @@ export function importedState(policy: SigningPolicy, imported: Imported, now: nu
   };
 }
 
-/** Tells a state from the fault that stands for a row which cannot be read. */
+/** Distinguishes a state from the fault that replaces an unreadable row. */
 export function isKeyState(value: object | null | undefined): value is KeyState {
   return value !== null && value !== undefined && "format" in value;
 }

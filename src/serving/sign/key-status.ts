@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The state of a zone's keys for operators: where it is, what it waits for, and what they have to do. */
+/**
+ * Describes the state of a zone's keys for operators: the phase, what it waits for, and what they
+ * have to do.
+ */
 import { timeText } from "../../dns/protocol/fields-dnssec.ts";
 import { awaitsParent, phaseEnd, phaseRow } from "./key-phases.ts";
 import { plannedRollover, type Rollover } from "./key-rollovers.ts";
@@ -23,7 +26,7 @@ export interface KeyStatus {
   readonly nextStep?: string;
   /** When that happens; null if it depends on others, or if nothing is planned. */
   readonly until: number | null;
-  /** What holds it up. */
+  /** What blocks the next step. */
   readonly waitsFor: readonly string[];
   /** What the operator has to do, unless the parent follows CDS records. */
   readonly action: string | null;
@@ -54,35 +57,41 @@ export function describe(state: KeyState, nowSecs: number): KeyStatus {
   return {
     phase: keyPhaseOf(state),
     since: state.since,
-    ...nextOf(state, nowSecs),
+    ...describeNextStep(state, nowSecs),
     waitsFor: [...servers, parent, keys].filter((text) => text !== ""),
-    action: actionOf(state, dsKeys),
+    action: describeOperatorAction(state, dsKeys),
     dsKeys,
   };
 }
 
-function nextOf(state: KeyState, nowSecs: number): Pick<KeyStatus, "next" | "nextStep" | "until"> {
-  const timed = (text: string, until: number) => {
+function describeNextStep(
+  state: KeyState,
+  nowSecs: number,
+): Pick<KeyStatus, "next" | "nextStep" | "until"> {
+  const describeTimed = (text: string, until: number) => {
     const when = until > nowSecs ? `at ${dateText(until)}` : `(due since ${dateText(until)})`;
     return { next: `${text} ${when}`, nextStep: text, until };
   };
+
   const row = phaseRow(state);
   if (row === null) {
     const planned = plannedRollover(state);
-    if (planned !== null) return timed(ROLLOVER_TEXTS[planned.kind], planned.at);
+    if (planned !== null) return describeTimed(ROLLOVER_TEXTS[planned.kind], planned.at);
     const isAwaited = keyPhaseOf(state) === "awaiting-ds";
     const next = isAwaited ? "the zone is secure when the parent has the DS" : "nothing is planned";
     return { next, until: null };
   }
+
   const end = phaseEnd(state);
-  if (end !== null) return timed(row.text, end);
+  if (end !== null) return describeTimed(row.text, end);
+
   const change = state.isLeaving ? "removed" : "changed";
   const awaited =
     state.servedAt === null ? "all servers serve this step" : `the parent has ${change} the DS`;
   return { next: `${row.text} when ${awaited} and caches have expired`, until: null };
 }
 
-function actionOf(state: KeyState, dsKeys: readonly KeyUse[]): string | null {
+function describeOperatorAction(state: KeyState, dsKeys: readonly KeyUse[]): string | null {
   const tags = dsKeys.map(({ tag }) => tag).join(" and ");
   if (keyPhaseOf(state) === "awaiting-ds") return `give the DS of key ${tags} to the parent`;
   if (!awaitsParent(state) || state.ds.changedAt !== null) return null;

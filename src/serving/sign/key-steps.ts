@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The changes of a zone's key state: by the configuration, by what was observed, and by time.
+ * All transitions of a zone's key state (key-state.ts), as pure functions from one state to the
+ * next. They are caused by the configuration, by observations of the servers and the parent, by the
+ * operator, and by time. The "spec" is the part of the state that the zone is signed with, and the
+ * "step" counts its changes.
  *
  * Invariants
  *   K1  Each change of the spec raises the step and the serial.
- *   K2  A wait begins when all servers serve its phase, and lasts for the largest TTL that any of them may
- *       have given out. Other changes of the spec do not begin it again.
- *   K3  What a DS needs stays until the parent was seen without that DS, before and after its TTL.
+ *   K2  A wait begins when all servers serve its phase, and lasts for the largest TTL that any of
+ *       them may have given out. Other changes of the spec do not restart it.
+ *   K3  The keys and signatures that a DS depends on stay until the parent was seen without that
+ *       DS, both before and after its TTL.
  */
 import { sameValue } from "../../base/common/same-value.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
@@ -26,6 +30,7 @@ import {
 import type { PublicKey } from "./types.ts";
 import { SERIAL_STEP, serialOffsetAt } from "./windows.ts";
 
+/** The zone, and the time of a transition in UNIX seconds. */
 export interface Moment {
   readonly apex: string;
   readonly now: number;
@@ -33,63 +38,76 @@ export interface Moment {
 
 /** The DS records at the servers of the parent that have answered. */
 export interface ParentView {
-  /** All of them have. */
+  /** All servers of the parent have answered. */
   readonly isComplete: boolean;
-  /** Ids of the keys that have a DS at each of them, and at one at least. */
+  /**
+   * The ids of the keys that have a DS at every such server (`atAll`), and at one or more
+   * (`atAny`).
+   */
   readonly atAll: readonly string[];
   readonly atAny: readonly string[];
-  /** Of all DS records, those of unknown keys too. */
+  /** The algorithms of all DS records, including those of unknown keys. */
   readonly algorithms: readonly number[];
-  /** The largest; null without a DS. */
+  /** The largest TTL of a DS; null without a DS. */
   readonly ttlSecs: number | null;
 }
 
 const REMOVED_MAX = 8;
 
-function offsetOf(state: KeyState, { apex, now }: Moment): number {
+function currentSerialOffset(state: KeyState, { apex, now }: Moment): number {
   return serialOffsetAt(specOf(state), nameFromText(apex)!, now);
 }
 
-/** K1 */
-function withNextStep(before: KeyState, after: KeyState, at: Moment): KeyState {
+/** Raises the step and the serial, as each change of the spec must (K1). */
+function raiseStep(before: KeyState, after: KeyState, moment: Moment): KeyState {
   const { validitySecs, renewSecs } = after.policy;
   // The clock of another signer may have been ahead.
-  const since = Math.max(at.now, before.schedule.since);
-  const serialOffset = offsetOf(before, { ...at, now: since }) + SERIAL_STEP;
+  const since = Math.max(moment.now, before.schedule.since);
+  const serialOffset = currentSerialOffset(before, { ...moment, now: since }) + SERIAL_STEP;
   const schedule = { validitySecs, renewSecs, since, serialOffset };
   return { ...after, step: before.step + 1, schedule };
 }
 
-function stepped(before: KeyState, after: KeyState, at: Moment): KeyState {
+function raiseStepIfSpecChanged(before: KeyState, after: KeyState, moment: Moment): KeyState {
   const { validitySecs, renewSecs } = after.policy;
   const wanted = { ...specOf(after), schedule: { ...before.schedule, validitySecs, renewSecs } };
-  return sameValue(specOf(before), wanted) ? after : withNextStep(before, after, at);
+  return sameValue(specOf(before), wanted) ? after : raiseStep(before, after, moment);
 }
 
-/** Nothing that was observed before counts for the present wait. A wrong DS stays wrong. */
+/**
+ * Forgets what was observed of the servers and the parent, so that the wait starts anew. A DS
+ * mismatch stays reported.
+ */
 export function unobserved(state: KeyState): KeyState {
   const ds = { ...state.ds, changedAt: null, isConfirmed: false };
   const parent = state.phase === "off" ? "" : mismatchIn(state.obstacles.parent);
   return { ...state, servedAt: null, ds, obstacles: { ...NO_OBSTACLES, parent } };
 }
 
-function entered(state: KeyState, change: Partial<KeyState>, at: Moment): KeyState {
-  const staleUntil = Math.max(state.staleUntil, at.now + state.schedule.validitySecs);
-  return stepped(state, unobserved({ ...state, ...change, since: at.now, staleUntil }), at);
+function enterPhase(state: KeyState, change: Partial<KeyState>, moment: Moment): KeyState {
+  const staleUntil = Math.max(state.staleUntil, moment.now + state.schedule.validitySecs);
+  return raiseStepIfSpecChanged(
+    state,
+    unobserved({ ...state, ...change, since: moment.now, staleUntil }),
+    moment,
+  );
 }
 
-const atLeast = (cached: Cached, ttlSecs: number): Cached =>
+const raiseTtl = (cached: Cached, ttlSecs: number): Cached =>
   ttlSecs > cached.ttlSecs ? { ...cached, ttlSecs } : cached;
 
-/** Follows `dnssec` of the zone. Without that line the zone stays signed, by its last policy. */
-export function withSetting(state: KeyState, setting: Zone["dnssec"], at: Moment): KeyState {
+/**
+ * Applies the zone's `dnssec` setting. Without the setting the zone stays signed, by its last
+ * policy.
+ */
+export function withSetting(state: KeyState, setting: Zone["dnssec"], moment: Moment): KeyState {
   if (state.phase === "off") return state;
   const isLeaving = setting === "off";
-  const next = typeof setting === "object" ? withPolicy(state, setting, at) : state;
-  return isLeaving === next.isLeaving ? next : entered(next, { isLeaving }, at);
+  const next = typeof setting === "object" ? applyPolicy(state, setting, moment) : state;
+  return isLeaving === next.isLeaving ? next : enterPhase(next, { isLeaving }, moment);
 }
 
-function withPolicy(state: KeyState, policy: SigningPolicy, at: Moment): KeyState {
+function applyPolicy(state: KeyState, policy: SigningPolicy, moment: Moment): KeyState {
   if (sameValue(state.policy, policy)) return state;
   const shapeOf = ({ zskSecs }: SigningPolicy) => (zskSecs === undefined ? "single" : "pair");
   const isShorter = policy.validitySecs < state.policy.validitySecs;
@@ -98,19 +116,19 @@ function withPolicy(state: KeyState, policy: SigningPolicy, at: Moment): KeyStat
     policy,
     denial: policy.denial ?? state.denial,
     shape: shapeOf(policy) === shapeOf(state.policy) ? state.shape : shapeOf(policy),
-    dnskeyTtl: atLeast(state.dnskeyTtl, policy.dnskeyTtlSecs),
-    staleUntil: Math.max(state.staleUntil, isShorter ? at.now + state.policy.validitySecs : 0),
+    dnskeyTtl: raiseTtl(state.dnskeyTtl, policy.dnskeyTtlSecs),
+    staleUntil: Math.max(state.staleUntil, isShorter ? moment.now + state.policy.validitySecs : 0),
   };
-  return stepped(state, next, at);
+  return raiseStepIfSpecChanged(state, next, moment);
 }
 
-/** A version of the zone with this TTL was served. */
+/** Records that a version of the zone with this largest TTL was served. */
 export function withZoneTtl(state: KeyState, largestTtl: number): KeyState {
-  const zoneTtl = atLeast(state.zoneTtl, largestTtl);
+  const zoneTtl = raiseTtl(state.zoneTtl, largestTtl);
   return zoneTtl === state.zoneTtl ? state : { ...state, zoneTtl };
 }
 
-/** Whether it matters what the other servers serve: for a wait, or for a TTL that was lowered. */
+/** Whether the other servers must be checked: to begin a wait, or to accept a lowered TTL. */
 export function awaitsServers(state: KeyState, largestTtl: number): boolean {
   if (phaseRow(state) !== null) return state.servedAt === null;
   const { zoneTtl, dnskeyTtl, policy, phase } = state;
@@ -124,26 +142,32 @@ export function keysForProviders({ phase, isLeaving, keys }: KeyState): PublicKe
   return keys.filter(({ role, side }) => role !== "ksk" && (side === "new" || phase === "signing"));
 }
 
-/** K2: all servers serve the present step. `providerTtl`: of the DNSKEY sets of other providers. */
+/**
+ * Records that all servers serve the current step, which begins its waits (K2). `providerTtl` is
+ * the TTL of the DNSKEY sets of other providers.
+ */
 export function whenServed(
   state: KeyState,
   largestTtl: number,
   now: number,
   providerTtl = 0,
 ): KeyState {
-  const settled = ({ ttlSecs, until }: Cached, present: number): Cached => {
-    return { ttlSecs: present, until: Math.max(until, now + Math.max(ttlSecs, present)) };
+  const startExpiry = ({ ttlSecs, until }: Cached, currentTtlSecs: number): Cached => {
+    return {
+      ttlSecs: currentTtlSecs,
+      until: Math.max(until, now + Math.max(ttlSecs, currentTtlSecs)),
+    };
   };
   return {
     ...state,
     servedAt: now,
-    zoneTtl: settled(state.zoneTtl, largestTtl),
-    dnskeyTtl: settled(atLeast(state.dnskeyTtl, providerTtl), state.policy.dnskeyTtlSecs),
+    zoneTtl: startExpiry(state.zoneTtl, largestTtl),
+    dnskeyTtl: startExpiry(raiseTtl(state.dnskeyTtl, providerTtl), state.policy.dnskeyTtlSecs),
     obstacles: { ...state.obstacles, servers: [] },
   };
 }
 
-function withDs(state: KeyState, change: Partial<ParentDs>): KeyState {
+function updateDs(state: KeyState, change: Partial<ParentDs>): KeyState {
   const ds = { ...state.ds, ...change };
   return sameValue(ds, state.ds) ? state : { ...state, ds };
 }
@@ -151,40 +175,52 @@ function withDs(state: KeyState, change: Partial<ParentDs>): KeyState {
 const larger = (a: number | null, b: number | null): number | null =>
   a === null || b === null ? (a ?? b) : Math.max(a, b);
 
+/** Records the DS set that was observed at the parent, and since when it is as the phase needs it. */
 export function withParent(state: KeyState, view: ParentView, now: number): KeyState {
   const { ds, keys } = state;
   const ttlSecs = larger(ds.ttlSecs, view.ttlSecs);
-  const hasOne = keys.some(({ id, signsKeys }) => signsKeys && view.atAll.includes(id));
-  const isLost = view.atAny.length === 0 && !ds.isConfirmed;
-  const isKnown = view.isComplete && ds.standing !== "early";
-  const standing = isKnown && hasOne ? "seen" : isKnown && isLost ? "wanted" : ds.standing;
-  const seen = withDs(state, { ttlSecs, standing });
-  if (!awaitsParent(state)) return seen;
-  if (hasOldDs(state, view)) return withDs(seen, { changedAt: null, isConfirmed: false });
-  if (!view.isComplete || ds.isConfirmed) return seen;
-  const hasNew = state.isLeaving || keys.every((k) => !k.isForParent || view.atAll.includes(k.id));
-  if (!hasNew) return withDs(seen, { changedAt: null });
-  // Until then the parent may follow an old CDS, and be back before it is asked again.
+  const observed = updateDs(state, { ttlSecs, standing: deriveDsStanding(state, view) });
+  if (!awaitsParent(state)) return observed;
+  if (hasOldDs(state, view)) return updateDs(observed, { changedAt: null, isConfirmed: false });
+  if (!view.isComplete || ds.isConfirmed) return observed;
+
+  const hasNewDs =
+    state.isLeaving || keys.every((key) => !key.isForParent || view.atAll.includes(key.id));
+  if (!hasNewDs) return updateDs(observed, { changedAt: null });
+
+  // While caches have the old CDS, the parent may follow it and revert between two checks.
   const isFinal = state.servedAt !== null && now >= state.dnskeyTtl.until;
-  return withDs(seen, { changedAt: ds.changedAt ?? (isFinal ? now : null) });
+  return updateDs(observed, { changedAt: ds.changedAt ?? (isFinal ? now : null) });
+}
+
+function deriveDsStanding({ ds, keys }: KeyState, view: ParentView): ParentDs["standing"] {
+  if (!view.isComplete || ds.standing === "early") return ds.standing;
+  if (keys.some(({ id, signsKeys }) => signsKeys && view.atAll.includes(id))) return "seen";
+
+  const isLost = view.atAny.length === 0 && !ds.isConfirmed;
+  return isLost ? "wanted" : ds.standing;
 }
 
 function hasOldDs({ isLeaving, phase, keys }: KeyState, view: ParentView): boolean {
   if (isLeaving) return view.algorithms.length > 0;
   const staying = keys.filter(({ side }) => side !== "old").map(({ algorithm }) => algorithm);
-  // Also that of an unknown key: each algorithm of the DS set must sign the zone (RFC 4035 §2.2).
-  if (phase === "algorithm-ds" && view.algorithms.some((one) => !staying.includes(one)))
+  // The DS of an unknown key counts too: each algorithm of the DS set must sign the zone (RFC 4035
+  // §2.2).
+  if (phase === "algorithm-ds" && view.algorithms.some((algorithm) => !staying.includes(algorithm)))
     return true;
   return keys.some(({ id, side }) => side === "old" && view.atAny.includes(id));
 }
 
 export interface DsConfirmation {
   readonly kind: "ds-seen" | "ds-gone";
-  /** Of the DS that the parent had before. */
+  /** The TTL of the DS that the parent had before. */
   readonly ttlSecs?: number | undefined;
 }
 
-/** The operator's word in place of an observation. A text says why it does not fit. */
+/**
+ * Applies the operator's confirmation of a DS change, in place of an observation. A returned text
+ * is the reason for a refusal.
+ */
 export function withConfirmation(
   state: KeyState,
   confirmation: DsConfirmation,
@@ -194,99 +230,128 @@ export function withConfirmation(
   const { ds, phase } = state;
   if (phase === "off") return "the zone is not signed";
   if (isSeen && state.isLeaving) return "signing is being turned off, so the DS has to be removed";
+
   const ttlSecs = larger(ds.ttlSecs, confirmation.ttlSecs ?? null);
-  const standing = ds.standing === "early" ? "early" : isSeen ? "seen" : "wanted";
+  const confirmedStanding = isSeen ? "seen" : "wanted";
+  const standing = ds.standing === "early" ? "early" : confirmedStanding;
   const next = { ...state, obstacles: { ...state.obstacles, parent: "" } };
   if (awaitsParent(state)) {
     const change = { changedAt: ds.changedAt ?? now, isConfirmed: true };
-    return withDs(next, { ...change, standing, ttlSecs: ttlSecs ?? DS_TTL_UNKNOWN_SECS });
+    return updateDs(next, { ...change, standing, ttlSecs: ttlSecs ?? DS_TTL_UNKNOWN_SECS });
   }
+
   const isEarly = !["steady", "zsk-published", "zsk-active"].includes(phase);
   if (isEarly) return `no change of the DS is expected in phase ${phase}`;
-  return withDs(next, { standing, ttlSecs });
+  return updateDs(next, { standing, ttlSecs });
 }
 
-/** The next phase if its time has come. K3: `isParentSeen` if all of the parent was observed just now. */
-export function advanced(state: KeyState, at: Moment, isParentSeen: boolean): KeyState {
+/**
+ * Enters the next phase if its time has come. `isParentSeen`: all servers of the parent were
+ * observed just now, which a phase that waits for the DS requires (K3).
+ */
+export function advanced(state: KeyState, moment: Moment, isParentSeen: boolean): KeyState {
   const [row, end] = [phaseRow(state), phaseEnd(state)];
-  if (row === null || end === null || at.now < end) return state;
+  if (row === null || end === null || moment.now < end) return state;
   if (awaitsParent(state) && !isParentSeen && !state.ds.isConfirmed) return state;
+
   const keys = state.keys.flatMap((key) => row.change(key, state.keys) ?? []);
-  return movedTo(state, { phase: row.next, keys }, at);
+  return moveToPosition(state, { phase: row.next, keys }, moment);
 }
 
-function movedTo(state: KeyState, position: Position, at: Moment): KeyState {
+function moveToPosition(state: KeyState, position: Position, moment: Moment): KeyState {
   const { phase, keys } = resumed(position);
-  const left = state.keys.filter(({ id }) => keys.every((key) => key.id !== id));
-  const removed = [...state.removed, ...left.map(({ id, tag }) => ({ id, tag }))];
+  const dropped = state.keys.filter(({ id }) => keys.every((key) => key.id !== id));
+  const removed = [...state.removed, ...dropped.map(({ id, tag }) => ({ id, tag }))];
+
   const standing = state.ds.standing === "early" ? "wanted" : state.ds.standing;
   const ds = phase === "off" ? NO_DS : { ...state.ds, standing };
   const change = { phase, keys, removed: removed.slice(-REMOVED_MAX), ds };
-  return entered(state, { ...change, isLeaving: false }, at);
+  return enterPhase(state, { ...change, isLeaving: false }, moment);
 }
 
-/** `made`: a key for each of `rolloverNeeds`. */
+/** Begins a rollover. `newKeys` has a key for each result of `rolloverNeeds`. */
 export function withRollover(
   state: KeyState,
   kind: Rollover,
-  made: readonly PublicKey[],
-  at: Moment,
+  newKeys: readonly PublicKey[],
+  moment: Moment,
 ): KeyState {
-  return entered(state, rolloverStart(state, kind, made, at.now), at);
+  return enterPhase(state, rolloverStart(state, kind, newKeys, moment.now), moment);
 }
 
-/** On the way back to the keys from before the rollover. A text says why there is none. */
-export function withAbort(state: KeyState, at: Moment): KeyState | string {
+/**
+ * Begins the return to the keys from before the rollover. A returned text is the reason why that is
+ * impossible.
+ */
+export function withAbort(state: KeyState, moment: Moment): KeyState | string {
   const position = rolloverReversal(state);
-  return typeof position === "string" ? position : movedTo(state, position, at);
+  return typeof position === "string" ? position : moveToPosition(state, position, moment);
 }
 
-/** Without keys at once, and without a request to the parent. */
-export function withoutKeys(state: KeyState, isHandedOver: boolean, at: Moment): KeyState {
-  const { isHandedOver: _, ...off } = movedTo(state, { phase: "off", keys: [] }, at);
-  return withNextStep(state, { ...off, ...(isHandedOver && { isHandedOver }) }, at);
+/** Drops all keys at once, without asking the parent to remove the DS. */
+export function withoutKeys(state: KeyState, isHandedOver: boolean, moment: Moment): KeyState {
+  const { isHandedOver: _, ...off } = moveToPosition(state, { phase: "off", keys: [] }, moment);
+  return raiseStep(state, { ...off, ...(isHandedOver && { isHandedOver }) }, moment);
 }
 
-/** A first or imported state in the place of `before`, whose records may still be cached. */
-export function succeeding(before: KeyState, next: KeyState, at: Moment): KeyState {
-  const merged = (a: Cached, b: Cached): Cached => atLeast(a, b.ttlSecs);
-  const left = [...before.removed, ...before.keys.map(({ id, tag }) => ({ id, tag }))];
+/**
+ * Replaces `before` with a first or imported state. It keeps the TTLs and key tags of `before`,
+ * whose records may still be cached.
+ */
+export function succeeding(before: KeyState, next: KeyState, moment: Moment): KeyState {
+  const merged = (a: Cached, b: Cached): Cached => raiseTtl(a, b.ttlSecs);
+  const formerKeys = [...before.removed, ...before.keys.map(({ id, tag }) => ({ id, tag }))];
   const kept: KeyState = {
     ...next,
-    removed: left.filter(({ id }) => next.keys.every((key) => key.id !== id)).slice(-REMOVED_MAX),
+    removed: formerKeys
+      .filter(({ id }) => next.keys.every((key) => key.id !== id))
+      .slice(-REMOVED_MAX),
     zoneTtl: merged(before.zoneTtl, next.zoneTtl),
     dnskeyTtl: merged(before.dnskeyTtl, next.dnskeyTtl),
   };
-  return beyond({ step: before.step, serialOffset: offsetOf(before, at) }, kept, at);
+  return beyond(
+    { step: before.step, serialOffset: currentSerialOffset(before, moment) },
+    kept,
+    moment,
+  );
 }
 
 /** The same state with a step and a serial above those that were served. */
 export function beyond(
   earlier: { readonly step: number; readonly serialOffset: number },
   state: KeyState,
-  at: Moment,
+  moment: Moment,
 ): KeyState {
-  const serialOffset = Math.max(offsetOf(state, at), earlier.serialOffset + SERIAL_STEP);
-  const schedule = { ...state.schedule, since: at.now, serialOffset };
+  const serialOffset = Math.max(
+    currentSerialOffset(state, moment),
+    earlier.serialOffset + SERIAL_STEP,
+  );
+  const schedule = { ...state.schedule, since: moment.now, serialOffset };
   return { ...state, step: Math.max(state.step, earlier.step) + 1, schedule };
 }
 
-/** The last time that a signer has written into the state. */
+/** The latest timestamp that a signer has written into the state. */
 export function writtenAt({ since, servedAt, ds }: KeyState): number {
   return Math.max(since, servedAt ?? 0, ds.changedAt ?? 0);
 }
 
-/** A state that was written by a clock which was ahead: its waits begin again. */
+/**
+ * Repairs a state that was written by a clock that was ahead: its times move back, and its waits
+ * begin again.
+ */
 export function rewound(state: KeyState, now: number): KeyState {
-  const left = (until: number, leastSecs: number): number =>
+  const rewindDeadline = (until: number, leastSecs: number): number =>
     Math.min(until, now + Math.max(leastSecs, until - writtenAt(state)));
-  const cached = ({ ttlSecs, until }: Cached): Cached => ({ ttlSecs, until: left(until, ttlSecs) });
+  const rewindCached = ({ ttlSecs, until }: Cached): Cached => ({
+    ttlSecs,
+    until: rewindDeadline(until, ttlSecs),
+  });
   return unobserved({
     ...state,
     since: Math.min(state.since, now),
     keys: state.keys.map((key) => ({ ...key, since: Math.min(key.since, now) })),
-    staleUntil: left(state.staleUntil, state.schedule.validitySecs),
-    zoneTtl: cached(state.zoneTtl),
-    dnskeyTtl: cached(state.dnskeyTtl),
+    staleUntil: rewindDeadline(state.staleUntil, state.schedule.validitySecs),
+    zoneTtl: rewindCached(state.zoneTtl),
+    dnskeyTtl: rewindCached(state.dnskeyTtl),
   });
 }

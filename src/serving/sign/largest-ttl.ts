@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The largest TTL that is signed in a zone, which rollovers wait for. An edit walks over other shards
- * only if it may have removed the last record with that TTL, and only until it finds another.
+ * Finds the largest TTL that is signed in a zone, which key rollovers wait for. After an edit,
+ * unchanged shards are read only if the edit may have removed the last record with that TTL, and
+ * only until another is found.
  */
 import type { ShardNode } from "../table/shard-nodes.ts";
 import type { SignedFacts } from "../table/signed-facts.ts";
@@ -18,11 +19,15 @@ export function largestTtlOf(
 ): number {
   const { source, states, before } = basis;
   const offers = source.built.policies.flatMap((id) => offersOf(states, id));
-  let largest = offers.reduce((ttl, one) => Math.max(ttl, one.highestTtl), ttlOf(basis.apexNode));
+  let largest = offers.reduce(
+    (ttl, offer) => Math.max(ttl, offer.highestTtl),
+    largestTtlOfNode(basis.apexNode),
+  );
   const visit = (shard: number): void => {
     spend(COST.walk);
     largest = Math.max(largest, largestTtlIn(shardAt(source, shard)));
   };
+
   const changed: number[] = [];
   const count = shardCount(source);
   for (let shard = 0; shard < count; shard += 1) {
@@ -32,17 +37,18 @@ export function largestTtlOf(
   if (changed.length === count) return largest;
 
   const { views, header } = before!;
-  const { facts, source: old } = header.signing!;
-  const isReplaced =
+  const { facts, source: oldSource } = header.signing!;
+  const mayHaveDropped =
     Object.entries(facts.versions).some(([id, signed]) => `${versions[id]}` !== `${signed}`) ||
-    ttlOf(zoneNode(views, header, header.apex)!) === facts.largestTtl ||
-    changed.some((i) => largestTtlIn({ views, ref: old.shardRefs[i]! }) === facts.largestTtl);
-  if (!isReplaced) return Math.max(largest, facts.largestTtl);
+    largestTtlOfNode(zoneNode(views, header, header.apex)!) === facts.largestTtl ||
+    changed.some((i) => largestTtlIn({ views, ref: oldSource.shardRefs[i]! }) === facts.largestTtl);
+  if (!mayHaveDropped) return Math.max(largest, facts.largestTtl);
+
   for (let shard = 0; shard < count && largest < facts.largestTtl; shard += 1) visit(shard);
   return largest;
 }
 
-/** That of denial is at most that of the SOA. */
-function ttlOf({ rrsets }: ShardNode): number {
+/** The largest TTL of a node's RRsets. That of NSEC and NSEC3 is at most that of the SOA. */
+function largestTtlOfNode({ rrsets }: ShardNode): number {
   return rrsets.values().reduce((largest, { ttl }) => Math.max(largest, ttl), 0);
 }

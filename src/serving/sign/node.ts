@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A node of the source → the node with its NSEC, its signatures and its blocks of variants.
+ * Signs one name of a zone. It takes a node of the unsigned zone (the "source") and returns it with
+ * its NSEC record, its RRSIGs and, for steered types, a block with a signature for each possible
+ * answer ("variant").
  *
  * Invariants
  *   N1  Only authoritative data is signed: at a cut DS and NSEC, below a cut or a DNAME nothing.
@@ -44,21 +46,26 @@ export interface ShardWork {
   readonly warnings: Fault[];
 }
 
-export function refuseSignedSource(apex: Uint8Array, found: string): never {
+export function refuseSignedSource(apex: Uint8Array, records: string): never {
   const advice =
     "remove these records, or set `replaceSignatures` to drop them at the next transfer. If another signer takes over, run `azimuth dnssec forget`";
-  refuse("DNSSEC_SOURCE_SIGNED", `${nameToText(apex)} has ${found}; ${advice}`);
+  refuse("DNSSEC_SOURCE_SIGNED", `${nameToText(apex)} has ${records}; ${advice}`);
 }
 
-/** The result is complete when the batch is signed. `before` is the signed node in force. */
+/**
+ * The result is complete only after the batch is signed. `before` is the published signed node,
+ * whose signatures may be reused.
+ */
 export function signNode(work: ShardWork, node: ShardNode, before: ShardNode | null): ShardNode {
   const { draft } = work;
   const { name, flags } = node;
   const { apex } = draft.source.built;
+
   if (node.signatures.length > 0 || node.rrsets.has(Type.NSEC) || node.rrsets.has(Type.NSEC3)) {
     refuseSignedSource(apex, `RRSIG, NSEC or NSEC3 records at ${nameToText(name)}`);
   }
   if (!isLink("nsec", flags, node.rrsets.size + node.steered.length)) return node;
+
   const signatures: RRset[] = [];
   const hinted: SteeredType[] = [];
   for (const rrset of node.rrsets.values()) {
@@ -67,12 +74,14 @@ export function signNode(work: ShardWork, node: ShardNode, before: ShardNode | n
     if (hasHints(rrset)) signHinted(work, rrset, before, hinted);
     else signatures.push(signStatic(work, rrset, flags, before));
   }
+
   let { rrsets } = node;
   if (draft.denial === "nsec") {
     const nsec = chainRecord(draft, keyOfName("nsec", name, apex), node);
     rrsets = new Map(rrsets).set(Type.NSEC, nsec);
     signatures.push(signStatic(work, nsec, flags, before));
   }
+
   const steered = node.steered.length === 0 ? node.steered : signSteered(work, node, before);
   return { name, flags, rrsets, signatures, steered, hinted };
 }
@@ -87,31 +96,35 @@ function warnOfReflect({ warnings }: ShardWork, { owner, rdatas }: RRset): void 
 function signStatic(work: ShardWork, rrset: RRset, flags: number, before: ShardNode | null): RRset {
   const { draft, batch, window } = work;
   const { owner, type, ttl } = rrset;
-  const isOfKeys = (flags & NODE_FLAG_APEX) !== 0 && KEY_TYPES.has(type);
-  const keys = isOfKeys ? draft.keySigners : draft.zoneSigners;
-  const known = isOfKeys && !draft.isSameSpec ? null : signedRecords(before, type);
-  const rdatas = signRRset(batch, rrset, keys, window, known);
-  const room = rrsetSizeMax(owner.length) - sizeOf(rrset.rdatas);
+  const isKeyRRset = (flags & NODE_FLAG_APEX) !== 0 && KEY_TYPES.has(type);
+  const keys = isKeyRRset ? draft.keySigners : draft.zoneSigners;
+  const reusable = isKeyRRset && !draft.isSameSpec ? null : signedRecords(before, type);
+  const rdatas = signRRset(batch, rrset, keys, window, reusable);
+
+  const room = rrsetSizeMax(owner.length) - sumRecordSizes(rrset.rdatas);
   if (room < SIGNATURES_SIZE_MAX) {
     batch.afterwards.push(() => {
-      if (sizeOf(rdatas) <= room) return;
-      const what = `${nameToText(owner)} ${typeText(type)} has ${sizeOf(rrset.rdatas)} bytes`;
-      work.warnings.push(finding("DNSSEC_RRSET_TOO_LARGE", what));
+      if (sumRecordSizes(rdatas) <= room) return;
+      const detail = `${nameToText(owner)} ${typeText(type)} has ${sumRecordSizes(rrset.rdatas)} bytes`;
+      work.warnings.push(finding("DNSSEC_RRSET_TOO_LARGE", detail));
     });
   }
+
   return { owner, type: Type.RRSIG, ttl, rdatas };
 }
 
-/** More than any set of keys needs. */
+/**
+ * More than the RRSIGs of any set of keys need. An RRset that leaves this much room is not checked.
+ */
 const SIGNATURES_SIZE_MAX = 16 * 1024;
 
-function sizeOf(rdatas: readonly Uint8Array[]): number {
+function sumRecordSizes(rdatas: readonly Uint8Array[]): number {
   let size = 0;
   for (const rdata of rdatas) size += RR_FIXED_SIZE + rdata.length;
   return size;
 }
 
-/** A static RRset of a signed node; null if it has none, or no signatures of it. */
+/** A static RRset of a signed node with its signatures; null if either is missing. */
 export function signedRecords(node: ShardNode | null, type: number): SignedRecords | null {
   const signatures = node?.signatures.find(({ rdatas }) => get16(rdatas[0]!, 0) === type);
   if (signatures === undefined) return null;
@@ -119,8 +132,10 @@ export function signedRecords(node: ShardNode | null, type: number): SignedRecor
 }
 
 /**
- * A steered type without a variant is never answered, and so not listed. What is looked up may get records at
- * any time, so its types are, unless a secondary has to deny one by the chain.
+ * Whether the type bitmap lists a steered type. A type without a variant is never answered, and so
+ * is not listed. The exception is a policy whose endpoints are looked up (ALIAS, discovery, host
+ * names): it may get records at any time, so its types are listed, unless a secondary has to deny
+ * them with the chain.
  */
 function isListed({ source, states, flattened }: Basis, { type, policy }: SteeredType): boolean {
   const id = source.built.policies[policy]!;
@@ -129,15 +144,16 @@ function isListed({ source, states, flattened }: Basis, { type, policy }: Steere
   return isHidden(id) || offersOf(states, id).some(({ isLookedUp }) => isLookedUp);
 }
 
-/** N2, ascending. */
-function listedTypes(basis: Basis, node: ShardNode): number[] {
+/** The types that the name can answer with, in ascending order (N2). */
+function listBitmapTypes(basis: Basis, node: ShardNode): number[] {
   const { denial } = basis;
   const { flags } = node;
   const types: number[] = [];
   for (const type of node.rrsets.keys()) if (isAuthoritative(flags, type)) types.push(type);
-  for (const one of node.steered) {
-    if (isAuthoritative(flags, one.type) && isListed(basis, one)) types.push(one.type);
+  for (const steered of node.steered) {
+    if (isAuthoritative(flags, steered.type) && isListed(basis, steered)) types.push(steered.type);
   }
+
   if (denial === "nsec") types.push(Type.NSEC);
   if (types.length > 0) types.push(Type.RRSIG);
   if (!isAuthoritative(flags, Type.NS)) types.push(Type.NS);
@@ -146,17 +162,23 @@ function listedTypes(basis: Basis, node: ShardNode): number[] {
 
 /** The record of a node in the chain. */
 export function chainRecord(draft: Draft, key: Uint8Array, node: ShardNode): RRset {
-  const record = linkRecord(draft, key, typeBitmap(listedTypes(draft, node)), node.name);
-  return node.steered.length === 0 ? record : { ...record, ttl: steeredLinkTtl(draft, node) };
+  const record = linkRecord(draft, key, typeBitmap(listBitmapTypes(draft, node)), node.name);
+  return node.steered.length === 0
+    ? record
+    : { ...record, ttl: computeSteeredLinkTtl(draft, node) };
 }
 
-/** N3. One missing family is usually for good, and a short TTL would shorten the denials of other names too. */
-function steeredLinkTtl(basis: Basis, { steered }: ShardNode): number {
+/**
+ * Caps the TTL of a steered name's NSEC or NSEC3 at `negativeTtlSecs` of the policies whose types
+ * it denies (N3). A single missing address family does not count: that is usually permanent, and a
+ * short TTL would shorten the denials of other names too.
+ */
+function computeSteeredLinkTtl(basis: Basis, { steered }: ShardNode): number {
   const { source, states, denialTtl } = basis;
-  const listed = steered.filter((one) => isListed(basis, one));
+  const listed = steered.filter((entry) => isListed(basis, entry));
   const hasAddresses = listed.some(isAddress);
   const ttls = steered
-    .filter((one) => !listed.includes(one) && !(hasAddresses && isAddress(one)))
+    .filter((entry) => !listed.includes(entry) && !(hasAddresses && isAddress(entry)))
     .map(({ policy }) => source.built.policies[policy]!)
     .flatMap((id) => states.flatMap((state) => policiesOf(state).get(id)?.negativeTtlSecs ?? []));
   return Math.min(denialTtl, ...ttls);
@@ -165,12 +187,12 @@ function steeredLinkTtl(basis: Basis, { steered }: ShardNode): number {
 const isAddress = ({ type }: SteeredType): boolean => type === Type.A || type === Type.AAAA;
 
 /** The NSEC or NSEC3 of a name with these types. */
-function denialRecord(draft: Draft, name: Uint8Array, types: readonly number[]): RRset {
+function buildDenialRecord(draft: Draft, name: Uint8Array, types: readonly number[]): RRset {
   const key = keyOfName(draft.denial, name, draft.source.built.apex);
   return linkRecord(draft, key, typeBitmap(types), name);
 }
 
-/** The same by its key. An NSEC3 needs no `name`. */
+/** The NSEC or NSEC3 record for a key of the chain. An NSEC3 needs no `name`. */
 export function linkRecord(
   { denial, denialTtl, chain, source }: Draft,
   key: Uint8Array,
@@ -183,31 +205,41 @@ export function linkRecord(
   return { owner, type: denialType(denial), ttl: denialTtl, rdatas: [rdata] };
 }
 
+/**
+ * Signs the variants of each steered type, and the NODATA record for the case that it has no
+ * answer.
+ */
 function signSteered(work: ShardWork, node: ShardNode, old: ShardNode | null): SteeredType[] {
   const { draft, batch, window } = work;
   const { apex, policies } = draft.source.built;
   const owner = node.name;
-  const listed = listedTypes(draft, node);
+  const listed = listBitmapTypes(draft, node);
   const hash = draft.denial === "nsec" ? null : keyOfName("nsec3", owner, apex);
   const steered = [...node.steered];
+
   for (const [i, { type, policy }] of node.steered.entries()) {
     if (!isAuthoritative(node.flags, type)) continue;
     const before = blockOf(old, type);
-    const others = listed.filter((one) => one !== type);
-    const record = denialRecord(draft, owner, others);
-    const known = before?.nodata ? { ...before.nodata, rdatas: [before.nodata.rdata] } : null;
-    const signatures = signRRset(batch, record, draft.zoneSigners, window, known);
+    const otherTypes = listed.filter((listedType) => listedType !== type);
+    const record = buildDenialRecord(draft, owner, otherTypes);
+    const reusable = before?.nodata ? { ...before.nodata, rdatas: [before.nodata.rdata] } : null;
+    const signatures = signRRset(batch, record, draft.zoneSigners, window, reusable);
     const nodata = { hash, ttl: record.ttl, rdata: record.rdatas[0]!, signatures };
+
     const variants = variantsOf(draft.states, policies[policy]!, type);
     const flat = steeredForTransfer(draft, policy, type);
-    const complete = signForTransfer(work, { owner, type }, flat, old);
+    const addTransferRRset = signForTransfer(work, { owner, type }, flat, old);
     signVariants(draft, batch, { owner, type, variants, nodata, window, before }, (block) => {
-      steered[i] = { type, policy, signed: complete(block) };
+      steered[i] = { type, policy, signed: addTransferRRset(block) };
     });
   }
   return steered;
 }
 
+/**
+ * Signs the variants of an SVCB or HTTPS RRset with `auto` hints. They join `hinted` when the batch
+ * is signed.
+ */
 function signHinted(
   work: ShardWork,
   rrset: RRset,
@@ -218,8 +250,8 @@ function signHinted(
   const { owner, type } = rrset;
   const variants = hintVariantsOf(draft.states, rrset, hintSourceOf(draft.source));
   const input = { owner, type, variants, nodata: null, window, before: blockOf(old, type) };
-  const complete = signForTransfer(work, rrset, hintedForTransfer(draft, rrset), old);
+  const addTransferRRset = signForTransfer(work, rrset, hintedForTransfer(draft, rrset), old);
   signVariants(draft, batch, input, (block) => {
-    hinted.push({ type, policy: NO_POLICY, signed: complete(block) });
+    hinted.push({ type, policy: NO_POLICY, signed: addTransferRRset(block) });
   });
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a policy offers to a signer: the data of the endpoints that may share an answer, and the highest
- * TTL. Kept as long as the configuration is, and shared by the policies that are equal in this.
+ * Describes all answers that a steering policy can give, so that they can be signed in advance.
+ * This description is the policy's "offer": which endpoints may share an answer, and the highest
+ * TTL. Offers are cached as long as their configuration lives, and policies with equal offers share
+ * one.
  */
 
 import { mixHash } from "../../base/common/hash.ts";
@@ -21,11 +23,14 @@ import { type Orders } from "../../steering/rules/orders.ts";
 import { unitOf } from "./rdata-sets.ts";
 
 export interface PoolsAndPolicies extends Pick<DesiredState, "pools" | "policies"> {
-  /** Only transfers follow them. */
+  /** Forced states of endpoints, pools and POPs. Only flattened records depend on them. */
   readonly orders?: Orders;
 }
 
-/** Any one to `answers` of these units make an RRset. A unit is what an endpoint has of a type. */
+/**
+ * A set of units that may appear together: any 1 to `answers` of them make an RRset. A unit is the
+ * text of the records that one endpoint has of a type (rdata-sets.ts).
+ */
 export interface Clique {
   /** Distinct and sorted. */
   readonly units: readonly string[];
@@ -35,15 +40,18 @@ export interface Clique {
 export interface Offer {
   /** A digest of all that its variants depend on. */
   readonly version: string;
-  /** Of any plan, seconds. */
+  /** The highest TTL of any plan, in seconds. */
   readonly highestTtl: number;
   readonly endpoints: readonly Endpoint[];
   readonly isBundled: boolean;
-  /** Endpoints come from sources or host names. No part of `version`, which all releases must agree on. */
+  /**
+   * Endpoints come from discovery or host names. It is no part of `version`, which all releases
+   * must agree on.
+   */
   readonly isLookedUp: boolean;
-  /** By mnemonic; distinct and sorted. */
+  /** The cliques of a type, given by its mnemonic; distinct and sorted. */
   cliques(type: string): readonly Clique[];
-  /** Variants of the type at most. */
+  /** An upper bound of the number of variants of the type. */
   count(type: string): number;
 }
 
@@ -54,32 +62,34 @@ interface Offers {
   readonly shared: Map<Candidates, Map<number, Offer>>;
 }
 
-const known = new WeakMap<object, WeakMap<object, Offers>>();
+/** By the list of policies, then by the list of pools. */
+const offersCache = new WeakMap<object, WeakMap<object, Offers>>();
 
-/** Those of a policy and its staged twin in all states: distinct, and sorted by version. */
+/** The offers of a policy and of its staged twin in all states: distinct, and sorted by version. */
 export function offersOf(states: readonly PoolsAndPolicies[], policyId: string): readonly Offer[] {
-  const found = new Map<string, Offer>();
+  const byVersion = new Map<string, Offer>();
   for (const state of states) {
-    const offers = offersIn(state);
+    const offers = getCachedOffers(state);
     const policy = offers.index.byId.get(policyId);
     const twin = offers.index.byId.get(policy?.staged?.policy ?? "");
-    for (const one of [policy, twin]) {
-      if (one === undefined) continue;
-      const offer = offerOf(offers, one);
-      found.set(offer.version, offer);
+    for (const version of [policy, twin]) {
+      if (version === undefined) continue;
+      const offer = getOffer(offers, version);
+      byVersion.set(offer.version, offer);
     }
   }
-  return [...found.values()].sort((a, b) => (a.version < b.version ? -1 : 1));
+
+  return [...byVersion.values()].sort((a, b) => (a.version < b.version ? -1 : 1));
 }
 
-/** By id. The same object for the same pools and policies. */
+/** The policies by id. The same list objects of pools and policies give the same map object. */
 export function policiesOf(state: PoolsAndPolicies): ReadonlyMap<string, Policy> {
-  return offersIn(state).index.byId;
+  return getCachedOffers(state).index.byId;
 }
 
-function offersIn(state: PoolsAndPolicies): Offers {
-  const byPools = known.get(state.policies) ?? new WeakMap<object, Offers>();
-  known.set(state.policies, byPools);
+function getCachedOffers(state: PoolsAndPolicies): Offers {
+  const byPools = offersCache.get(state.policies) ?? new WeakMap<object, Offers>();
+  offersCache.set(state.policies, byPools);
   const offers = byPools.get(state.pools) ?? {
     index: indexPolicies(state),
     byPolicy: new Map(),
@@ -89,14 +99,16 @@ function offersIn(state: PoolsAndPolicies): Offers {
   return offers;
 }
 
-function offerOf({ index, byPolicy, shared }: Offers, policy: Policy): Offer {
-  const before = byPolicy.get(policy);
-  if (before !== undefined) return before;
+function getOffer({ index, byPolicy, shared }: Offers, policy: Policy): Offer {
+  const cached = byPolicy.get(policy);
+  if (cached !== undefined) return cached;
+
   const candidates = index.candidatesOf(policy);
   const { policies } = reachOf(policy, index.byId);
   const highestTtl = Math.max(
-    ...[...policies].flatMap((one) => SIGNED_TTL_OPTIONS.map((key) => one[key] ?? 0)),
+    ...[...policies].flatMap((reached) => SIGNED_TTL_OPTIONS.map((key) => reached[key] ?? 0)),
   );
+
   const byTtl = shared.get(candidates) ?? new Map<number, Offer>();
   shared.set(candidates, byTtl);
   const offer = byTtl.get(highestTtl) ?? renewOffer(lastOffers.get(policy), candidates, highestTtl);
@@ -113,7 +125,10 @@ interface MadeOffer {
 
 const lastOffers = new WeakMap<Policy, MadeOffer>();
 
-/** A change of other pools or policies leaves an offer as it is. */
+/**
+ * Reuses the last offer if its inputs are equal, so a change of other pools or policies leaves it
+ * as it is.
+ */
 function renewOffer(
   last: MadeOffer | undefined,
   candidates: Candidates,
@@ -126,20 +141,22 @@ function renewOffer(
 function makeOffer(candidates: Candidates, highestTtl: number): Offer {
   const endpoints = candidates.pools.flatMap((pool) => pool.endpoints);
   const bundles = candidates.bundled === 0 ? [] : candidates.pools.flatMap(bundlesOfPool);
-  const others = endpoints.flatMap(({ records = [] }) => records.map(({ type }) => type));
-  const types = ["A", "AAAA", "CNAME", ...[...new Set(others)].sort()];
+  const otherTypes = endpoints.flatMap(({ records = [] }) => records.map(({ type }) => type));
+  const types = ["A", "AAAA", "CNAME", ...[...new Set(otherTypes)].sort()];
+
   const cliques = new Map(
     types.map((type) => {
       // A name has one CNAME, however many endpoints are picked.
       if (type === "CNAME") return [type, makeCliques([endpoints], type, 1)];
-      if (candidates.isWhole) return [type, wholeCliques(candidates.pools, type)];
-      const sets = (candidates.bundled & familyOf(type)) === 0 ? [endpoints] : bundles;
+      if (candidates.isWhole) return [type, makeWholePoolCliques(candidates.pools, type)];
+      const sets = (candidates.bundled & familyFlagOfType(type)) === 0 ? [endpoints] : bundles;
       return [type, makeCliques(sets, type, candidates.answers)];
     }),
   );
+
   // Hints have both addresses of one endpoint.
   const pairs = [...new Set(endpoints.map(({ v4, v6 }) => `${v4} ${v6}`))].sort();
-  const counts = new Map([...cliques].map(([type, own]) => [type, countOf(own)]));
+  const counts = new Map([...cliques].map(([type, typeCliques]) => [type, countOf(typeCliques)]));
   return {
     version: textDigest([highestTtl, [...cliques], pairs]),
     highestTtl,
@@ -153,7 +170,7 @@ function makeOffer(candidates: Candidates, highestTtl: number): Offer {
   };
 }
 
-function familyOf(type: string): number {
+function familyFlagOfType(type: string): number {
   if (type === "A") return endpointFlags.V4;
   return type === "AAAA" ? endpointFlags.V6 : endpointFlags.OTHER;
 }
@@ -164,27 +181,31 @@ function makeCliques(
   answers: number,
 ): readonly Clique[] {
   const cliques = sets.flatMap((set) => {
-    const units = [...new Set(set.flatMap((one) => unitOf(one, type) ?? []))].sort();
+    const units = [...new Set(set.flatMap((endpoint) => unitOf(endpoint, type) ?? []))].sort();
     return units.length === 0 ? [] : { units, answers: Math.min(answers, units.length) };
   });
   return distinctCliques(cliques);
 }
 
-/** All records of a pool are one unit. */
-function wholeCliques(pools: readonly Pool[], type: string): readonly Clique[] {
+/** For a policy that answers with whole pools: all records of a pool are one unit. */
+function makeWholePoolCliques(pools: readonly Pool[], type: string): readonly Clique[] {
   const units = pools.flatMap(
-    ({ endpoints }) => endpoints.flatMap((one) => unitOf(one, type) ?? []).join("\n") || [],
+    ({ endpoints }) =>
+      endpoints.flatMap((endpoint) => unitOf(endpoint, type) ?? []).join("\n") || [],
   );
   return units.length === 0 ? [] : [{ units: units.sort(), answers: 1 }];
 }
 
 function distinctCliques(cliques: readonly Clique[]): readonly Clique[] {
   if (cliques.length <= 1) return cliques;
-  const byText = new Map(cliques.map((one) => [JSON.stringify(one), one]));
+  const byText = new Map(cliques.map((clique) => [JSON.stringify(clique), clique]));
   return [...byText.keys()].sort().map((text) => byText.get(text)!);
 }
 
-/** Sets of several units count for each clique that has them. */
+/**
+ * An upper bound of the RRsets that the cliques give: a set of several units counts once for each
+ * clique that has it.
+ */
 export function countOf(cliques: readonly Clique[]): number {
   const singles = new Set(cliques.flatMap(({ units }) => units));
   return distinctCliques(cliques).reduce(
@@ -193,7 +214,10 @@ export function countOf(cliques: readonly Clique[]): number {
   );
 }
 
-/** 96 bits of a value's JSON. It tells an operator's versions apart, and need not withstand a forger. */
+/**
+ * A 96-bit hash of a value's JSON. It distinguishes versions of a configuration, and is not
+ * cryptographic.
+ */
 export function textDigest(value: unknown): string {
   const text = JSON.stringify(value);
   let a = 0x243f6a88;

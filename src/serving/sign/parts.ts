@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The parts of signing that do not depend on each other: one shard, or one denial segment. Any thread
- * may do them, in any order. Each is one batch of signatures, and small enough for the processor's cache.
+ * Signs one independent part of a zone: a shard of its names, or a segment of its NSEC or NSEC3
+ * chain. Any thread may sign the parts, in any order. Each is one batch of signatures, and small
+ * enough for the processor's cache.
  */
 import type { Fault } from "../../base/common/faults.ts";
 import { nameHash } from "../../base/common/hash.ts";
@@ -38,7 +39,7 @@ export type Part =
   | { readonly kind: "shard"; readonly shard: number; readonly names: readonly Uint8Array[] | null }
   /** A segment of a new chain: the keys [from, to) of `chain.added`. */
   | { readonly kind: "links"; readonly from: number; readonly to: number }
-  /** A segment of NSEC3 records that are right but for their windows. */
+  /** A segment of NSEC3 records that are unchanged, but whose signatures are due for renewal. */
   | { readonly kind: "renew"; readonly place: Place };
 
 export interface SignWork {
@@ -51,15 +52,19 @@ export interface SignWork {
 
 export interface SignedPart {
   readonly segment: BuiltSegment;
+  /** The number of signatures made. */
   readonly made: number;
-  /** Signatures in the blocks of the nodes that were written, and in their versions in force. */
+  /**
+   * The number of variant signatures in the written nodes, and in the published versions of those
+   * nodes.
+   */
   readonly variants: number;
   readonly variantsBefore: number;
   readonly warnings: readonly Fault[];
 }
 
-export function signPart(work: SignWork, number: number, tools: Tools): SignedPart | Fault {
-  const part = work.parts[number]!;
+export function signPart(work: SignWork, partIndex: number, tools: Tools): SignedPart | Fault {
+  const part = work.parts[partIndex]!;
   return orFault(() => {
     if (part.kind === "shard") return signShard(work.draft, part.shard, part.names, tools);
     const written =
@@ -80,41 +85,50 @@ function signShard(
   const { apex, policies } = source.built;
   const batch = createBatch(apex);
   const work = { draft, batch, window: draft.windows[sliceOfShard(draft, shard)]!, warnings: [] };
+
   let variantsBefore = 0;
-  const edit = (name: Uint8Array, node: ShardNode | null) => {
+  const signName = (name: Uint8Array, node: ShardNode | null) => {
     const old = before && wholeNode(before.views, before.header, name);
     if (node !== null) variantsBefore += countSigned(old);
     return { name, node: node && signNode(work, servedNode(draft, node), old) };
   };
+
   const { views, ref } = shardAt(source, shard);
   const edits =
-    names?.map((name) => edit(name, sourceNode(source, name))) ??
-    Array.from(readShard(views, ref, apex).values(), (node) => edit(node.name, node));
+    names?.map((name) => signName(name, sourceNode(source, name))) ??
+    Array.from(readShard(views, ref, apex).values(), (node) => signName(node.name, node));
   const made = signBatch(batch, signer);
+
   const target = { apex, policies, digest };
   const nodes = edits.flatMap(({ node }) => node ?? []);
   const built =
     names === null
       ? writeShard(target, nodes)
       : editShard(target, before!.views, before!.header.shardRefs[shard]!, edits);
+
   const variants = nodes.reduce((sum, node) => sum + countSigned(node), 0);
   const { warnings } = work;
   return { segment: verifiedShard(source, shard, built), made, variants, variantsBefore, warnings };
 }
 
-/** It is still in the cache, and the thread that publishes it need not read it again. */
+/**
+ * Verifies a shard while it is in the processor's cache, so the publishing thread need not read it
+ * again. Throws a `Refusal` on a fault.
+ */
 export function verifiedShard(
   source: Source,
   shard: number,
   built: BuiltSegment | Fault,
 ): BuiltSegment {
   if ("key" in built) throw new Refusal(built);
+
   const { apex, policies, shardBits } = source.built;
   const part = { views: viewsOf(built.octets), ref: 0, length: built.octets.length };
   const apexHash = nameHash(apex, 0, apex.length);
   const zone = { apexHash, apexSize: apex.length, policyCount: policies.length, shard, shardBits };
-  const found = checkShard(part, zone);
-  if (found !== null) throw new Refusal(found);
+
+  const fault = checkShard(part, zone);
+  if (fault !== null) throw new Refusal(fault);
   return built;
 }
 
@@ -124,13 +138,14 @@ function signLinks({ draft, nodes }: SignWork, from: number, to: number, tools: 
   const { source, chain } = draft;
   const keys = Array.from({ length: to - from }, (_, i) => keyNumbered(chain.added, from + i));
   if (draft.denial === "nsec") return { segment: writeDenial(keys, tools.digest), made: 0 };
+
   const records = keys.map((key, i) => {
-    const at = 2 * chain.added.order[from + i]!;
-    const { views, ref } = shardAt(source, nodes![at]!);
-    const node = readNode(views, ref, ref + nodes![at + 1]!, source.built.apex);
+    const pairIndex = 2 * chain.added.order[from + i]!;
+    const { views, ref } = shardAt(source, nodes![pairIndex]!);
+    const node = readNode(views, ref, ref + nodes![pairIndex + 1]!, source.built.apex);
     return hashedRecord(draft, key, node);
   });
-  return writeHashed(draft, keys, records, tools);
+  return writeNsec3Segment(draft, keys, records, tools);
 }
 
 /** The NSEC3 of a node of the source. */
@@ -142,21 +157,22 @@ function renewLinks(draft: Draft, { views, ref }: Place, tools: Tools): Written 
   const keys = Array.from({ length: entryCount(views, ref) }, (_, i) => entryKey(views, ref, i));
   const links = keys.map((_, i) => entryRRsets(views, ref, i, draft.source.built.apex));
   const records = links.map(([record]) => record!);
-  return writeHashed(draft, keys, records, tools, (i) => links[i]!);
+  return writeNsec3Segment(draft, keys, records, tools, (i) => links[i]!);
 }
 
-function writeHashed(
+function writeNsec3Segment(
   draft: Draft,
   hashes: readonly Uint8Array[],
   records: readonly RRset[],
   { signer, digest }: Tools,
-  beforeOf = (i: number): readonly RRset[] => hashedInForce(draft, hashes[i]!),
+  findReusable = (i: number): readonly RRset[] => hashedInForce(draft, hashes[i]!),
 ): Written {
   const batch = createBatch(draft.source.built.apex);
-  const signatures = records.map((one, i) =>
-    signHashed(draft, batch, hashes[i]!, one, beforeOf(i)),
+  const signatures = records.map((record, i) =>
+    signHashed(draft, batch, hashes[i]!, record, findReusable(i)),
   );
   const made = signBatch(batch, signer);
+
   const segment = writeDenial(hashes, digest, (w, entry, i) => {
     const { ttl, rdatas } = records[i]!;
     put32(w, entry + layout.DENIAL_ENTRY_DATA, putWholeRRset(w, Type.NSEC3, ttl, rdatas));
@@ -166,7 +182,7 @@ function writeHashed(
   return { segment, made };
 }
 
-/** The NSEC3 of a hash and its signatures; nothing if there is none to be reused. */
+/** The published NSEC3 of a hash and its RRSIGs; empty if there is none to reuse. */
 export function hashedInForce({ before }: Basis, hash: Uint8Array): readonly RRset[] {
   if (before?.header.denialFlag !== ZONE_FLAG_NSEC3) return [];
   const { views, header } = before;
@@ -182,8 +198,8 @@ export function signHashed(
   record: RRset,
   [old, signatures]: readonly RRset[],
 ): RRset {
-  const known = old && signatures ? { rdatas: old.rdatas, signatures: signatures.rdatas } : null;
+  const reusable = old && signatures ? { rdatas: old.rdatas, signatures: signatures.rdatas } : null;
   const window = draft.windows[sliceOfHash(draft, hash)]!;
-  const rdatas = signRRset(batch, record, draft.zoneSigners, window, known);
+  const rdatas = signRRset(batch, record, draft.zoneSigners, window, reusable);
   return { ...record, type: Type.RRSIG, rdatas };
 }

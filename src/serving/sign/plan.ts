@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds what differs between the signed zone in force and the wanted one. It signs nothing.
+ * Plans the signing of a zone: finds which names must be signed to get from the published signed
+ * zone to the desired one. It signs nothing. The plan is either an edit of the names below, or the
+ * whole zone.
  *
  *   changed shard of the source   its changed names, and their predecessors in the chain
  *   changed policy                the names that have it
@@ -52,20 +54,24 @@ import { checkBudget, findTailored } from "./zone-budget.ts";
 export interface WholePlan {
   readonly kind: "whole";
   readonly chain: Chain;
-  /** For each key of the chain, as it was added, two words: the shard of its node, and the node's offset there. */
+  /**
+   * Two words for each key of the chain, in the order of insertion: the shard of its node, and the
+   * node's offset there.
+   */
   readonly nodes: Uint32Array;
 }
 
 export interface EditPlan {
   readonly kind: "edit";
   readonly chain: Chain;
+  /** The slices whose signatures are due for renewal (windows.ts). */
   readonly dueSlices: ReadonlySet<number>;
-  /** The names that are signed again or go, by shard and apexKey. */
+  /** The names to sign again or to remove, by shard and apexKey. */
   readonly names: ReadonlyMap<number, ReadonlyMap<string, Uint8Array>>;
-  /** Keys of the chain in force: those that go, and those that get another successor. */
+  /** Keys of the published chain: those that are removed, and those that get another successor. */
   readonly removed: readonly Uint8Array[];
   readonly relinked: readonly Uint8Array[];
-  /** Signatures in the blocks in force, without those of names that go. */
+  /** The number of published variant signatures, without those of removed names. */
   readonly variantsKept: number;
 }
 
@@ -76,7 +82,10 @@ export interface PlanInput {
   readonly spend: Spend;
 }
 
-/** An edit holds its names as values. More of them, and more than this share, are signed as a whole. */
+/**
+ * An edit holds its names as objects. If more names changed than both limits allow, the whole zone
+ * is signed.
+ */
 const EDIT_NAMES_MAX = 1024;
 const EDIT_SHARE_MAX = 1 / 8;
 
@@ -84,10 +93,14 @@ export const denialFlag = (denial: Denial): number =>
   denial === "nsec" ? ZONE_FLAG_NSEC : ZONE_FLAG_NSEC3;
 
 export function planSigning(input: PlanInput): WholePlan | EditPlan {
-  const changed = canEdit(input.basis) ? findChanged(input) : null;
+  const changed = canEdit(input.basis) ? findChangedNames(input) : null;
   return changed === null ? planWhole(input) : planEdit(input, changed);
 }
 
+/**
+ * Whether the published zone has the same shards, slices, denial and signing keys, so that it can
+ * be edited.
+ */
 function canEdit({ before, source, denial, denialTtl, zoneSigners, windows }: Basis): boolean {
   if (before === null) return false;
   const { views, header } = before;
@@ -98,7 +111,7 @@ function canEdit({ before, source, denial, denialTtl, zoneSigners, windows }: Ba
     header.denialFlag === denialFlag(denial) &&
     denialTtlOf(zoneSoa(views, header)) === denialTtl &&
     signatures.length === zoneSigners.length &&
-    zoneSigners.every((key) => signatures.some((one) => isOfKey(one, key)))
+    zoneSigners.every((key) => signatures.some((rrsig) => isOfKey(rrsig, key)))
   );
 }
 
@@ -106,12 +119,14 @@ function planWhole({ basis, variantsMax, spend }: PlanInput): WholePlan {
   const { source, denial } = basis;
   const { apex, ownerCount } = source.built;
   const cost = signingCost(basis.zoneSigners);
+
   spend(2 * ownerCount * cost);
   const tailored = findTailored(basis, spend);
   checkBudget(basis, tailored, variantsMax);
   for (const { variants } of tailored) spend(variants * cost);
+
   const nodes = new Uint32Array(2 * ownerCount);
-  let at = 0;
+  let nextWord = 0;
   const added = collectKeys((add) => {
     for (let shard = 0; shard < shardCount(source); shard += 1) {
       const place = shardAt(source, shard);
@@ -119,17 +134,18 @@ function planWhole({ basis, variantsMax, spend }: PlanInput): WholePlan {
       forEachNode(place, (node) => {
         if (!isLink(denial, flagsAt(views, node), typeCountAt(views, node))) return;
         add(keyOf(denial, ownLabels(views, node), apex));
-        nodes[at++] = shard;
-        nodes[at++] = node - place.ref;
+        nodes[nextWord++] = shard;
+        nodes[nextWord++] = node - place.ref;
       });
     }
   });
+
   return { kind: "whole", chain: { kept: null, added }, nodes };
 }
 
-/** By apexKey; null if there are too many for an edit. */
-function findChanged({ basis: { source }, spend }: PlanInput): Map<string, Uint8Array> | null {
-  const most = Math.max(EDIT_NAMES_MAX, source.built.ownerCount * EDIT_SHARE_MAX);
+/** The changed names, by apexKey; null if there are too many for an edit. */
+function findChangedNames({ basis: { source }, spend }: PlanInput): Map<string, Uint8Array> | null {
+  const namesMax = Math.max(EDIT_NAMES_MAX, source.built.ownerCount * EDIT_SHARE_MAX);
   const changed = new Map<string, Uint8Array>();
   for (let shard = 0; shard < shardCount(source); shard += 1) {
     if (isKept(source, shard)) continue;
@@ -138,12 +154,12 @@ function findChanged({ basis: { source }, spend }: PlanInput): Map<string, Uint8
       spend(COST.differ);
       changed.set(apexKey(name), name);
     }
-    if (changed.size > most) return null;
+    if (changed.size > namesMax) return null;
   }
   return changed;
 }
 
-/** A plan while it is made. */
+/** An edit plan under construction. */
 interface Edit extends PlanInput {
   readonly names: Map<number, Map<string, Uint8Array>>;
   /** Names, by apexKey, whose steered types have changed. */
@@ -156,35 +172,29 @@ function planEdit(input: PlanInput, changed: ReadonlyMap<string, Uint8Array>): E
   const { apex, ownerCount } = source.built;
   const { views, header } = basis.before!;
   const { facts } = header.signing!;
+
   const dueSlices = new Set(
     windows.keys().filter((i) => !sameWindow(windows[i]!, facts.windows[i])),
   );
-  const all = 2 * ownerCount + facts.variants;
-  spend((all * signingCost(basis.zoneSigners) * dueSlices.size) / windows.length);
+  const signatureCount = 2 * ownerCount + facts.variants;
+  spend((signatureCount * signingCost(basis.zoneSigners) * dueSlices.size) / windows.length);
+
   const edit: Edit = { ...input, names: new Map(), resteered: new Set() };
   if (!basis.isSameSpec) spend(3 * signingCost(basis.keySigners));
-  touch(edit, apex);
-  const [come, removed]: [Uint8Array[], Uint8Array[]] = [[], []];
-  const hasLink = (node: ShardNode | null): boolean =>
-    node !== null && isLink(denial, node.flags, node.rrsets.size + node.steered.length);
-  let variantsKept = facts.variants;
-  for (const [key, name] of changed) {
-    touch(edit, name);
-    const [old, now] = [zoneNode(views, source.kept!.header, name), sourceNode(source, name)];
-    if (hasLink(old) !== hasLink(now))
-      (hasLink(now) ? come : removed).push(keyOfName(denial, name, apex));
-    if (now === null) variantsKept -= countSigned(zoneNode(views, header, name));
-    else if (now.steered.length > 0 && steeringOf(old) !== steeringOf(now)) {
-      edit.resteered.add(key);
-    }
-  }
+  markForSigning(edit, apex);
+  const { inserted, removed, variantsKept } = markChangedNames(edit, changed);
+
+  // The link in front of an inserted or removed one gets another successor.
   const kept = { views, refs: header.denialRefs, removed: new Set(removed.map(apexKey)) };
-  const before = [...come, ...removed].map((key) => keptKeyBefore(kept, key));
-  const relinked = new Map(before.map((key) => [apexKey(key), key.slice()]));
+  const predecessors = [...inserted, ...removed].map((key) => keptKeyBefore(kept, key));
+  const relinked = new Map(predecessors.map((key) => [apexKey(key), key.slice()]));
   for (const key of kept.removed) relinked.delete(key);
-  if (denial === "nsec") for (const key of relinked.values()) touch(edit, nameOfKey(key, apex));
-  touchTailored(edit, changed.size > 0, denial === "nsec" ? new Map() : relinked);
-  const added = collectKeys((add) => come.forEach(add));
+  if (denial === "nsec") {
+    for (const key of relinked.values()) markForSigning(edit, nameOfKey(key, apex));
+  }
+  markTailoredNames(edit, changed.size > 0, denial === "nsec" ? new Map() : relinked);
+
+  const added = collectKeys((add) => inserted.forEach(add));
   const { names } = edit;
   return {
     kind: "edit",
@@ -197,57 +207,89 @@ function planEdit(input: PlanInput, changed: ReadonlyMap<string, Uint8Array>): E
   };
 }
 
-function steeringOf(node: ShardNode | null): string {
+/** Marks the changed names for signing, and returns the keys that join and leave the chain. */
+function markChangedNames(edit: Edit, changed: ReadonlyMap<string, Uint8Array>) {
+  const { source, denial } = edit.basis;
+  const { apex } = source.built;
+  const { views, header } = edit.basis.before!;
+  const hasLink = (node: ShardNode | null): boolean =>
+    node !== null && isLink(denial, node.flags, node.rrsets.size + node.steered.length);
+
+  const inserted: Uint8Array[] = [];
+  const removed: Uint8Array[] = [];
+  let variantsKept = header.signing!.facts.variants;
+  for (const [key, name] of changed) {
+    markForSigning(edit, name);
+    const oldNode = zoneNode(views, source.kept!.header, name);
+    const newNode = sourceNode(source, name);
+    if (hasLink(oldNode) !== hasLink(newNode)) {
+      (hasLink(newNode) ? inserted : removed).push(keyOfName(denial, name, apex));
+    }
+
+    if (newNode === null) variantsKept -= countSigned(zoneNode(views, header, name));
+    else if (newNode.steered.length > 0 && steeringToText(oldNode) !== steeringToText(newNode)) {
+      edit.resteered.add(key);
+    }
+  }
+  return { inserted, removed, variantsKept };
+}
+
+function steeringToText(node: ShardNode | null): string {
   return node === null ? "" : JSON.stringify([node.flags, node.steered]);
 }
 
-function touch({ basis, names, spend }: Edit, name: Uint8Array): void {
+function markForSigning({ basis, names, spend }: Edit, name: Uint8Array): void {
   const { source, before, zoneSigners } = basis;
   const shard = shardOfName(source, name);
   if (!names.has(shard)) {
     spend(segmentLength(before!.views, before!.header.shardRefs[shard]!) * COST.octet);
     names.set(shard, new Map());
   }
+
   const key = apexKey(name);
   if (names.get(shard)!.has(key)) return;
   names.get(shard)!.set(key, name);
-  // Mostly one RRset of it has changed, and its link.
+  // Usually one RRset of the name has changed, and its NSEC or NSEC3.
   spend(2 * signingCost(zoneSigners));
 }
 
 /**
- * Blocks of variants depend on more than their node: on policies, on the targets of hints, and on the
- * next hash. A hash does not lead back to its name, so that is searched among the steered ones.
+ * Marks the steered and hinted names whose variants must be signed again. Variants depend on more
+ * than their node: on policies, on the targets of hints, and on the next NSEC3 hash. A hash cannot
+ * be turned back into its name, so the name is searched among the steered ones.
  */
-function touchTailored(
+function markTailoredNames(
   edit: Edit,
   hasSourceChanged: boolean,
   relinkedHashes: ReadonlyMap<string, Uint8Array>,
 ): void {
   const { basis, versions, resteered, spend } = edit;
   const { apex, policies, hinted } = basis.source.built;
-  const { header, policies: known } = basis.before!;
-  const { versions: signed, flattened } = header.signing!.facts;
-  const isNew = policies.map(
+  const { header, policies: publishedPolicies } = basis.before!;
+  const { versions: signedVersions, flattened } = header.signing!.facts;
+
+  const isPolicyChanged = policies.map(
     (id, i) =>
-      id !== known[i] ||
-      `${versions[id]}` !== `${signed[id]}` ||
+      id !== publishedPolicies[i] ||
+      `${versions[id]}` !== `${signedVersions[id]}` ||
       basis.flattened?.[i] !== flattened?.[i],
   );
-  const hasNewPolicy = isNew.includes(true);
-  const hasNewHints = hinted && (hasNewPolicy || hasSourceChanged);
-  const mayGrow = hasNewPolicy || hasNewHints || resteered.size > 0;
+
+  const hasChangedPolicy = isPolicyChanged.includes(true);
+  const hasNewHints = hinted && (hasChangedPolicy || hasSourceChanged);
+  const mayGrow = hasChangedPolicy || hasNewHints || resteered.size > 0;
   if (!mayGrow && relinkedHashes.size === 0) return;
+
   const tailored = findTailored(basis, spend);
   if (mayGrow) checkBudget(basis, tailored, edit.variantsMax);
   for (const { node, variants } of tailored) {
     const hasNewVariants =
       resteered.has(apexKey(node.name)) ||
-      node.steered.some(({ policy }) => isNew[policy]) ||
+      node.steered.some(({ policy }) => isPolicyChanged[policy]) ||
       (hasNewHints && node.rrsets.values().some(hasHints));
     if (hasNewVariants) spend(variants * signingCost(basis.zoneSigners));
     const isRelinked =
       relinkedHashes.size > 0 && relinkedHashes.has(apexKey(keyOfName("nsec3", node.name, apex)));
-    if (hasNewVariants || isRelinked) touch(edit, node.name);
+    if (hasNewVariants || isRelinked) markForSigning(edit, node.name);
   }
 }

@@ -1,16 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Ends the signing of a zone from any depth: nothing of a zone with a fault is published. */
+/**
+ * Aborts the signing of a zone from any depth, by an exception that `orFault` turns back into a
+ * fault. Nothing of a zone with a fault is published.
+ */
 import { type Fault, type FaultKey, fault } from "../../base/common/faults.ts";
 
 export class Refusal extends Error {
   readonly fault: Fault;
-  constructor(found: Fault) {
-    super(found.detail);
-    this.fault = found;
+  constructor(reason: Fault) {
+    super(reason.detail);
+    this.fault = reason;
   }
 }
 
-/** Signing reads the table, which knows no files and lines. */
+/** A fault without a position: signing reads the table, which has no file names or lines. */
 export function finding(key: FaultKey, detail: string): Fault {
   return fault(key, { file: "", line: 0, column: 0 }, detail);
 }

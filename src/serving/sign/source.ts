@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the unsigned zone that is to be signed. Its shards come from a compiler, or lie in the table.
+ * Reads the unsigned zone that is to be signed, the "source". Each of its shards is either freshly
+ * built, or unchanged and read from the published table.
  *
- * A walk over all nodes reads their octets in place. Only nodes that are signed become values.
+ * A walk over all nodes reads their octets in place. Only nodes that are signed are decoded into
+ * objects.
  */
 import { mixHash, nameHash } from "../../base/common/hash.ts";
 import * as enums from "../../base/layout/gen/enums.ts";
@@ -27,19 +29,19 @@ export type { ZoneInTable };
 
 export interface Source {
   readonly built: BuiltZone;
-  /** The source in force, which has the shards that `built` has no octets of. */
+  /** The published source. It supplies the shards for which `built` has no octets. */
   readonly kept: ZoneInTable | null;
 }
 
-/** Where a segment lies. */
+/** The location of a segment: a memory and the offset in it. */
 export interface Place {
   readonly views: TableViews;
   readonly ref: number;
 }
 
-/** `built` is null for the source in force. */
-export function openSource(built: BuiltZone | null, inForce: ZoneInTable | null): Source {
-  const kept = inForce && { ...inForce, header: sourceOf(inForce.header) };
+/** With a null `built`, the published source is signed again. */
+export function openSource(built: BuiltZone | null, published: ZoneInTable | null): Source {
+  const kept = published && { ...published, header: sourceOf(published.header) };
   if (built !== null) return { built, kept };
   if (kept === null) refuse("TABLE_REFERENCE", "there is no zone to sign");
   return { built: keptZone(kept), kept };
@@ -47,16 +49,17 @@ export function openSource(built: BuiltZone | null, inForce: ZoneInTable | null)
 
 export const shardCount = ({ built }: Source): number => 1 << built.shardBits;
 
-/** Whether the source in force has the same shard. */
+/** Whether the published source has the same shard. */
 export function isKept({ built, kept }: Source, shard: number): boolean {
   if (kept?.header.shardBits !== built.shardBits) return false;
-  const at = shard * DIGEST_SIZE;
-  return equalDigests(built.shards.digests, at, kept.header.shardDigests, at);
+  const offset = shard * DIGEST_SIZE;
+  return equalDigests(built.shards.digests, offset, kept.header.shardDigests, offset);
 }
 
 export function shardAt(source: Source, shard: number): Place {
   const { built, kept } = source;
   if (isKept(source, shard)) return { views: kept!.views, ref: kept!.header.shardRefs[shard]! };
+
   const octets = shardOctets(built.shards, shard);
   if (octets.length > 0) return { views: viewsOf(octets), ref: 0 };
   const apex = nameToText(built.apex);
@@ -81,7 +84,7 @@ export function sourceNode(source: Source, name: Uint8Array): ShardNode | null {
   return wholeNode(views, { apex, shardRefs, shardBits: 0, denialRefs: NO_REFS }, name);
 }
 
-/** Calls `visit` with the place of each node in `views`. */
+/** Calls `visit` with the offset of each node of a shard. */
 export function forEachNode({ views: { u32 }, ref }: Place, visit: (node: number) => void): void {
   const head = ref + layout.SEGMENT_SIZE;
   const first = head + layout.ZONE_SHARD_SIZE;
@@ -95,17 +98,17 @@ export function forEachNode({ views: { u32 }, ref }: Place, visit: (node: number
 export const flagsAt = ({ u16 }: TableViews, node: number): number =>
   u16[(node + layout.NODE_FLAGS) >> 1]!;
 
-/** Steered ones included. */
+/** The number of types at a node, steered ones included. */
 export const typeCountAt = ({ u8 }: TableViews, node: number): number =>
   u8[node + layout.NODE_RRSET_COUNT]!;
 
-/** The labels of a node in front of the apex; a view. */
+/** The labels of a node in front of the apex, as a view into the table. */
 export function ownLabels(views: TableViews, node: number): Uint8Array {
-  const at = labelsAt(views, node);
-  return views.u8.subarray(at, at + views.u8[node + layout.NODE_OWNER_SIZE]!);
+  const offset = labelsAt(views, node);
+  return views.u8.subarray(offset, offset + views.u8[node + layout.NODE_OWNER_SIZE]!);
 }
 
-const refAt = (node: number, i: number): number =>
+const rrsetRefAt = (node: number, i: number): number =>
   node + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
 
 /** Whether the zone is the authority for this type at a node with these flags (RFC 4035 §2.2). */
@@ -122,7 +125,7 @@ export function tailoredNodes(source: Source, shard: number): ShardNode[] {
   forEachNode(place, (node) => {
     let flags = 0;
     for (let i = typeCountAt(views, node) - 1; i >= 0; i -= 1) {
-      flags |= views.u16[(refAt(node, i) + layout.RRSET_REF_FLAGS) >> 1]!;
+      flags |= views.u16[(rrsetRefAt(node, i) + layout.RRSET_REF_FLAGS) >> 1]!;
     }
     if ((flags & (enums.RRSET_FLAG_STEERED | enums.RRSET_FLAG_HINTS)) === 0) return;
     nodes.push(readNode(views, place.ref, node, source.built.apex));
@@ -130,7 +133,7 @@ export function tailoredNodes(source: Source, shard: number): ShardNode[] {
   return nodes;
 }
 
-/** The largest TTL of the static RRsets of a shard that are signed, but for those of the apex. */
+/** The largest TTL among a shard's static RRsets that get signatures, except those of the apex. */
 export function largestTtlIn(place: Place): number {
   const { views } = place;
   const { u8, u16, u32 } = views;
@@ -139,7 +142,7 @@ export function largestTtlIn(place: Place): number {
     const flags = flagsAt(views, node);
     if ((flags & enums.NODE_FLAG_APEX) !== 0) return;
     for (let i = typeCountAt(views, node) - 1; i >= 0; i -= 1) {
-      const ref = refAt(node, i);
+      const ref = rrsetRefAt(node, i);
       if ((u16[(ref + layout.RRSET_REF_FLAGS) >> 1]! & enums.RRSET_FLAG_STEERED) !== 0) continue;
       if (!isAuthoritative(flags, u16[(ref + layout.RRSET_REF_TYPE) >> 1]!)) continue;
       const first = place.ref + u32[(ref + layout.RRSET_REF_DATA) >> 2]! + layout.RRSET_SIZE;
@@ -149,19 +152,23 @@ export function largestTtlIn(place: Place): number {
   return largest;
 }
 
-/** The names whose nodes differ between a shard and that of the source in force; some twice. */
+/**
+ * The names whose nodes differ between a shard and its published version. A name may appear twice.
+ */
 export function changedNames(source: Source, shard: number): Uint8Array[] {
   const { apex } = source.built;
   const { views: table, header } = source.kept!;
   const before = octetsAt({ views: table, ref: header.shardRefs[shard]! });
   const views = viewsOf(concat([before, octetsAt(shardAt(source, shard))]));
   const refs = [0, before.length];
-  // Records in the overflow lie outside their nodes.
+
+  // Overflow records are stored outside their nodes, so a shard with any counts as changed in all
+  // names.
   const hasOverflow = refs.some((ref) => readOverflow(views, ref, apex).length > 0);
   const labels = refs.flatMap((ref, i) =>
     hasOverflow
       ? [...readNames(views, ref)]
       : nodesNotIn(views, ref, refs[1 - i]!).map((node) => ownLabels(views, node)),
   );
-  return labels.map((own) => concat([own, apex]));
+  return labels.map((relative) => concat([relative, apex]));
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Signs the variants of a steered type, or of an RRset with hints, into a block (table/variants.ts).
- * Signatures of the block in force are kept, so a changed pool signs only its new variants.
+ * Signs all answers ("variants") of a steered type, or of an RRset with `auto` hints, and packs the
+ * signatures into a block (table/variants.ts). Signatures of the published block are reused, so a
+ * changed pool signs only its new variants.
  */
 import { isSubdomain } from "../../dns/protocol/names.ts";
 import { awaitsHints } from "../../dns/protocol/rdata.ts";
@@ -26,52 +27,61 @@ export interface BlockInput {
   readonly owner: Uint8Array;
   readonly type: number;
   readonly variants: TypeVariants;
-  /** Its signatures may be in the batch. */
+  /** The record that denies the type. Its signatures may still be waiting in the batch. */
   readonly nodata: NodataRecord | null;
   readonly window: Window;
+  /** The published block, whose signatures may be reused. */
   readonly before: ReadVariants | null;
 }
 
-/** Thousands of names may have one policy. */
+/** A cache, because thousands of names may share one policy. */
 const indexes = new WeakMap<TypeVariants, VariantIndex>();
 
-/** `take` gets the block when the batch is signed. */
+/** `onBlock` receives the block when the batch is signed. */
 export function signVariants(
   { zoneSigners }: Basis,
   batch: Batch,
   { owner, type, variants, nodata, window, before }: BlockInput,
-  take: (block: Uint8Array) => void,
+  onBlock: (block: Uint8Array) => void,
 ): void {
   const index = indexes.get(variants) ?? indexVariants(variants);
   indexes.set(variants, index);
+
   const { rdatas, members, ends, originalTtl } = variants;
   const keys = zoneSigners.map((key) => {
     const fields = rrsigFields({ owner, type, ttl: originalTtl }, key, window);
-    const number = before?.count ? before.fields.findIndex((one) => hasFields(one, fields)) : -1;
-    const known = number < 0 ? null : before!.signaturesFor(index, number);
-    const own = { fields, signatures: known?.signatures ?? new Uint8Array(0) };
-    for (const i of known?.missing ?? ends.keys()) {
-      const set = Array.from(members.subarray(ends[i - 1] ?? 0, ends[i]), (k) => rdatas[k]!);
-      addToBatch(batch, key, fields, { owner, rdatas: set }, (signature) => {
-        if (own.signatures.length === 0) {
-          own.signatures = new Uint8Array(ends.length * signature.length);
+    const oldKeyIndex = before?.count
+      ? before.fields.findIndex((oldFields) => hasFields(oldFields, fields))
+      : -1;
+    const reused = oldKeyIndex < 0 ? null : before!.signaturesFor(index, oldKeyIndex);
+    const keySignatures = { fields, signatures: reused?.signatures ?? new Uint8Array(0) };
+
+    for (const i of reused?.missing ?? ends.keys()) {
+      const variantRdatas = Array.from(
+        members.subarray(ends[i - 1] ?? 0, ends[i]),
+        (k) => rdatas[k]!,
+      );
+      addToBatch(batch, key, fields, { owner, rdatas: variantRdatas }, (signature) => {
+        if (keySignatures.signatures.length === 0) {
+          keySignatures.signatures = new Uint8Array(ends.length * signature.length);
         }
-        own.signatures.set(signature, i * signature.length);
+        keySignatures.signatures.set(signature, i * signature.length);
       });
     }
-    return own;
+    return keySignatures;
   });
-  batch.afterwards.push(() => take(buildVariants(index, keys, nodata)));
+
+  batch.afterwards.push(() => onBlock(buildVariants(index, keys, nodata)));
 }
 
 /** The block that a signed node has for a type. */
 export function blockOf(node: ShardNode | null, type: number): ReadVariants | null {
-  const all = [...(node?.steered ?? []), ...(node?.hinted ?? [])];
-  const block = all.find((one) => one.type === type)?.signed;
+  const entries = [...(node?.steered ?? []), ...(node?.hinted ?? [])];
+  const block = entries.find((entry) => entry.type === type)?.signed;
   return block === undefined ? null : readVariants(block);
 }
 
-/** The signatures in all blocks of a node. */
+/** The number of signatures in all variant blocks of a node. */
 export function countSigned(node: ShardNode | null): number {
   if (node === null || (node.steered.length === 0 && node.hinted === undefined)) return 0;
   let sum = 0;
@@ -87,13 +97,16 @@ export function hasHints({ type, rdatas }: RRset): boolean {
   return rdatas.some((rdata) => awaitsHints(type, rdata));
 }
 
-/** Where the kernels find the addresses of a target (src/serving/answer/hints.ts). */
+/**
+ * Looks up the addresses of a hint's target in the same place as the kernels do
+ * (src/serving/answer/hints.ts).
+ */
 export function hintSourceOf(source: Source): HintSource {
   const { apex, policies } = source.built;
   return (target, type) => {
     const node = isSubdomain(target, apex) ? sourceNode(source, target) : null;
     if (node === null || !isAuthoritative(node.flags, type)) return null;
-    const steered = node.steered.find((one) => one.type === type);
+    const steered = node.steered.find((entry) => entry.type === type);
     return steered ? policies[steered.policy]! : (node.rrsets.get(type)?.rdatas ?? null);
   };
 }

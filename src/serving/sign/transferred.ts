@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Signs what a transfer has in the place of a steered or hinted RRset (table/flattened.ts).
+ * Signs the static ("flattened") RRset that a zone transfer sends in the place of a steered one, or
+ * of one with `auto` hints (table/flattened.ts).
  *
- * It gets signatures of its own, even where a variant has the same records. Theirs have the highest TTL
- * of any plan, and an ordinary signed zone has the TTL of the RRset there (RFC 4034 §3.1.4).
+ * It gets signatures of its own, even where a variant has the same records. The Original TTL of a
+ * variant's RRSIG is the highest TTL of any plan, but in an ordinary signed zone it is the TTL of
+ * the RRset (RFC 4034 §3.1.4).
  */
 import { fillHints } from "../../dns/protocol/fill-hints.ts";
 import { isSubdomain } from "../../dns/protocol/names.ts";
@@ -22,30 +24,38 @@ export function steeredForTransfer(basis: Basis, policy: number, type: number): 
   return flatteningOf(basis.states).recordsOf(basis.source.built.policies[policy]!, type);
 }
 
-/** With the addresses that the transfer has for each target, and their lowest TTL; null if there is none. */
+/**
+ * Fills the hints with the addresses that the transfer has for each target, and lowers the TTL to
+ * theirs. Null if the zone has policies and is not flattened.
+ */
 export function hintedForTransfer(basis: Basis, template: RRset): FlatRecords | null {
   const { source, flattened } = basis;
   if (flattened === undefined && source.built.policies.length > 0) return null;
-  const addressesOf = (target: Uint8Array, type: number): FlatRecords | null => {
+
+  const findAddresses = (target: Uint8Array, type: number): FlatRecords | null => {
     const node = isSubdomain(target, source.built.apex) ? sourceNode(source, target) : null;
     if (node === null || !isAuthoritative(node.flags, type)) return null;
-    const steered = node.steered.find((one) => one.type === type);
+    const steered = node.steered.find((entry) => entry.type === type);
     return steered
       ? steeredForTransfer(basis, steered.policy, type)
       : (node.rrsets.get(type) ?? null);
   };
+
   let { ttl } = template;
   const rdatas = template.rdatas.map((rdata) =>
     fillHints(template.owner, rdata, (target, type) => {
-      const found = addressesOf(target, type);
-      ttl = Math.min(ttl, found?.ttl ?? ttl);
-      return found?.rdatas ?? null;
+      const addresses = findAddresses(target, type);
+      ttl = Math.min(ttl, addresses?.ttl ?? ttl);
+      return addresses?.rdatas ?? null;
     }),
   );
   return { ttl, rdatas: canonicalSet(template.type, rdatas) };
 }
 
-/** Gives the function that adds `flat` to its block, once the batch is signed. `old` is the node in force. */
+/**
+ * Queues `flat` for signing. Returns a function that adds it to a block of variants, to be called
+ * after the batch is signed. `old` is the published node.
+ */
 export function signForTransfer(
   { draft, batch, window }: { draft: Basis; batch: Batch; window: Window },
   { owner, type }: Pick<RRset, "owner" | "type">,
@@ -53,9 +63,16 @@ export function signForTransfer(
   old: ShardNode | null,
 ): (block: Uint8Array) => Uint8Array {
   if (flat === null) return (block) => block;
+
   const blocks = [...(old?.steered ?? []), ...(old?.hinted ?? [])];
-  const before = blocks.find((one) => one.type === type)?.signed;
-  const known = before === undefined ? null : readFlattened(before);
-  const signatures = signRRset(batch, { owner, type, ...flat }, draft.zoneSigners, window, known);
+  const before = blocks.find((entry) => entry.type === type)?.signed;
+  const reusable = before === undefined ? null : readFlattened(before);
+  const signatures = signRRset(
+    batch,
+    { owner, type, ...flat },
+    draft.zoneSigners,
+    window,
+    reusable,
+  );
   return (block) => withFlattened(block, type, { ...flat, signatures });
 }

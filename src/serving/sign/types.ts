@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a zone is signed with, and the functions that signing is given. All values are plain data, so
- * that they can be sent to a thread and kept in the store. Times are seconds of UNIX time.
+ * The types of the signer's inputs: keys, the signing spec, and the cryptographic functions that it
+ * is given. Keys and specs are plain data, so that they can be sent to a thread and kept in the
+ * store. Times are seconds of UNIX time.
  */
 
 /** The public half of a key. */
@@ -30,7 +31,10 @@ export interface KeyUse extends PublicKey {
 export interface Schedule {
   readonly validitySecs: number;
   readonly renewSecs: number;
-  /** At this time the served serial was that of the source and `serialOffset`. Each renewal adds to it. */
+  /**
+   * At the time `since`, the served serial was that of the source plus `serialOffset`. Each renewal
+   * adds to the offset.
+   */
   readonly since: number;
   readonly serialOffset: number;
 }
@@ -43,12 +47,15 @@ export interface SigningSpec {
   readonly keys: readonly KeyUse[];
   /** CDS and CDNSKEY ask the parent to remove the DS (RFC 8078 §4). */
   readonly deletesDs: boolean;
-  /** It has no keys, and only a source that is signed elsewhere may replace our signatures. */
+  /**
+   * The keys were handed over to another signer. Only a source that is signed elsewhere may then
+   * replace our signatures.
+   */
   readonly isHandedOver?: boolean;
   readonly dnskeyTtlSecs: number;
   readonly denial: "nsec" | "nsec3";
   readonly schedule: Schedule;
-  /** Signatures begin so much earlier, while the clock is in doubt. */
+  /** While the clock is in doubt, the inception of signatures is moved back by this much. */
   readonly backdatedSecs?: number;
 }
 
@@ -62,9 +69,12 @@ export interface Messages {
 }
 
 export interface Signer {
-  /** The signatures as they stand in an RRSIG, all of one size, one behind the other. Throws without the key. */
+  /**
+   * The signatures in the form that an RRSIG has, all of one size, concatenated. Throws if the
+   * private key is missing.
+   */
   sign(key: PublicKey, messages: Messages): Uint8Array;
-  /** By the DNSKEY record alone. */
+  /** Verifies with the DNSKEY record alone, without the private key. */
   verify(key: PublicKey, message: Uint8Array, signature: Uint8Array): boolean;
 }
 

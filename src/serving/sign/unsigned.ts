@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A zone after `dnssec: off`: its source, with the offset that signing has added to its serial. Without
- * the offset, secondaries would keep the last signed version.
+ * Builds the served zone when there are no keys, as after `dnssec: off`. It is the source, with the
+ * offset that signing has added to its serial. Without the offset, secondaries would keep the last
+ * signed version.
  */
 import type { BuiltZone } from "../table/build/build-zone.ts";
 import type { BuiltSegment } from "../table/build/writer.ts";
@@ -24,31 +25,40 @@ export function unsignedShards(
 ): Map<number, BuiltSegment> {
   const { built } = source;
   const { digests } = built.shards;
-  const own = apex === null ? -1 : shardOfName(source, apex.name);
+  const apexShard = apex === null ? -1 : shardOfName(source, apex.name);
   const shards = new Map<number, BuiltSegment>();
+
   for (let shard = 0; shard < shardCount(source); shard += 1) {
-    const at = shard * DIGEST_SIZE;
-    const isComparable = shard !== own && served?.shardBits === built.shardBits;
-    if (isComparable && equalDigests(served.shardDigests, at, digests, at)) continue;
+    const digestOffset = shard * DIGEST_SIZE;
+    const isComparable = shard !== apexShard && served?.shardBits === built.shardBits;
+    if (isComparable && equalDigests(served.shardDigests, digestOffset, digests, digestOffset))
+      continue;
+
     const place = shardAt(source, shard);
     spend(octetsAt(place).length * COST.octet);
     const segment =
-      shard === own
+      shard === apexShard
         ? editShard({ ...built, digest }, place.views, place.ref, [
             { name: apex!.name, node: apex },
           ])
-        : { octets: octetsAt(place).slice(), digest: digests.slice(at, at + DIGEST_SIZE) };
+        : {
+            octets: octetsAt(place).slice(),
+            digest: digests.slice(digestOffset, digestOffset + DIGEST_SIZE),
+          };
     shards.set(shard, verifiedShard(source, shard, segment));
   }
   return shards;
 }
 
-/** The chain of a source that was signed elsewhere, with all octets. */
+/**
+ * Copies the NSEC or NSEC3 segments of a source that was signed elsewhere, so that each has its
+ * octets.
+ */
 export function copiedDenial({ built: { denial }, kept }: Source): BuiltZone["denial"] {
   if (kept === null) return denial;
   const places = placesOf(denial.segments, kept);
-  const segments = denial.segments.map((one, i) => ({
-    ...one,
+  const segments = denial.segments.map((segment, i) => ({
+    ...segment,
     octets: octetsAt(places[i]!).slice(),
   }));
   return { ...denial, segments };

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The RRsets that a policy can give, so that all of them can be signed ahead.
+ * Lists the RRsets that a policy can answer with, its "variants", so that all of them can be signed
+ * in advance.
  *
  * A signature covers the set of records and the original TTL, not region, scope or order. So all that
  * matters is which endpoints may share an answer: any of those that the policy reaches, or those of
@@ -8,7 +9,7 @@
  * among them.
  *
  * Invariants
- *   V1  Whatever a picker gives is among the variants.
+ *   V1  Every answer that a picker can give is among the variants.
  *   V2  They follow from pools and policies alone, and so does their order. Health, drains, load,
  *       regions and maps sign nothing.
  */
@@ -24,16 +25,22 @@ import {
 import { numberRdatas } from "./rdata-sets.ts";
 import type { TypeVariants } from "./types.ts";
 
-/** Equal for two configurations if the policy, with its staged twin, has the same variants in both. */
+/**
+ * A digest that is equal for two configurations if the policy, with its staged twin, has the same
+ * variants in both.
+ */
 export function policyVersion(state: PoolsAndPolicies, policyId: string): string {
   const versions = offersOf([state], policyId).map(({ version }) => version);
   return versions.length === 1 ? versions[0]! : textDigest(versions);
 }
 
-/** By offer, and by the type and all offers. Thousands of names may have one policy. */
-const listed = new WeakMap<Offer, Map<string, TypeVariants>>();
-/** For one offer, which may outlive many versions of its staged twin. */
-const LISTED_MAX = 32;
+/**
+ * Cached by the first offer, then by the type and the versions of all offers. Thousands of names
+ * may share one policy.
+ */
+const variantsCache = new WeakMap<Offer, Map<string, TypeVariants>>();
+/** Bounds the cache of one offer, which may outlive many versions of its staged twin. */
+const CACHED_LISTS_MAX = 32;
 
 /**
  * The variants of a policy in any of the states, staged twins included; none if no endpoint has the
@@ -46,16 +53,20 @@ export function variantsOf(
 ): TypeVariants {
   const offers = offersOf(states, policyId);
   if (offers.length === 0) return listVariants(offers, type);
-  const known = listed.get(offers[0]!) ?? new Map<string, TypeVariants>();
-  listed.set(offers[0]!, known);
+
+  const cached = variantsCache.get(offers[0]!) ?? new Map<string, TypeVariants>();
+  variantsCache.set(offers[0]!, cached);
   const key = [type, ...offers.map(({ version }) => version)].join();
-  const found = known.get(key) ?? listVariants(offers, type);
-  if (known.size > LISTED_MAX) known.clear();
-  known.set(key, found);
-  return found;
+  const variants = cached.get(key) ?? listVariants(offers, type);
+  if (cached.size > CACHED_LISTS_MAX) cached.clear();
+  cached.set(key, variants);
+  return variants;
 }
 
-/** Their number at most; exactly, unless answers of several endpoints overlap. 0 if there is none. */
+/**
+ * An upper bound of the number of variants. It is exact unless answers of several endpoints
+ * overlap, and 0 if there is none.
+ */
 export function countVariants(
   states: readonly PoolsAndPolicies[],
   policyId: string,
@@ -63,41 +74,47 @@ export function countVariants(
 ): number {
   const offers = offersOf(states, policyId);
   if (offers.length === 1) return offers[0]!.count(typeText(type));
-  return countOf(cliquesOf(offers, type));
+  return countOf(listCliques(offers, type));
 }
 
-function cliquesOf(offers: readonly Offer[], type: number): readonly Clique[] {
+function listCliques(offers: readonly Offer[], type: number): readonly Clique[] {
   return offers.flatMap((offer) => offer.cliques(typeText(type)));
 }
 
 function listVariants(offers: readonly Offer[], type: number): TypeVariants {
-  const cliques = cliquesOf(offers, type);
+  const cliques = listCliques(offers, type);
   const { rdatas, numbersOf } = numberRdatas(
     type,
     cliques.flatMap(({ units }) => units),
   );
+
   const sets = new Map<string, readonly number[]>();
   for (const { units, answers } of cliques) {
-    const parts = units.map(numbersOf);
-    const extend = (set: readonly number[], from: number, left: number): void => {
-      for (let i = from; i < parts.length; i += 1) {
-        const larger = union(set, parts[i]!);
+    const unitRecords = units.map(numbersOf);
+    // Adds every union of `set` with up to `unitsLeft` further units, from index `from` on.
+    const extend = (set: readonly number[], from: number, unitsLeft: number): void => {
+      for (let i = from; i < unitRecords.length; i += 1) {
+        const larger = union(set, unitRecords[i]!);
         sets.set(larger.join(), larger);
-        if (left > 1) extend(larger, i + 1, left - 1);
+        if (unitsLeft > 1) extend(larger, i + 1, unitsLeft - 1);
       }
     };
     extend([], 0, answers);
   }
+
   const originalTtl = Math.max(0, ...offers.map(({ highestTtl }) => highestTtl));
   return packVariants(originalTtl, rdatas, [...sets.values()]);
 }
 
 function union(a: readonly number[], b: readonly number[]): readonly number[] {
   if (a.length === 0) return b;
-  return [...a, ...b.filter((one) => !a.includes(one))].sort((x, y) => x - y);
+  return [...a, ...b.filter((index) => !a.includes(index))].sort((x, y) => x - y);
 }
 
-/** `sets` are distinct, each ascending; they are sorted here, for V2. */
+/**
+ * `sets` are distinct, each ascending. They are sorted here, so that their order depends on the
+ * configuration alone (V2).
+ */
 export function packVariants(
   originalTtl: number,
   rdatas: readonly Uint8Array[],

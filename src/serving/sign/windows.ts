@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * When signatures are made again, how long they are valid, and how that moves the serial.
+ * The renewal schedule of signatures: when they are made again, the period in which they are valid
+ * (their "window"), and the offset that renewals add to the SOA serial of the source.
  *
  * Each period of `renewSecs` has 16 ticks, shifted by a hash of the apex so that zones do not all
  * renew at once. A small zone renews at every 16th tick. A large one has up to 16 slices, which take
@@ -8,7 +9,8 @@
  *
  * Invariants
  *   W1  Windows and offset follow from spec, apex, size and time, so all signers agree on them.
- *   W2  The offset never falls below that in force, and passes it whenever signatures are replaced.
+ *   W2  The offset never falls below the published one, and exceeds it whenever signatures are
+ *       replaced.
  *
  * Apexes are in wire form and lower case. Times are seconds of UNIX time.
  */
@@ -24,7 +26,7 @@ import type { Schedule, SigningSpec } from "./types.ts";
 const TICKS = 16;
 /** A slice has at least this many shards: fewer are signed in less than a second. */
 const SLICE_SHARDS_MIN = 16;
-/** For validators whose clocks are behind. */
+/** Signatures begin this much before their renewal, for validators whose clocks are behind. */
 const EARLY_SECS = 7200;
 
 /**
@@ -34,21 +36,21 @@ const EARLY_SECS = 7200;
 export const SERIAL_STEP = 1009;
 
 /** A power of two. Slice `i` has the shards, and the hashes of NSEC3, whose top bits are `i`. */
-function sliceCount(ownerCount: number): number {
+function countSlices(ownerCount: number): number {
   return Math.min(TICKS, 2 ** bitsFor(ownerCount, SHARD_OWNERS_MAX * SLICE_SHARDS_MIN));
 }
 
-function shiftOf({ renewSecs }: Schedule, apex: Uint8Array): number {
+function computeTickShift({ renewSecs }: Schedule, apex: Uint8Array): number {
   return mixHash(nameHash(apex, 0, apex.length)) % renewSecs;
 }
 
 function timeOfTick(schedule: Schedule, apex: Uint8Array, tick: number): number {
-  return shiftOf(schedule, apex) + Math.floor((tick * schedule.renewSecs) / TICKS);
+  return computeTickShift(schedule, apex) + Math.floor((tick * schedule.renewSecs) / TICKS);
 }
 
-/** The last one that is not after `secs`. */
+/** The last tick that is not after `secs`. */
 function tickAt(schedule: Schedule, apex: Uint8Array, secs: number): number {
-  const passed = Math.floor(secs) + 1 - shiftOf(schedule, apex);
+  const passed = Math.floor(secs) + 1 - computeTickShift(schedule, apex);
   return Math.ceil((passed * TICKS) / schedule.renewSecs) - 1;
 }
 
@@ -56,7 +58,7 @@ function floorTo(value: number, step: number): number {
   return Math.floor(value / step) * step;
 }
 
-/** One for each slice; none without keys. */
+/** The validity window of each slice at this time; none without keys. */
 export function windowsAt(
   { keys, schedule, backdatedSecs = 0 }: SigningSpec,
   apex: Uint8Array,
@@ -64,13 +66,14 @@ export function windowsAt(
   nowSecs: number,
 ): Window[] {
   if (keys.length === 0) return [];
-  const length = sliceCount(ownerCount);
-  const now = tickAt(schedule, apex, nowSecs);
-  const early = backdatedSecs + Math.min(EARLY_SECS, Math.ceil(schedule.validitySecs / 4));
+
+  const length = countSlices(ownerCount);
+  const currentTick = tickAt(schedule, apex, nowSecs);
+  const backdateSecs = backdatedSecs + Math.min(EARLY_SECS, Math.ceil(schedule.validitySecs / 4));
   return Array.from({ length }, (_, slice) => {
-    const own = (slice * TICKS) / length;
-    const renewed = timeOfTick(schedule, apex, own + floorTo(now - own, TICKS));
-    return { inception: renewed - early, expiration: renewed + schedule.validitySecs };
+    const firstTick = (slice * TICKS) / length;
+    const renewed = timeOfTick(schedule, apex, firstTick + floorTo(currentTick - firstTick, TICKS));
+    return { inception: renewed - backdateSecs, expiration: renewed + schedule.validitySecs };
   });
 }
 
@@ -82,7 +85,7 @@ export function nextRenewal(
   nowSecs: number,
 ): number {
   if (keys.length === 0) return Number.POSITIVE_INFINITY;
-  const step = TICKS / sliceCount(ownerCount);
+  const step = TICKS / countSlices(ownerCount);
   return timeOfTick(schedule, apex, floorTo(tickAt(schedule, apex, nowSecs), step) + step);
 }
 
@@ -90,7 +93,10 @@ export function sameWindow(a: Window, b: Window | undefined): boolean {
   return a.inception === b?.inception && a.expiration === b.expiration;
 }
 
-/** Whether a zone was signed by another spec, or for another time: a later one too. */
+/**
+ * Whether a zone must be signed again: it was signed by another spec, or for another time, even a
+ * later one.
+ */
 export function isDue(
   facts: SignedFacts,
   spec: SigningSpec,
@@ -104,12 +110,12 @@ export function isDue(
   return !windows.every((window, i) => sameWindow(window, facts.windows[i]));
 }
 
-/** The offset of the largest zones, which is at least that of any other. */
+/** The serial offset of a zone with 16 slices, which is at least that of any other. */
 export function serialOffsetAt(spec: SigningSpec, apex: Uint8Array, nowSecs: number): number {
-  return scheduledOffset(spec, apex, TICKS, nowSecs);
+  return computeScheduledOffset(spec, apex, TICKS, nowSecs);
 }
 
-function scheduledOffset(
+function computeScheduledOffset(
   { keys, schedule }: SigningSpec,
   apex: Uint8Array,
   slices: number,
@@ -122,9 +128,11 @@ function scheduledOffset(
 }
 
 /**
- * W2. `served` is what is known of the zone in force: null if there is none, "plain" if it is served
- * as its source. Where the schedule gives too little, 1 is added, so that the next tick catches up.
- * `isOther`: secondaries get other records, of which the serial of the source says nothing.
+ * The serial offset of the next version, which never falls and rises with new signatures (W2).
+ * `served` describes the published zone: null if there is none, "plain" if it is served as its
+ * source. Where the schedule gives too little, 1 is added, so that the next tick catches up.
+ * `hasOtherRecords`: secondaries get other records, although the serial of the source may be the
+ * same.
  */
 export function nextSerialOffset(
   served: SignedFacts | "plain" | null,
@@ -132,13 +140,13 @@ export function nextSerialOffset(
   apex: Uint8Array,
   ownerCount: number,
   nowSecs: number,
-  isOther = false,
+  hasOtherRecords = false,
 ): number {
-  const scheduled = scheduledOffset(spec, apex, sliceCount(ownerCount), nowSecs);
+  const scheduled = computeScheduledOffset(spec, apex, countSlices(ownerCount), nowSecs);
   if (served === null) return scheduled;
   if (served === "plain") return Math.max(scheduled, spec.keys.length === 0 ? 0 : 1);
-  const moves = isOther || isDue(served, spec, apex, ownerCount, nowSecs);
-  return Math.max(scheduled, served.serialOffset + (moves ? 1 : 0));
+  const mustRise = hasOtherRecords || isDue(served, spec, apex, ownerCount, nowSecs);
+  return Math.max(scheduled, served.serialOffset + (mustRise ? 1 : 0));
 }
 
 /**
@@ -168,17 +176,18 @@ export const DIGEST_ONLY_SPEC: SigningSpec = {
   schedule: { validitySecs: 0, renewSecs: 0, since: 0, serialOffset: 0 },
 };
 
-/** To everything about DNSSEC, such a zone is a plain one. */
+/** Whether the zone only gets a ZONEMD. For all purposes of DNSSEC it is then unsigned. */
 export function isDigestOnly(facts: SignedFacts | null): boolean {
   return facts?.spec === specDigest(DIGEST_ONLY_SPEC);
 }
 
 const digests = new WeakMap<SigningSpec, string>();
 
-/** It does not depend on the order of keys and fields. */
+/** A digest of the spec that does not depend on the order of its keys and fields. */
 export function specDigest(spec: SigningSpec): string {
-  const known = digests.get(spec);
-  if (known !== undefined) return known;
+  const cached = digests.get(spec);
+  if (cached !== undefined) return cached;
+
   const { validitySecs, renewSecs, since, serialOffset } = spec.schedule;
   const keys = spec.keys.map((key) =>
     [key.dnskey, key.isPublished, key.signsKeys, key.signsZone, key.isForParent].join(),

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Counts the variants of a zone before any of them is listed, and refuses too many. */
+/**
+ * Counts the signatures that the steered and hinted names of a zone need, before any variant is
+ * listed, and refuses a zone that needs too many.
+ */
 import { nameToText } from "../../dns/protocol/names.ts";
 import type { ShardNode } from "../table/shard-nodes.ts";
 import type { Basis } from "./draft.ts";
@@ -14,37 +17,42 @@ import { countVariants } from "./variants.ts";
 /** A node that is steered or has hints. */
 export interface Tailored {
   readonly node: ShardNode;
-  /** What one key signs for it at most. */
+  /** The most signatures that one key makes for its variants. */
   readonly variants: number;
 }
 
-/** Walks over the whole zone, unless its header shows that there are none. */
+/**
+ * Lists the nodes that are steered or have hints. It walks the whole zone, unless the header shows
+ * that there are none.
+ */
 export function findTailored({ source, states }: Basis, spend: Spend): Tailored[] {
   const { policies, hinted } = source.built;
   if (policies.length === 0 && !hinted) return [];
   spend(shardCount(source) * COST.walk);
+
   const counts = new Map<string, number>();
-  const countOf = (policy: number, type: number): number => {
+  const countCached = (policy: number, type: number): number => {
     const key = `${policy} ${type}`;
     if (!counts.has(key)) counts.set(key, countVariants(states, policies[policy]!, type));
     return counts.get(key)!;
   };
-  const endpointsOf = (policy: string): number =>
+  const countEndpoints = (policy: string): number =>
     offersOf(states, policy).reduce((sum, { endpoints }) => sum + endpoints.length, 0);
-  const found: Tailored[] = [];
+
+  const tailored: Tailored[] = [];
   for (let shard = 0; shard < shardCount(source); shard += 1) {
     for (const node of tailoredNodes(source, shard)) {
       spend(2 * COST.read);
       let variants = 0;
-      for (const { policy, type } of node.steered) variants += countOf(policy, type) + 1;
+      for (const { policy, type } of node.steered) variants += countCached(policy, type) + 1;
       for (const rrset of node.rrsets.values().filter(hasHints)) {
         const hints = steeredHints(rrset, hintSourceOf(source));
-        variants += 3 * Math.max(0, ...hints.map(({ policy }) => endpointsOf(policy))) + 1;
+        variants += 3 * Math.max(0, ...hints.map(({ policy }) => countEndpoints(policy))) + 1;
       }
-      found.push({ node, variants });
+      tailored.push({ node, variants });
     }
   }
-  return found;
+  return tailored;
 }
 
 /**
@@ -57,9 +65,10 @@ export function checkBudget(
   variantsMax: number,
 ): void {
   const { apex, policies } = source.built;
-  const sum = tailored.reduce((all, { variants }) => all + variants, 0);
+  const sum = tailored.reduce((total, { variants }) => total + variants, 0);
   const versions = policies.reduce((most, id) => Math.max(most, offersOf(states, id).length), 1);
   if (sum <= variantsMax * versions) return;
+
   const { node, variants } = tailored.reduce((a, b) => (b.variants > a.variants ? b : a));
   refuse(
     "DNSSEC_BUDGET",

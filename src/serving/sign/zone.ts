@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Source, zone in force, spec and time → the signed zone, with the octets of what differs.
+ * The entry point of signing. From the unsigned zone (the "source"), the published zone, the
+ * signing spec and the time, it builds the signed zone. Only segments that differ from the
+ * published zone carry octets. There are two steps:
  *
  *   prepareSigning   the apex, the windows, and what differs (plan.ts)     one thread, no signature
  *   finish           shards and denial segments (parts.ts), joined         any threads
  *
  * Invariants
- *   Z1  The octets are those of signing from nothing at that time, whatever was in force, provided that
- *       signatures are deterministic. Only the serial may be ahead (W2 of windows.ts).
+ *   Z1  The result equals that of signing from scratch at that time, whatever was published,
+ *       provided that signatures are deterministic. Only the serial may be ahead (W2 of
+ *       windows.ts).
  *   Z2  All or nothing: a fault in any part leaves no result.
  *   Z3  Signing adds no node, so a shard has the names of the same shard of the source.
  */
@@ -35,7 +38,7 @@ import { zoneNode } from "../table/zone-records.ts";
 import { checkSpec, denialTtlOf, keysThat, servedApex } from "./apex.ts";
 import { isOfKey, verifyAtApex } from "./batch.ts";
 import { type Basis, type Draft, sliceOfShard, type Tools } from "./draft.ts";
-import { editChain } from "./edit-chain.ts";
+import { type EditedChain, editChain } from "./edit-chain.ts";
 import { COST, type Spend } from "./effort.ts";
 import { flattenedVersions } from "./flatten.ts";
 import { largestTtlOf } from "./largest-ttl.ts";
@@ -66,78 +69,77 @@ import {
 } from "./zonemd.ts";
 
 export interface SignInput {
-  /** As it is served: with `header.signing` if Azimuth has signed it. It may be a placeholder. */
+  /**
+   * The published zone, with `header.signing` if Azimuth has signed it. It may be a placeholder.
+   */
   readonly inForce: ZoneInTable | null;
-  /** Null for the source in force. Shards without octets are those of the source in force. */
+  /**
+   * Null to sign the published source again. Shards without octets are those of the published
+   * source.
+   */
   readonly source: BuiltZone | null;
   readonly spec: SigningSpec;
-  /** The zone is signed for the answers of all of them. The wanted one is the last. */
+  /** The steering states whose answers must all have signatures. The desired one is the last. */
   readonly states: readonly PoolsAndPolicies[];
-  /** Its steered names are transferred, flattened. */
+  /** Transfers send static RRsets in the place of its steered ones. */
   readonly isFlattened?: boolean;
-  /** It gets a ZONEMD, if it can have one. */
+  /** The zone gets a ZONEMD, if it can have one. */
   readonly wantsZonemd?: boolean;
   readonly nowSecs: number;
   readonly variantsMax: number;
 }
 
-/** Has `signPart` called for each part, by any threads. Gives the results in order. */
+/** Calls `signPart` for each part, on any threads, and returns the results in order. */
 export type DoParts = (work: SignWork) => readonly (SignedPart | Fault)[];
 
 /** Does the signing that was prepared. The table must not have changed meanwhile. */
 export type Finish = (doParts: DoParts) => Result<BuiltZone>;
 
-/** What both kinds of zones begin with. */
+/** The first results, which zones with and without keys both need. */
 interface Start {
   readonly source: Source;
-  /** The zone in force, if it has a source: the result may leave out its segments. */
+  /** The published zone, if it has a source: the result may leave out its segments. */
   readonly served: ZoneHeader | null;
   readonly apexNode: ShardNode;
   readonly facts: SignedFacts;
   readonly warnings: Fault[];
 }
 
-/** Faults come out of the function that it gives. Throws what `spend` and the signer throw. */
+/**
+ * Plans the signing, and returns the function that carries it out and reports any faults. Throws
+ * what `spend` and the signer throw.
+ */
 export function prepareSigning(input: SignInput, tools: Tools, spend: Spend = () => {}): Finish {
-  const prepared = orFault(() => prepare(input, tools, spend));
+  const prepared = orFault(() => planZone(input, tools, spend));
   return (doParts) => {
     const result = typeof prepared === "function" ? orFault(() => prepared(doParts)) : prepared;
     return "key" in result ? bad([result]) : result;
   };
 }
 
-function prepare(input: SignInput, tools: Tools, spend: Spend): Finish {
+function planZone(input: SignInput, tools: Tools, spend: Spend): Finish {
   const { inForce, spec, states, nowSecs, variantsMax } = input;
   const source = openSource(input.source, inForce);
   const { apex, ownerCount, negativeSoa, policies } = source.built;
   // A placeholder has nothing to sign.
   if (negativeSoa.length === 0) return () => good(source.built);
-  const known = inForce?.header.signing?.facts;
-  const served = known ?? (inForce?.header.negativeSoa.length ? "plain" : null);
+
+  const publishedFacts = inForce?.header.signing?.facts;
   const isFlattened = input.isFlattened === true && spec.keys.length > 0;
   const flattened = flattenedVersions(isFlattened, states, policies);
   const obstacle = input.wantsZonemd ? findZonemdObstacle(source.built) : null;
   const hasZonemd = input.wantsZonemd === true && obstacle === null;
   if (hasZonemd) spend(ownerCount * COST.zonemd);
-  const isOther =
-    known !== undefined &&
-    (hasOtherFlattened(source, known, flattened) ||
-      (spec.keys.length > 0 && hasZonemd !== servesZonemd(inForce!)));
-  const usualOffset = nextSerialOffset(served, spec, apex, ownerCount, nowSecs, isOther);
-  // A primary may lower its serial, but our secondaries take only a higher one.
-  const hasOtherSerial = known !== undefined && source.built.serial !== source.kept!.header.serial;
-  const serialOffset =
-    hasOtherSerial && spec.keys.length > 0
-      ? raiseOffsetAfterFall(usualOffset, inForce!.header.serial, source.built.serial)
-      : usualOffset;
+
+  const serialOffset = chooseSerialOffset(input, source, flattened, hasZonemd);
   const windows = windowsAt(spec, apex, ownerCount, nowSecs);
   const warnings: Fault[] = obstacle === null ? [] : [obstacle];
-  const written = sourceNode(source, apex)!;
-  const kept = input.wantsZonemd ? dropZonemd(written) : written;
-  const apexNode = servedApex(kept, spec, serialOffset, tools.digest, warnings);
+  const sourceApex = sourceNode(source, apex)!;
+  const keptApex = input.wantsZonemd ? dropZonemd(sourceApex) : sourceApex;
+  const apexNode = servedApex(keptApex, spec, serialOffset, tools.digest, warnings);
   const start: Start = {
     source,
-    served: known === undefined ? null : inForce!.header,
+    served: publishedFacts === undefined ? null : inForce!.header,
     apexNode: hasZonemd ? addPlaceholder(apexNode) : apexNode,
     facts: {
       step: spec.step,
@@ -151,29 +153,57 @@ function prepare(input: SignInput, tools: Tools, spend: Spend): Finish {
     },
     warnings,
   };
-  const complete = (result: Result<BuiltZone>, basis: Basis | null): Result<BuiltZone> =>
+
+  const addZonemdIfWanted = (result: Result<BuiltZone>, basis: Basis | null): Result<BuiltZone> =>
     hasZonemd
-      ? addDigest(start, { source, zone: result.value!, inForce, basis }, tools, result.faults)
+      ? addZonemd(start, { source, zone: result.value!, inForce, basis }, tools, result.faults)
       : result;
 
   if (spec.keys.length === 0) {
-    if (spec.isHandedOver && known?.windows.length && !source.built.signed) refuseUnsigned(apex);
-    const result = complete(withoutKeys(start, tools, spend), null);
+    const wasSignedByUs = !!publishedFacts?.windows.length;
+    if (spec.isHandedOver && wasSignedByUs && !source.built.signed) refuseUnsigned(apex);
+    const result = addZonemdIfWanted(buildZoneWithoutKeys(start, tools, spend), null);
     return () => result;
   }
+
   checkSpec(spec, apex);
   if (source.built.signed) refuseSignedSource(apex, "RRSIG records");
   if (source.built.denial.flag !== 0) refuseSignedSource(apex, "NSEC or NSEC3 records");
-  const basis = basisOf(input, start, tools);
-  const versionsOf = (id: string) => [...new Set(states.map((one) => policyVersion(one, id)))];
+
+  const basis = buildBasis(input, start, tools);
+  const versionsOf = (id: string) => [...new Set(states.map((state) => policyVersion(state, id)))];
   const versions = Object.fromEntries(policies.map((id) => [id, versionsOf(id).sort()]));
   const plan = planSigning({ basis, versions, variantsMax, spend });
   const facts = { ...start.facts, versions, largestTtl: largestTtlOf(basis, versions, spend) };
   const draft = { ...basis, chain: plan.chain };
-  return (doParts) => complete(finish({ ...start, facts }, draft, plan, tools, doParts), basis);
+  return (doParts) =>
+    addZonemdIfWanted(signPlannedParts({ ...start, facts }, draft, plan, tools, doParts), basis);
 }
 
-function addDigest(
+/** The amount that is added to the serial of the source. */
+function chooseSerialOffset(
+  { inForce, spec, nowSecs }: SignInput,
+  source: Source,
+  flattened: SignedFacts["flattened"],
+  hasZonemd: boolean,
+): number {
+  const { apex, ownerCount, serial } = source.built;
+  const hasKeys = spec.keys.length > 0;
+  const publishedFacts = inForce?.header.signing?.facts;
+  const served = publishedFacts ?? (inForce?.header.negativeSoa.length ? "plain" : null);
+  const hasOtherRecords =
+    publishedFacts !== undefined &&
+    (hasOtherFlattened(source, publishedFacts, flattened) ||
+      (hasKeys && hasZonemd !== servesZonemd(inForce!)));
+  const offset = nextSerialOffset(served, spec, apex, ownerCount, nowSecs, hasOtherRecords);
+
+  // A primary may lower its serial, but our secondaries take only a higher one.
+  const hasOtherSerial = publishedFacts !== undefined && serial !== source.kept!.header.serial;
+  if (!hasOtherSerial || !hasKeys) return offset;
+  return raiseOffsetAfterFall(offset, inForce!.header.serial, serial);
+}
+
+function addZonemd(
   start: Start,
   input: DigestInput,
   tools: Tools,
@@ -200,22 +230,26 @@ function refuseUnsigned(apex: Uint8Array): never {
   );
 }
 
-/** Steering changes what secondaries get without an edit of the SOA: by its policies, or by its names. */
+/**
+ * Whether secondaries would get other flattened records. A change of policies or of steered names
+ * causes that without an edit of the SOA.
+ */
 function hasOtherFlattened(
   source: Source,
-  known: SignedFacts,
+  publishedFacts: SignedFacts,
   flattened: SignedFacts["flattened"],
 ): boolean {
-  if (`${flattened}` !== `${known.flattened}`) return true;
+  if (`${flattened}` !== `${publishedFacts.flattened}`) return true;
   if (flattened === undefined || source.built.serial !== source.kept!.header.serial) return false;
   return !sameOctets(source.built.shards.digests, source.kept!.header.shardDigests);
 }
 
-function basisOf({ inForce, spec, states }: SignInput, start: Start, { signer }: Tools): Basis {
+function buildBasis({ inForce, spec, states }: SignInput, start: Start, { signer }: Tools): Basis {
   const { source, apexNode, facts } = start;
   const zoneSigners = keysThat(spec, "signsZone");
-  const known = inForce?.header.signing?.facts;
-  const isSameSpec = known?.spec === facts.spec;
+  const publishedFacts = inForce?.header.signing?.facts;
+  const isSameSpec = publishedFacts?.spec === facts.spec;
+
   // An RRSIG names its key only by a tag, which another key may have had before.
   const hasSameKeys = ({ views, header }: ZoneInTable): boolean => {
     const node = zoneNode(views, header, header.apex)!;
@@ -224,7 +258,8 @@ function basisOf({ inForce, spec, states }: SignInput, start: Start, { signer }:
       zoneSigners.every((key) => !isOfKey(rrsig, key) || verifyAtApex(signer, key, soa, rrsig)),
     );
   };
-  const canReuse = !!known?.windows.length && (isSameSpec || hasSameKeys(inForce!));
+
+  const canReuse = !!publishedFacts?.windows.length && (isSameSpec || hasSameKeys(inForce!));
   return {
     source,
     apexNode,
@@ -240,15 +275,18 @@ function basisOf({ inForce, spec, states }: SignInput, start: Start, { signer }:
   };
 }
 
-/** A source that was signed elsewhere is served as it is: its SOA has a signature. */
-function withoutKeys(start: Start, { digest }: Tools, spend: Spend): Result<BuiltZone> {
+/**
+ * Builds the zone for a spec without keys. A source that was signed elsewhere keeps its serial,
+ * because its SOA has a signature.
+ */
+function buildZoneWithoutKeys(start: Start, { digest }: Tools, spend: Spend): Result<BuiltZone> {
   const { source, served, apexNode } = start;
   const { built } = source;
   const facts = built.signed ? { ...start.facts, serialOffset: 0 } : start.facts;
   const written = unsignedShards(source, built.signed ? null : apexNode, served, digest, spend);
   const zone = {
     ...built,
-    ...(built.signed ? {} : soaOf(apexNode)),
+    ...(built.signed ? {} : soaFieldsFromApex(apexNode)),
     shards: joinShards(start, written),
     denial: copiedDenial(source),
     signing: { source: built, facts, made: 0 },
@@ -257,7 +295,7 @@ function withoutKeys(start: Start, { digest }: Tools, spend: Spend): Result<Buil
   return good(zone, start.warnings.filter(isShown));
 }
 
-function finish(
+function signPlannedParts(
   start: Start,
   draft: Draft,
   plan: WholePlan | EditPlan,
@@ -266,41 +304,50 @@ function finish(
 ): Result<BuiltZone> {
   const { source, warnings } = start;
   const { apex } = source.built;
-  const shards = shardParts(draft, plan);
+  const shards = listShardParts(draft, plan);
   const chain = plan.kind === "edit" ? editChain(draft, plan, tools) : null;
-  const { octets, at, order } = draft.chain.added;
-  const links: (readonly [number, Part])[] =
-    chain === null
-      ? cutKeys(order.length, (i) => beginsSegment(octets, at[i]!, at[i + 1]! - at[i]!)).map(
-          (run, i) => [i, { kind: "links", ...run }],
-        )
-      : Array.from(chain.due, ([i, place]) => [i, { kind: "renew", place }]);
+  const links = listChainParts(draft, chain);
   const nodes = plan.kind === "whole" && draft.denial === "nsec3" ? plan.nodes : null;
   const parts = [...shards, ...links.map(([, part]) => part)];
-  const done = doParts({ kind: "sign", draft, nodes, parts }).map((one) => {
-    if ("key" in one) throw new Refusal(one);
-    return one;
+
+  const results = doParts({ kind: "sign", draft, nodes, parts }).map((result) => {
+    if ("key" in result) throw new Refusal(result);
+    return result;
   });
-  const written = new Map(shards.map(({ shard }, i) => [shard, done[i]!.segment]));
+
+  const written = new Map(shards.map(({ shard }, i) => [shard, results[i]!.segment]));
   const segments = [...(chain?.segments ?? [])];
-  for (const [i, [number]] of links.entries()) segments[number] = done[shards.length + i]!.segment;
-  const sum = (of: (part: SignedPart) => number) => done.reduce((all, one) => all + of(one), 0);
-  const untouched =
-    plan.kind === "whole" ? 0 : plan.variantsKept - sum((one) => one.variantsBefore);
-  const facts = { ...start.facts, variants: untouched + sum((one) => one.variants) };
-  const made = (chain?.made ?? 0) + sum((one) => one.made);
+  for (const [i, [segmentIndex]] of links.entries())
+    segments[segmentIndex] = results[shards.length + i]!.segment;
+
+  const sum = (count: (part: SignedPart) => number) =>
+    results.reduce((total, part) => total + count(part), 0);
+  const untouchedVariants =
+    plan.kind === "whole" ? 0 : plan.variantsKept - sum((part) => part.variantsBefore);
+  const facts = { ...start.facts, variants: untouchedVariants + sum((part) => part.variants) };
+  const made = (chain?.made ?? 0) + sum((part) => part.made);
+
   const apexShard = viewsOf(written.get(shardOfName(source, apex))!.octets);
   const zone: BuiltZone = {
     ...source.built,
-    ...soaOf(readShardNode(apexShard, 0, apex, apex)!),
+    ...soaFieldsFromApex(readShardNode(apexShard, 0, apex, apex)!),
     shards: joinShards(start, written),
     denial: { ...NO_DENIAL, flag: denialFlag(draft.denial), segments },
     signing: { source: source.built, facts, made },
   };
-  return good(zone, [...warnings, ...done.flatMap((one) => one.warnings)]);
+  return good(zone, [...warnings, ...results.flatMap((part) => part.warnings)]);
 }
 
-function shardParts(draft: Draft, plan: WholePlan | EditPlan): (Part & { kind: "shard" })[] {
+/** The segments of the chain that need signing, each with its index. A new chain has no `edited`. */
+function listChainParts(draft: Draft, edited: EditedChain | null): (readonly [number, Part])[] {
+  if (edited !== null) return Array.from(edited.due, ([i, place]) => [i, { kind: "renew", place }]);
+
+  const { octets, at, order } = draft.chain.added;
+  const runs = cutKeys(order.length, (i) => beginsSegment(octets, at[i]!, at[i + 1]! - at[i]!));
+  return runs.map((run, i) => [i, { kind: "links", ...run }]);
+}
+
+function listShardParts(draft: Draft, plan: WholePlan | EditPlan): (Part & { kind: "shard" })[] {
   const parts: (Part & { kind: "shard" })[] = [];
   for (let shard = 0; shard < shardCount(draft.source); shard += 1) {
     if (plan.kind === "whole" || plan.dueSlices.has(sliceOfShard(draft, shard))) {
@@ -312,27 +359,33 @@ function shardParts(draft: Draft, plan: WholePlan | EditPlan): (Part & { kind: "
   return parts;
 }
 
-function soaOf({ name, rrsets, signatures }: ShardNode): SoaFields {
-  const own = signatures.filter((one) => coveredBy(one) === Type.SOA);
-  return soaFields(name, [rrsets.get(Type.SOA)!, ...own]);
+function soaFieldsFromApex({ name, rrsets, signatures }: ShardNode): SoaFields {
+  const soaSignatures = signatures.filter((rrsigs) => coveredBy(rrsigs) === Type.SOA);
+  return soaFields(name, [rrsets.get(Type.SOA)!, ...soaSignatures]);
 }
 
 const NO_OCTETS = new Uint8Array(0);
 
-/** Shards that were not written are those of the zone in force. Each is a part, so none is copied. */
+/**
+ * Shards that were not written are those of the published zone. Each shard stays a separate array,
+ * so none is copied.
+ */
 function joinShards(
   { source, served }: Start,
   written: ReadonlyMap<number, BuiltSegment>,
 ): BuiltShards {
   const count = shardCount(source);
-  const known = served?.shardBits === source.built.shardBits ? served.shardDigests : null;
-  const digests = known?.slice() ?? new Uint8Array(count * DIGEST_SIZE);
+  const publishedDigests =
+    served?.shardBits === source.built.shardBits ? served.shardDigests : null;
+  const digests = publishedDigests?.slice() ?? new Uint8Array(count * DIGEST_SIZE);
   const parts = new Array<Uint8Array>(count).fill(NO_OCTETS);
   for (const [shard, { octets, digest }] of written) {
-    if (known !== null && equalDigests(known, shard * DIGEST_SIZE, digest, 0)) continue;
+    if (publishedDigests !== null && equalDigests(publishedDigests, shard * DIGEST_SIZE, digest, 0))
+      continue;
     digests.set(digest, shard * DIGEST_SIZE);
     parts[shard] = octets;
   }
+
   const at = new Uint32Array(count + 1);
   for (let shard = 0; shard < count; shard += 1) at[shard + 1] = at[shard]! + parts[shard]!.length;
   return { parts, at, digests, verified: true };

@@ -49,7 +49,7 @@ export function servesZonemd({ views, header }: ZoneInTable): boolean {
   return zoneNode(views, header, header.apex)?.rrsets.has(Type.ZONEMD) === true;
 }
 
-/** That of the source would be outdated by the first change. */
+/** Removes the ZONEMD of the source, which the first change would make wrong. */
 export function dropZonemd(apex: ShardNode): ShardNode {
   const rrsets = new Map(apex.rrsets);
   rrsets.delete(Type.ZONEMD);
@@ -129,10 +129,16 @@ function listRecords(input: DigestInput, add: AddRecord): void {
 function signZonemd(basis: Basis, shard: number, zonemd: RRset, { signer }: Tools): RRset {
   const { before, zoneSigners, windows } = basis;
   const old = before && zoneNode(before.views, before.header, zonemd.owner);
-  const known = signedRecords(old, Type.ZONEMD);
+  const reusable = signedRecords(old, Type.ZONEMD);
 
   const batch = createBatch(zonemd.owner);
-  const rdatas = signRRset(batch, zonemd, zoneSigners, windows[sliceOfShard(basis, shard)]!, known);
+  const rdatas = signRRset(
+    batch,
+    zonemd,
+    zoneSigners,
+    windows[sliceOfShard(basis, shard)]!,
+    reusable,
+  );
   signBatch(batch, signer);
   return { ...zonemd, type: Type.RRSIG, rdatas };
 }
