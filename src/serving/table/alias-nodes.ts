@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Restores ALIAS records from the ids of their hidden policies, which are all that the table has of them. */
+/**
+ * Restores the ALIAS records of a zone that is read back from the table. The table stores an ALIAS
+ * only as steered A and AAAA types with a generated ("hidden") policy, whose id encodes the target
+ * and the TTL.
+ */
 
 import { aliasOf, isHidden } from "../../base/common/alias-id.ts";
 import { RRSET_FLAG_STEERED } from "../../base/layout/gen/enums.ts";
@@ -10,7 +14,7 @@ import { nodesWithFlag } from "./flattened.ts";
 import { readText, type TableViews } from "./reader.ts";
 import type { ShardNode } from "./shard-nodes.ts";
 
-/** The ids of a zone's policies; undefined if none of them is that of an ALIAS. */
+/** The ids of a zone's policies; undefined if none of them belongs to an ALIAS. */
 export function aliasPolicies(
   views: TableViews,
   root: number,
@@ -23,22 +27,26 @@ export function aliasPolicies(
 
 export function policyIds(views: TableViews, root: number, numbers: Uint32Array): string[] {
   if (numbers.length === 0) return [];
+
   const { u32 } = views;
   const steering = u32[(root + layout.SEGMENT_SIZE + layout.DIRECTORY_STEERING) >> 2]!;
   const first = steering + u32[(steering + layout.SEGMENT_SIZE + layout.STEERING_POLICIES) >> 2]!;
-  const idOf = (number: number): string =>
+  const readId = (number: number): string =>
     readText(
       views,
       steering + u32[(first + number * layout.POLICY_SIZE + layout.POLICY_NAME) >> 2]!,
     );
-  return Array.from(numbers, idOf);
+  return Array.from(numbers, readId);
 }
 
-/** The node as it was written: with its ALIAS record in the place of the steered addresses. */
+/**
+ * The node as the operator wrote it: with its ALIAS record in the place of the steered addresses.
+ */
 export function writtenNode(node: ShardNode, policies: readonly string[] | undefined): ShardNode {
   if (policies === undefined) return node;
   const [alias] = node.steered.flatMap(({ policy }) => aliasOf(policies[policy]!) ?? []);
   if (alias === undefined) return node;
+
   const rdatas = [nameFromText(alias.target)!];
   const record = { owner: node.name, type: Type.ALIAS, ttl: alias.ttlSecs, rdatas };
   return {
@@ -48,7 +56,10 @@ export function writtenNode(node: ShardNode, policies: readonly string[] | undef
   };
 }
 
-/** The owners of ALIAS records in a zone, once for each family. `policies`: the ids of the zone's. */
+/**
+ * The owners of ALIAS records in a zone, once for each address family. `policies` are the ids of
+ * the zone's policies.
+ */
 export function* aliasOwners(
   views: TableViews,
   { apex, shardRefs }: { readonly apex: Uint8Array; readonly shardRefs: Uint32Array },

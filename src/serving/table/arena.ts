@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Allocates space for segments in table memory, retires it by epoch, and allocates it again.
+ * The allocator of table memory. It allocates space for segments, and retires the space of replaced
+ * ones with the epoch (the number of the publication) that replaced them. That space is reused once
+ * all readers have passed the epoch.
  *
  * The memory has a fixed size and one address for the life of the process. The operating system
  * commits pages when they are first written, and views of a growable buffer are some 30 times
@@ -18,7 +20,9 @@ import type { Epoch, Ref } from "../../base/common/units.ts";
 import { SEGMENT_ALIGN, TABLE_SIZE_MAX } from "../../base/layout/limits.ts";
 import { createSpace, giveRun, reclaimRuns, retireRun, type Space, takeRun } from "./space.ts";
 
-/** Written over reclaimed octets where tests ask for it: as a ref it lies outside of any table. */
+/**
+ * Tests have reclaimed space filled with this octet. Read as a ref, it points outside any table.
+ */
 export const POISON = 0xdb;
 
 export interface Arena {
@@ -27,7 +31,7 @@ export interface Arena {
   readonly poison: boolean;
 }
 
-/** The place of one segment. */
+/** The offset and size of one segment. */
 export interface Extent {
   readonly ref: Ref;
   readonly size: number;
@@ -41,9 +45,10 @@ export interface ArenaUse {
 }
 
 /**
- * An arena over `memory`: empty, or with the segments in `live`, which ascend, in their places, as after loading
- * the saved table; open.ts has verified that those are aligned and do not overlap, so the contrary is
- * a Breach. `poison` overwrites what is reclaimed, so that a late reader shows.
+ * Creates an arena over `memory`. `live` lists the segments that are already there, in ascending
+ * order, as after loading the saved table. open.ts has verified that they are aligned and do not
+ * overlap, so the contrary is a Breach. `poison` overwrites reclaimed space, so that a late reader
+ * is noticed.
  */
 export function createArena(
   memory: Uint8Array,
@@ -52,30 +57,33 @@ export function createArena(
   assert(memory.length <= TABLE_SIZE_MAX, "a ref is a small integer");
   const runs = Iterator.from(options.live ?? []).map(({ ref, size }) => {
     assert(ref % SEGMENT_ALIGN === 0, "segments are aligned");
-    return { at: ref / SEGMENT_ALIGN, units: unitsOf(size) };
+    return { at: ref / SEGMENT_ALIGN, units: sizeToUnits(size) };
   });
   const units = Math.floor(memory.length / SEGMENT_ALIGN);
   return { memory, space: createSpace(1, units, runs), poison: options.poison ?? false };
 }
 
-/** A place of `size` octets, or null if the arena has none. */
+/** Returns the ref of `size` free octets, or null if the arena has no such gap. */
 export function allocate(arena: Arena, size: number): Ref | null {
-  const unit = takeRun(arena.space, unitsOf(size));
+  const unit = takeRun(arena.space, sizeToUnits(size));
   return unit < 0 ? null : ((unit * SEGMENT_ALIGN) as Ref);
 }
 
-/** Gives back a place that was never published. */
+/** Frees at once space that was never published. */
 export function release(arena: Arena, ref: Ref, size: number): void {
-  if (arena.poison) poisonRun(arena, ref / SEGMENT_ALIGN, unitsOf(size));
-  giveRun(arena.space, ref / SEGMENT_ALIGN, unitsOf(size));
+  if (arena.poison) poisonRun(arena, ref / SEGMENT_ALIGN, sizeToUnits(size));
+  giveRun(arena.space, ref / SEGMENT_ALIGN, sizeToUnits(size));
 }
 
-/** Gives up a place that the publication of `epoch` made unreachable. */
+/** Retires space that the publication of `epoch` made unreachable. `reclaim` frees it later. */
 export function retire(arena: Arena, ref: Ref, size: number, epoch: Epoch): void {
-  retireRun(arena.space, ref / SEGMENT_ALIGN, unitsOf(size), epoch);
+  retireRun(arena.space, ref / SEGMENT_ALIGN, sizeToUnits(size), epoch);
 }
 
-/** Frees what was retired at `observed` (minObserved of publish.ts) or before. Returns octets. */
+/**
+ * Frees the space that was retired at or before `observed` (`minObserved` of publish.ts). Returns
+ * the number of octets freed.
+ */
 export function reclaim(arena: Arena, observed: Epoch): number {
   const onFree = arena.poison
     ? (at: number, units: number) => poisonRun(arena, at, units)
@@ -92,7 +100,7 @@ export function arenaUse(arena: Arena): ArenaUse {
   };
 }
 
-function unitsOf(size: number): number {
+function sizeToUnits(size: number): number {
   return Math.ceil(size / SEGMENT_ALIGN);
 }
 

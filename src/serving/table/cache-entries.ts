@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Finds entries in the cache of forwarded zones, for the kernel and for the writer
- * (src/serving/forward/ring.ts).
+ * (src/serving/forward/ring.ts). The entries are in a ring buffer, behind a set-associative index:
+ * a hash selects a set of slots ("ways"). Each way holds a "place", the position of its entry in
+ * the ring plus 1, or 0 if it is free.
  *
  * Readers take no lock and never make the writer wait. They copy what they need, and then check
  * that the entry was not overwritten meanwhile.
  *
  * Invariants
- *   C1  A way names only a whole entry, and an entry does not change.
+ *   C1  A way refers only to a completely written entry, and an entry does not change.
  *   C2  `oldest` passes an entry before any of its octets is overwritten.
- *   C3  Whatever is read as the head of an entry, its name and data lie in the memory.
+ *   C3  Even if garbage is read as the head of an entry, its name and data are inside the memory.
  *
  * Twin: part of native/src/kernel/cached.cc.
  */
@@ -41,11 +43,13 @@ export const SET_SIZE = FORWARD_WAYS * FORWARD_WAY_SIZE;
 export const WAYS_AT = FORWARD_RING_SIZE;
 export const ENTRIES_AT = WAYS_AT + FORWARD_SETS * SET_SIZE;
 export const DATA_SIZE_MAX = 0xffff;
-/** An entry that begins near the end of the ring goes on behind it, so each is in one piece (C3). */
+/**
+ * An entry that begins near the end of the ring continues behind it, so each is contiguous (C3).
+ */
 export const FORWARD_MEMORY_SIZE =
   ENTRIES_AT + FORWARD_OCTETS + entrySize(NAME_SIZE_MAX, DATA_SIZE_MAX);
 
-/** As in a ForwardEntry. The name is `name[from, to)`, in lower case. */
+/** The key fields of a ForwardEntry. The name is `name[from, to)`, in lower case. */
 export interface EntryKey {
   readonly name: Uint8Array;
   from: number;
@@ -74,8 +78,8 @@ export function dataSizeOf({ u16 }: TableViews, entry: number): number {
 /** The seed keeps clients from choosing names that evict a certain entry. */
 export function hashOf({ i32 }: TableViews, key: EntryKey): number {
   const seed = i32[FORWARD_RING_SEED >> 2]!;
-  const ofName = hashLabel(seed, key.name, key.from, key.to - key.from);
-  return mixHash(mixHash(ofName ^ key.question) ^ key.variant) | 0;
+  const nameHash = hashLabel(seed, key.name, key.from, key.to - key.from);
+  return mixHash(mixHash(nameHash ^ key.question) ^ key.variant) | 0;
 }
 
 /** Offset of the first way of the set for a hash. */
@@ -83,7 +87,7 @@ export function setAt(hash: number): number {
   return WAYS_AT + (hash & (FORWARD_SETS - 1)) * SET_SIZE;
 }
 
-/** The place of the entry, which is marked as used; 0 if there is none. */
+/** Returns the place of the entry and marks it as used; 0 if there is none. */
 export function findEntry(memory: TableViews, key: EntryKey): number {
   const { u8, u16, i32 } = memory;
   const hash = hashOf(memory, key);
@@ -92,7 +96,7 @@ export function findEntry(memory: TableViews, key: EntryKey): number {
     if (u16[(way + FORWARD_WAY_TAG) >> 1] !== hash >>> 16) continue;
     const place = Atomics.load(i32, (way + FORWARD_WAY_PLACE) >> 2);
     if (place === 0 || !hasKey(memory, entryAt(place), key)) continue;
-    // A store for each query would move the line from processor to processor.
+    // A store for each query would move the cache line between processors.
     if (u8[way + FORWARD_WAY_USED] === 0) u8[way + FORWARD_WAY_USED] = 1;
     return place;
   }
@@ -119,7 +123,10 @@ export function isIntact({ i32 }: TableViews, place: number): boolean {
   return ((place - Atomics.load(i32, FORWARD_RING_OLDEST >> 2)) | 0) > 0;
 }
 
-/** For the writer, or for the main thread when the writer has ended. An empty cache is not touched. */
+/**
+ * Empties the cache. The writer calls it, or the main thread after the writer has ended. An empty
+ * cache is not touched.
+ */
 export function clearEntries({ i32 }: TableViews): void {
   const next = i32[FORWARD_RING_NEXT >> 2]!;
   if (i32[FORWARD_RING_OLDEST >> 2] === next) return;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the entries of denial segments back, and finds them by their keys. It trusts the segments. */
+/**
+ * Reads the entries of denial segments (a zone's sorted NSEC or NSEC3 chain) back from the table,
+ * and finds them by their keys. It assumes that the segments are valid.
+ */
 import { compareOctets } from "../../base/common/octets.ts";
 import * as layout from "../../base/layout/gen/table.ts";
 import { hashOfLabel } from "../../dns/protocol/hash-label.ts";
@@ -18,14 +21,14 @@ export function entryAt(ref: number, i: number): number {
 }
 
 export function entryKey({ u8, u16, u32 }: TableViews, ref: number, i: number): Uint8Array {
-  const at = entryAt(ref, i);
-  const key = ref + u32[(at + layout.DENIAL_ENTRY_KEY) >> 2]!;
-  return u8.subarray(key, key + u16[(at + layout.DENIAL_ENTRY_KEY_SIZE) >> 1]!);
+  const entry = entryAt(ref, i);
+  const key = ref + u32[(entry + layout.DENIAL_ENTRY_KEY) >> 2]!;
+  return u8.subarray(key, key + u16[(entry + layout.DENIAL_ENTRY_KEY_SIZE) >> 1]!);
 }
 
 /**
- * Where the body of entry `i` begins, from the start of its segment: its key and its data, which are
- * valid at any place. Each ends where the next begins, also for `i` behind the last entry.
+ * The offset in its segment of the body of entry `i`: its key and data, which have no refs and so
+ * can be copied anywhere. A body ends where the next begins; `i` may be one past the last entry.
  */
 export function bodyAt(views: TableViews, ref: number, i: number): number {
   if (i === entryCount(views, ref)) return segmentLength(views, ref);
@@ -34,33 +37,48 @@ export function bodyAt(views: TableViews, ref: number, i: number): number {
 
 /** The NSEC3 of entry `i` with its signatures; nothing in a chain of NSEC. */
 export function entryRRsets(views: TableViews, ref: number, i: number, apex: Uint8Array): RRset[] {
-  const at = entryAt(ref, i);
-  const data = views.u32[(at + layout.DENIAL_ENTRY_DATA) >> 2]!;
+  const entry = entryAt(ref, i);
+  const data = views.u32[(entry + layout.DENIAL_ENTRY_DATA) >> 2]!;
   if (data === 0) return [];
-  const owner = ownerOfHash(views.u8, ref + views.u32[(at + layout.DENIAL_ENTRY_KEY) >> 2]!, apex);
+
+  const owner = ownerOfHash(
+    views.u8,
+    ref + views.u32[(entry + layout.DENIAL_ENTRY_KEY) >> 2]!,
+    apex,
+  );
   const nsec3 = readRRset(views, ref + data, owner, apex);
-  if (views.u16[(at + layout.DENIAL_ENTRY_FLAGS) >> 1] === 0) return [nsec3];
+  if (views.u16[(entry + layout.DENIAL_ENTRY_FLAGS) >> 1] === 0) return [nsec3];
   return [nsec3, readRRset(views, signaturesAt(views, ref + data), owner, apex)];
 }
 
-/** The same of all entries of the Denial at `ref`. */
+/** The NSEC3 records and signatures of all entries of the segment at `ref`. */
 export function* readDenial(views: TableViews, ref: number, apex: Uint8Array): Generator<RRset> {
   for (let i = 0; i < entryCount(views, ref); i += 1) yield* entryRRsets(views, ref, i, apex);
 }
 
-/** Negative if the key of entry `i` stands before `key`. */
+/** Negative if the key of entry `i` sorts before `key`. */
 function compareEntry(
   { u8, u16, u32 }: TableViews,
   ref: number,
   i: number,
   key: Uint8Array,
 ): number {
-  const at = entryAt(ref, i);
-  const own = ref + u32[(at + layout.DENIAL_ENTRY_KEY) >> 2]!;
-  return compareOctets(u8, own, u16[(at + layout.DENIAL_ENTRY_KEY_SIZE) >> 1]!, key, 0, key.length);
+  const entry = entryAt(ref, i);
+  const keyAt = ref + u32[(entry + layout.DENIAL_ENTRY_KEY) >> 2]!;
+  return compareOctets(
+    u8,
+    keyAt,
+    u16[(entry + layout.DENIAL_ENTRY_KEY_SIZE) >> 1]!,
+    key,
+    0,
+    key.length,
+  );
 }
 
-/** How many of `count` ascending keys stand before the wanted one. */
+/**
+ * The number of keys, among `count` ascending ones, that sort before the wanted one. A binary
+ * search.
+ */
 function countBelow(count: number, compare: (i: number) => number): number {
   let [low, high] = [0, count];
   while (low < high) {
@@ -71,7 +89,10 @@ function countBelow(count: number, compare: (i: number) => number): number {
   return low;
 }
 
-/** Where a key is in a chain, or would be: then `entry` may be behind the last of its segment. */
+/**
+ * Where a key is in a chain, or where it would be inserted. Then `entry` may be one past the last
+ * of its segment.
+ */
 export interface KeyPlace {
   readonly segment: number;
   readonly entry: number;
@@ -85,6 +106,7 @@ export function placeOfKey(views: TableViews, refs: Uint32Array, key: Uint8Array
   if (next < refs.length && compareFirst(next) === 0) {
     return { segment: next, entry: 0, isThere: true };
   }
+
   const segment = Math.max(0, next - 1);
   const ref = refs[segment]!;
   const count = entryCount(views, ref);
@@ -92,7 +114,7 @@ export function placeOfKey(views: TableViews, refs: Uint32Array, key: Uint8Array
   return { segment, entry, isThere: entry < count && compareEntry(views, ref, entry, key) === 0 };
 }
 
-/** The NSEC3 that a chain has at an owner in lower case, with its signatures. */
+/** The NSEC3 of an owner, given in lower case, with its signatures; empty if the chain has none. */
 export function nsec3At(
   views: TableViews,
   { apex, denialRefs }: { readonly apex: Uint8Array; readonly denialRefs: Uint32Array },
@@ -104,7 +126,10 @@ export function nsec3At(
   return isThere ? entryRRsets(views, denialRefs[segment]!, entry, apex) : [];
 }
 
-/** The NSEC3 with signatures that the segments `refs` have, and the segments `others` have not. */
+/**
+ * The NSEC3 records, with their signatures, that are in the segments `refs` but not in the segments
+ * `others`.
+ */
 export function* nsec3NotIn(
   views: TableViews,
   apex: Uint8Array,
@@ -116,7 +141,7 @@ export function* nsec3NotIn(
     for (let i = 0; i < entryCount(views, ref); ) {
       const place = others.length === 0 ? null : placeOfKey(views, others, entryKey(views, ref, i));
       const same = place?.isThere
-        ? countSame(views, ref, i, others[place.segment]!, place.entry)
+        ? countEqualEntries(views, ref, i, others[place.segment]!, place.entry)
         : 0;
       if (same === 0) yield* entryRRsets(views, ref, i, apex);
       i += Math.max(1, same);
@@ -124,19 +149,27 @@ export function* nsec3NotIn(
   }
 }
 
-/** How many entries from `i` of one segment on equal those from `k` of another. */
-function countSame(views: TableViews, a: number, i: number, b: number, k: number): number {
+/**
+ * Counts the consecutive entries that are equal in segment `a` from `i` on and in segment `b` from
+ * `k` on.
+ */
+function countEqualEntries(views: TableViews, a: number, i: number, b: number, k: number): number {
   const { u32 } = views;
   const count = Math.min(entryCount(views, a) - i, entryCount(views, b) - k);
   const [aFrom, bFrom] = [bodyAt(views, a, i), bodyAt(views, b, k)];
   const size = Math.min(segmentLength(views, a) - aFrom, segmentLength(views, b) - bFrom);
-  let equal = 0;
-  while (equal < size && u32[(a + aFrom + equal) >> 2] === u32[(b + bFrom + equal) >> 2])
-    equal += 4;
+
+  let equalOctets = 0;
+  while (
+    equalOctets < size &&
+    u32[(a + aFrom + equalOctets) >> 2] === u32[(b + bFrom + equalOctets) >> 2]
+  )
+    equalOctets += 4;
+
   let same = 0;
   for (; same < count; same += 1) {
     const end = bodyAt(views, a, i + same + 1) - aFrom;
-    if (end > equal || end !== bodyAt(views, b, k + same + 1) - bFrom) break;
+    if (end > equalOctets || end !== bodyAt(views, b, k + same + 1) - bFrom) break;
   }
   return same;
 }

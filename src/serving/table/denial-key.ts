@@ -15,8 +15,8 @@
  */
 
 /**
- * Writes the key of the labels [from, to) of a name to `out`; labelAt[i] is where label i lies in
- * `octets`, lower case. Gives its size. `out` has DENIAL_KEY_SIZE_MAX octets.
+ * Writes the key of the labels [from, to) of a name to `out`, and returns its size. `labelAt[i]` is
+ * the offset of label i in `octets`, which are in lower case. `out` has DENIAL_KEY_SIZE_MAX octets.
  */
 export function putNameKey(
   out: Uint8Array,
@@ -45,8 +45,8 @@ export function putNameKey(
 }
 
 /**
- * The first 4 octets of the key octets[at, at + size) as a number, zeros behind a shorter key: keys
- * whose prefixes differ are in the order of these, and nearly all differ. Unsigned result.
+ * The first 4 octets of the key octets[at, at + size) as an unsigned number, padded with zeros.
+ * Keys with different prefixes sort as their prefixes do, and nearly all prefixes differ.
  */
 export function keyPrefix(octets: Uint8Array, at: number, size: number): number {
   let prefix = 0;

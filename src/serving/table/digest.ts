@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Digests of segments: two nodes that hold equal digests of the root hold equal tables.
+ * Digests of table segments. Two servers whose roots have equal digests hold equal tables.
  *
  * A leaf (ZoneShard, Map, Steering) has no absolute ref, so its digest is taken over its octets. A
  * Directory, IndexShard or Zone refers to other segments by their position, which differs between
@@ -13,14 +13,17 @@
  *       process, and plans are soft state. `Directory.revision` depends on the history of a server,
  *       and two servers with the same data may have different histories.
  *
- * SHA-256 is an argument: the core imports nothing, and the shell has a native implementation.
+ * SHA-256 is an argument, because pure code imports no Node module. Callers pass the native
+ * implementation.
  */
 import * as at from "../../base/layout/gen/table.ts";
 
-/** SHA-256, 32 octets. The shell passes node:crypto's. */
+/** SHA-256, 32 octets. Callers pass that of node:crypto. */
 export type Digest = (octets: Uint8Array) => Uint8Array;
 
-/** Octets of SHA-256 that a segment keeps: 128 bits are beyond any accident. */
+/**
+ * The octets of SHA-256 that a segment keeps. With 128 bits, accidental collisions do not occur.
+ */
 export const DIGEST_SIZE = 16;
 
 /** Digest of a leaf segment that lies in `octets`; its digest field is taken as zeros. */
@@ -42,7 +45,7 @@ export interface WordRun {
   readonly width?: number;
 }
 
-/** What of a Zone counts as zeros beside its refs (D2). */
+/** The field `Zone.tally`, which the digest takes as zeros, like the refs (D2). */
 export const ZONE_TALLY_RUN: WordRun = {
   at: at.SEGMENT_SIZE + at.ZONE_TALLY,
   count: 1,
@@ -73,13 +76,13 @@ export function innerDigest(
   return digest(input).slice(0, DIGEST_SIZE);
 }
 
-/** Several digests one behind the other. */
+/** Concatenates digests. */
 export function joinDigests(list: readonly Uint8Array[]): Uint8Array {
-  const out = new Uint8Array(list.reduce((sum, one) => sum + one.length, 0));
-  let at = 0;
-  for (const one of list) {
-    out.set(one, at);
-    at += one.length;
+  const out = new Uint8Array(list.reduce((sum, digest) => sum + digest.length, 0));
+  let offset = 0;
+  for (const digest of list) {
+    out.set(digest, offset);
+    offset += digest.length;
   }
   return out;
 }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the index of zones in the table of a given root. No thread keeps a copy of that index.
+ * Looks up zones in the table's index (a sharded hash table of apexes), and reads fields of their
+ * headers in place. `root` selects the version of the table, and `zone` is the ref of a zone
+ * header. No thread keeps a copy of the index.
  *
  * The kernel has a search of its own, for names in packets.
  */
@@ -10,18 +12,24 @@ import * as layout from "../../base/layout/gen/table.ts";
 import type { TableViews } from "./reader.ts";
 import { shardOf } from "./slots.ts";
 
-/** The ref of the header of the zone `apex`, in lower case; 0 if the table of `root` has none. */
+/**
+ * The ref of the header of the zone `apex`, which must be in lower case; 0 if the table has no such
+ * zone.
+ */
 export function findZoneHeader(views: TableViews, root: number, apex: Uint8Array): number {
   if (root === 0) return 0;
+
   const { u32 } = views;
   const directory = root + layout.SEGMENT_SIZE;
   const hash = nameHash(apex, 0, apex.length);
   const list = (root + u32[(directory + layout.DIRECTORY_INDEX_SHARDS) >> 2]!) >> 2;
   const shard = shardOf(mixHash(hash), u32[(directory + layout.DIRECTORY_INDEX_BITS) >> 2]!);
+
   const head = u32[list + shard]! + layout.SEGMENT_SIZE;
   const slotCount = u32[(head + layout.INDEX_SHARD_SLOT_COUNT) >> 2]!;
   const probeMax = u32[(head + layout.INDEX_SHARD_PROBE_MAX) >> 2]!;
   const slots = head + layout.INDEX_SHARD_SIZE;
+
   for (let i = 0; i < probeMax; i += 1) {
     const slot = slots + ((mixHash(hash) + i) & (slotCount - 1)) * layout.SLOT_SIZE;
     const zone = u32[(slot + layout.SLOT_TARGET) >> 2]!;
@@ -38,10 +46,10 @@ export function findZoneHeader(views: TableViews, root: number, apex: Uint8Array
  */
 export function changedZones(views: TableViews, before: number, now: number): Uint8Array[] {
   const [old, present] = [indexShards(views, before), indexShards(views, now)];
-  const headersOnlyIn = (own: Uint32Array, other: Uint32Array): number[] =>
-    [...own].flatMap((shard, i) => (shard === other[i] ? [] : headersIn(views, shard)));
-  const known = new Set(headersOnlyIn(old, present));
-  const fresh = headersOnlyIn(present, old).filter((zone) => !known.has(zone));
+  const headersOnlyIn = (shards: Uint32Array, otherShards: Uint32Array): number[] =>
+    [...shards].flatMap((shard, i) => (shard === otherShards[i] ? [] : headersIn(views, shard)));
+  const oldHeaders = new Set(headersOnlyIn(old, present));
+  const fresh = headersOnlyIn(present, old).filter((zone) => !oldHeaders.has(zone));
   return fresh.map((zone) => apexAt(views, zone));
 }
 
@@ -57,16 +65,16 @@ export function signedZones(views: TableViews, root: number): Uint8Array[] {
 
 /** The refs of the headers of the zones that have signatures of another signer. */
 export function zonesSignedElsewhere(views: TableViews, root: number): number[] {
-  const found: number[] = [];
+  const headers: number[] = [];
   const visit = (zone: number): void => {
     const flags = views.u16[(zone + layout.SEGMENT_SIZE + layout.ZONE_FLAGS) >> 1]!;
-    if ((flags & (ZONE_FLAG_SIGNED | ZONE_FLAG_SOURCE)) === ZONE_FLAG_SIGNED) found.push(zone);
+    if ((flags & (ZONE_FLAG_SIGNED | ZONE_FLAG_SOURCE)) === ZONE_FLAG_SIGNED) headers.push(zone);
   };
   for (const shard of indexShards(views, root)) forEachSlot(views, shard, visit);
-  return found;
+  return headers;
 }
 
-/** Their refs; none for root 0. */
+/** The refs of the index shards; none for root 0. */
 function indexShards({ u32 }: TableViews, root: number): Uint32Array {
   if (root === 0) return u32.subarray(0, 0);
   const directory = root + layout.SEGMENT_SIZE;
@@ -102,26 +110,29 @@ export function headerWord({ u32 }: TableViews, zone: number, field: number): nu
   return u32[(zone + layout.SEGMENT_SIZE + field) >> 2]!;
 }
 
-/** False for a placeholder. */
+/** Whether the zone has a SOA. A placeholder has none. */
 export function hasData(views: TableViews, zone: number): boolean {
   return headerWord(views, zone, layout.ZONE_NEGATIVE_SOA) !== 0;
 }
 
-/** A view of the table. */
+/** The apex of a zone, as a view into the table. */
 export function apexAt(views: TableViews, zone: number): Uint8Array {
-  const at = zone + headerWord(views, zone, layout.ZONE_APEX);
-  return views.u8.subarray(at, at + views.u8[zone + layout.SEGMENT_SIZE + layout.ZONE_APEX_SIZE]!);
+  const offset = zone + headerWord(views, zone, layout.ZONE_APEX);
+  return views.u8.subarray(
+    offset,
+    offset + views.u8[zone + layout.SEGMENT_SIZE + layout.ZONE_APEX_SIZE]!,
+  );
 }
 
 export function hasApex(views: TableViews, zone: number, apex: Uint8Array): boolean {
   const { u8 } = views;
   if (u8[zone + layout.SEGMENT_SIZE + layout.ZONE_APEX_SIZE] !== apex.length) return false;
-  const at = zone + headerWord(views, zone, layout.ZONE_APEX);
-  for (let i = 0; i < apex.length; i += 1) if (u8[at + i] !== apex[i]) return false;
+  const offset = zone + headerWord(views, zone, layout.ZONE_APEX);
+  for (let i = 0; i < apex.length; i += 1) if (u8[offset + i] !== apex[i]) return false;
   return true;
 }
 
-/** Where the Signing of a header stands, from the start of its segment. */
+/** The offset of the Signing struct in a zone header. */
 export const SIGNING_AT = layout.SEGMENT_SIZE + layout.ZONE_SIZE;
 
 /** The header of the source of the zone at `zone`; 0 unless Azimuth has signed it. */
@@ -146,9 +157,11 @@ export function forEachChild(views: TableViews, zone: number, visit: (word: numb
   const shards = (zone + headerWord(views, zone, layout.ZONE_SHARDS)) >> 2;
   const count = 1 << views.u16[(zone + layout.SEGMENT_SIZE + layout.ZONE_SHARD_BITS) >> 1]!;
   for (let i = 0; i < count; i += 1) visit(shards + i);
+
   const denials = (zone + headerWord(views, zone, layout.ZONE_DENIALS)) >> 2;
   const denialCount = headerWord(views, zone, layout.ZONE_DENIAL_COUNT);
   for (let i = 0; i < denialCount; i += 1) visit(denials + i);
+
   const source = sourceAt(views, zone);
   if (source === 0) return;
   visit((zone + SIGNING_AT + layout.SIGNING_SOURCE) >> 2);

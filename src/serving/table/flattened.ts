@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a transfer has in the place of a steered or hinted RRset of a zone that Azimuth signs: one RRset,
- * and its signatures. They stand at the end of its block of variants, where no kernel reads.
+ * Stores and reads "flattened" RRsets: the static RRset, with its signatures, that a transfer sends
+ * in the place of a steered or hinted one in a zone that Azimuth signs. It is appended to the
+ * type's block of variants, where no kernel reads it. The file also finds the nodes of a shard by
+ * flag or type.
  *
  *   u32 TTL │ for each record: u16 type, u16 size, RDATA │ zeros up to a multiple of 4
  *
- * So a transfer needs nothing but the table: its records, their signatures, the chain and the serial are
- * of one publication, and two versions have a difference.
+ * So a transfer needs nothing but the table. Its records, their signatures, the chain and the
+ * serial belong to one publication, and the difference between two versions can be computed.
  */
 
 import { RRSET_FLAG_VARIANTS } from "../../base/layout/gen/enums.ts";
@@ -28,25 +30,27 @@ const HEAD_SIZE = 4;
 const viewOf = (octets: Uint8Array) =>
   new DataView(octets.buffer, octets.byteOffset, octets.length);
 
-/** A block of `buildVariants` with the flattened RRset of `type`. */
+/** Returns a copy of a block from `buildVariants`, with the flattened RRset of `type` appended. */
 export function withFlattened(block: Uint8Array, type: number, flat: FlattenedRRset): Uint8Array {
   const records = [
     ...flat.rdatas.map((rdata) => ({ type, rdata })),
     ...flat.signatures.map((rdata) => ({ type: Type.RRSIG, rdata })),
   ];
   const size = records.reduce((sum, { rdata }) => sum + HEAD_SIZE + rdata.length, TTL_SIZE);
+
   const octets = new Uint8Array((block.length + size + 3) & ~3);
   const view = viewOf(octets);
   octets.set(block);
   view.setUint32(layout.VARIANTS_LENGTH, octets.length, true);
   view.setUint32(layout.VARIANTS_FLATTENED, block.length, true);
   view.setUint32(block.length, flat.ttl, true);
-  let at = block.length + TTL_SIZE;
+
+  let offset = block.length + TTL_SIZE;
   for (const { type, rdata } of records) {
-    view.setUint16(at, type, true);
-    view.setUint16(at + 2, rdata.length, true);
-    octets.set(rdata, at + HEAD_SIZE);
-    at += HEAD_SIZE + rdata.length;
+    view.setUint16(offset, type, true);
+    view.setUint16(offset + 2, rdata.length, true);
+    octets.set(rdata, offset + HEAD_SIZE);
+    offset += HEAD_SIZE + rdata.length;
   }
   return octets;
 }
@@ -56,13 +60,14 @@ export function readFlattened(block: Uint8Array): FlattenedRRset | null {
   const view = viewOf(block);
   const start = view.getUint32(layout.VARIANTS_FLATTENED, true);
   if (start === 0) return null;
+
   const rdatas: Uint8Array[] = [];
   const signatures: Uint8Array[] = [];
-  for (let at = start + TTL_SIZE; at + HEAD_SIZE <= block.length; ) {
-    const end = at + HEAD_SIZE + view.getUint16(at + 2, true);
-    const list = view.getUint16(at, true) === Type.RRSIG ? signatures : rdatas;
-    list.push(block.slice(at + HEAD_SIZE, end));
-    at = end;
+  for (let offset = start + TTL_SIZE; offset + HEAD_SIZE <= block.length; ) {
+    const end = offset + HEAD_SIZE + view.getUint16(offset + 2, true);
+    const list = view.getUint16(offset, true) === Type.RRSIG ? signatures : rdatas;
+    list.push(block.slice(offset + HEAD_SIZE, end));
+    offset = end;
   }
   return { ttl: view.getUint32(start, true), rdatas, signatures };
 }
@@ -74,7 +79,10 @@ export function hasOwnSignatures({ signing }: Header): boolean {
   return (signing?.facts.windows.length ?? 0) > 0;
 }
 
-/** Whether the table has all records of a transfer, so that two versions have a difference. */
+/**
+ * Whether the table has all records of a transfer, so that two versions can be compared for an
+ * IXFR.
+ */
 export function isWholeInTable(header: Header): boolean {
   const isSteered = header.policies.length > 0;
   if (!hasOwnSignatures(header)) return !isSteered && !header.hinted;
@@ -85,7 +93,7 @@ export function isWholeInTable(header: Header): boolean {
 export function transferredOf(node: ShardNode): RRset[] {
   const { rrsets, signatures, steered, hinted } = node;
   if (steered.length === 0 && hinted === undefined) return [...rrsets.values(), ...signatures];
-  const plain = rrsets.values().filter(({ type }) => !hinted?.some((one) => one.type === type));
+  const plain = rrsets.values().filter(({ type }) => !hinted?.some((entry) => entry.type === type));
   return [...plain, ...signatures, ...flattenedOf(node)];
 }
 
@@ -111,25 +119,31 @@ export function nodesWithVariants(
   return nodesWithFlag(views, ref, apex, RRSET_FLAG_VARIANTS);
 }
 
-/** Those that have an RRset with one of rrsetFlags. Others are not unpacked. */
+/** The nodes that have an RRset with this flag (`rrsetFlags`). Other nodes are not decoded. */
 export function nodesWithFlag(
   views: TableViews,
   ref: number,
   apex: Uint8Array,
   flag: number,
 ): Generator<ShardNode> {
-  const hasFlag = (at: number) => (views.u16[(at + layout.RRSET_REF_FLAGS) >> 1]! & flag) !== 0;
+  const hasFlag = (rrsetRef: number) =>
+    (views.u16[(rrsetRef + layout.RRSET_REF_FLAGS) >> 1]! & flag) !== 0;
   return findNodes(views, ref, apex, hasFlag);
 }
 
-/** The same for those that have an RRset of a type. */
+/** The nodes that have an RRset of this type. Other nodes are not decoded. */
 export function nodesWithType(
   views: TableViews,
   ref: number,
   apex: Uint8Array,
   type: number,
 ): Generator<ShardNode> {
-  return findNodes(views, ref, apex, (at) => views.u16[(at + layout.RRSET_REF_TYPE) >> 1] === type);
+  return findNodes(
+    views,
+    ref,
+    apex,
+    (rrsetRef) => views.u16[(rrsetRef + layout.RRSET_REF_TYPE) >> 1] === type,
+  );
 }
 
 /** `isWanted` gets the offset of each reference to an RRset. */

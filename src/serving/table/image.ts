@@ -6,15 +6,16 @@
  *
  * The octets are loaded to the same offsets, so absolute refs stay valid and nothing is parsed. The
  * file is a cache and not an archive: a program with another layout refuses it and builds the table
- * anew. The shell reads and writes the file. It copies the parts listed by outlineImage piece by
- * piece and writes the header last; it reads the octets directly into the memories. The digests of
- * the two memories are arguments here, so that the shell can compute them during the copy.
+ * anew. This module has the format only; the caller does the I/O. It copies the parts listed by
+ * outlineImage piece by piece and writes the header last, and it reads the octets directly into the
+ * memories. The digests of the two memories are arguments here, so that the caller can compute them
+ * during the copy.
  *
  * There are two checks, because the second one takes longer than reading the file
  * (docs/internals/decisions/0008-served-on-its-digest.md):
  *
  *   checkImage   the digest: these are the octets that were saved
- *   verifyImage   the structure: a sound writer saved them (open-image.ts)
+ *   verifyImage   the structure: a correct writer saved them (open-image.ts)
  *
  * Invariants
  *   F1  checkImage refuses an image that was truncated or damaged anywhere: the header's digest
@@ -36,13 +37,19 @@ import { liveEnd, type TableImage } from "./table-image.ts";
 
 /** Octets of the header: ten words, and the digest. */
 export const IMAGE_HEADER_SIZE = 56;
-/** Changes when the header does; the layout of what follows has its fingerprint. */
+/**
+ * Changes with the format of the header. The layout of the rest is identified by its fingerprint.
+ */
 const IMAGE_VERSION = 1;
-/** The same header. Releases before 0.5.0 cannot manage rows of several policies, and refuse this version. */
+/**
+ * The same header, for a table in which policies share plan rows. Releases before 0.5.0 cannot
+ * handle that, and refuse this version.
+ */
 const SHARED_ROWS_VERSION = 2;
-/** `AZTB` and `IMG\n`: a transfer in text mode breaks the line end, as PNG taught. */
+/** `AZTB` and `IMG\n`. As in PNG, the line end reveals a copy that was made in text mode. */
 const MAGIC = [0x42545a41, 0x0a474d49] as const;
 
+/** Offsets of the fields of the header. */
 const VERSION = 8;
 const LAYOUT = 12;
 const ROOT = 16;
@@ -62,7 +69,7 @@ export interface ImageHeader {
   readonly sharesRows?: true;
   /** UNIX time of saving, in seconds: the data is at least that old. */
   readonly savedAtSecs: number;
-  /** TABLE_FINGERPRINT, or one that migrate.ts knows. */
+  /** TABLE_FINGERPRINT, or an earlier one that migrate.ts can convert. */
   readonly layout: number;
   readonly digest: Uint8Array;
 }
@@ -80,7 +87,7 @@ export function imageSize(header: Pick<ImageHeader, "used" | "planRows">): numbe
 /** Which octets an image consists of, beside its header. */
 export interface ImageOutline {
   readonly root: Ref;
-  /** Table memory from its start, octets. */
+  /** Octets of table memory, from its start. */
   readonly used: number;
   /** Rows of plan memory from its start. */
   readonly planRows: number;
@@ -88,12 +95,13 @@ export interface ImageOutline {
 }
 
 /**
- * What of the memories belongs into the file; null before the first change. `runs` are those of plan
- * memory that plans may name while they are written, not only those that they name now.
+ * Which parts of the memories belong in the file; null before the first publication. `runs` must
+ * have all rows of plan memory that plans may use while the file is written, not only those in use
+ * now.
  */
 export function outlineImage(image: TableImage, runs: readonly RowRun[]): ImageOutline | null {
   if (image.directory === null) return null;
-  const planRows = runs.reduce((most, run) => Math.max(most, run.row + run.count), 0);
+  const planRows = runs.reduce((end, run) => Math.max(end, run.row + run.count), 0);
   return {
     root: image.directory.ref,
     used: liveEnd(image),
@@ -102,7 +110,7 @@ export function outlineImage(image: TableImage, runs: readonly RowRun[]): ImageO
   };
 }
 
-/** Several policies have the same rows. */
+/** Whether several policies use the same plan rows. */
 export function sharesRows({ planRows }: Pick<TableImage, "planRows">): boolean {
   return planRows.some(isIndex);
 }
@@ -118,13 +126,13 @@ export function buildImageHeader(
   rowsDigest: Uint8Array,
   digest: Digest,
 ): Uint8Array {
-  const header = headerWords(outline, savedAtSecs);
-  header.set(fileDigest(header, tableDigest, rowsDigest, digest), DIGEST);
+  const header = encodeHeaderFields(outline, savedAtSecs);
+  header.set(computeFileDigest(header, tableDigest, rowsDigest, digest), DIGEST);
   return header;
 }
 
-/** The words in front of the digest, which is left zero. */
-function headerWords(
+/** The header with a digest of zeros. */
+function encodeHeaderFields(
   outline: ImageOutline,
   savedAtSecs: number,
   layout: number = TABLE_FINGERPRINT,
@@ -141,8 +149,9 @@ function headerWords(
 }
 
 /**
- * Reads the header of a file of `fileSize` octets. Faults: TABLE_IMAGE, TABLE_FINGERPRINT. `earlier`:
- * layouts of other releases that the caller knows what to do with; their rows have the present size.
+ * Reads the header of a file of `fileSize` octets. Faults: TABLE_IMAGE, TABLE_FINGERPRINT.
+ * `earlier` lists the layouts of other releases that the caller can convert; their plan rows have
+ * the present size.
  */
 export function readImageHeader(
   octets: Uint8Array,
@@ -151,8 +160,9 @@ export function readImageHeader(
 ): Result<ImageHeader> {
   const refuse = (detail: string): Result<ImageHeader> => bad([imageFault("TABLE_IMAGE", detail)]);
   if (octets.length < IMAGE_HEADER_SIZE) return refuse("the header is cut off");
+
   const view = new DataView(octets.buffer, octets.byteOffset, IMAGE_HEADER_SIZE);
-  const word = (at: number): number => view.getUint32(at, true);
+  const word = (offset: number): number => view.getUint32(offset, true);
   if (word(0) !== MAGIC[0] || word(4) !== MAGIC[1])
     return refuse("it does not begin like a saved table");
   if (![IMAGE_VERSION, SHARED_ROWS_VERSION].includes(word(VERSION)) || word(SPARE) !== 0)
@@ -160,6 +170,7 @@ export function readImageHeader(
   if (word(LAYOUT) !== TABLE_FINGERPRINT && !earlier.includes(word(LAYOUT))) {
     return bad([imageFault("TABLE_FINGERPRINT", `its layout is ${word(LAYOUT).toString(16)}`)]);
   }
+
   const used = word(USED);
   const planRows = word(PLAN_ROWS);
   if (used % 4 !== 0 || used > TABLE_SIZE_MAX || word(ROOT) % SEGMENT_ALIGN !== 0) {
@@ -168,6 +179,7 @@ export function readImageHeader(
   if (fileSize < imageSize({ used, planRows })) {
     return refuse(`it is truncated after ${fileSize} bytes`);
   }
+
   return good({
     root: word(ROOT) as Ref,
     used,
@@ -186,13 +198,13 @@ export function checkImage(
   rowsDigest: Uint8Array,
   digest: Digest,
 ): Fault | null {
-  const head = headerWords(header, header.savedAtSecs, header.layout);
-  const expected = fileDigest(head, tableDigest, rowsDigest, digest);
+  const head = encodeHeaderFields(header, header.savedAtSecs, header.layout);
+  const expected = computeFileDigest(head, tableDigest, rowsDigest, digest);
   if (equalDigests(expected, 0, header.digest, 0)) return null;
   return imageFault("TABLE_IMAGE", "its checksum is wrong");
 }
 
-/** Whether both memories are large enough; a fault if not. To be asked before anything is read. */
+/** Returns a fault unless both memories are large enough. Call it before anything is read. */
 export function imageFits(
   header: Pick<ImageHeader, "used" | "planRows">,
   views: TableViews,
@@ -203,7 +215,7 @@ export function imageFits(
 }
 
 /** Covers the header in front of the digest and, through their own digests, both memories. */
-function fileDigest(
+function computeFileDigest(
   header: Uint8Array,
   tableDigest: Uint8Array,
   rowsDigest: Uint8Array,
@@ -211,10 +223,10 @@ function fileDigest(
 ): Uint8Array {
   const parts = [header.subarray(0, DIGEST), tableDigest, rowsDigest];
   const input = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
-  let at = 0;
+  let offset = 0;
   for (const part of parts) {
-    input.set(part, at);
-    at += part.length;
+    input.set(part, offset);
+    offset += part.length;
   }
   return digest(input).slice(0, DIGEST_SIZE);
 }

@@ -7,18 +7,18 @@
  *   range: memory (0 table, 1 plans), offset, size │ its octets
  *
  * Invariants
- *   G1  The image with its first n increments is a table that was in force, for any n.
+ *   G1  For any n, the image with its first n increments is a table that was once published.
  *   G2  An increment contains the digest of the one before it, or of the image, and fits nowhere else.
  *   G3  Each increment is on the disk before the next is begun. So only the last one can be
  *       unfinished, and it is ignored. Any other difference is damage.
- *   G4  The outline only grows, so the last one covers all that was read.
+ *   G4  `used` and `planRows` only grow, so those of the last increment cover all that was read.
  */
 import type { Ref } from "../../base/common/units.ts";
 import { SEGMENT_ALIGN } from "../../base/layout/limits.ts";
 import { DIGEST_SIZE, type Digest, equalDigests } from "./digest.ts";
 import { type ImageHeader, type ImageOutline, planOctets } from "./image.ts";
 
-/** Octets from which `incrementSize` reads the size. */
+/** The number of leading octets that `incrementSize` needs. */
 export const INCREMENT_HEAD_SIZE = 8;
 /** A larger change saves the whole table. An increment is copied and hashed at once, in some milliseconds. */
 export const INCREMENT_SIZE_MAX = 4 * 1024 * 1024;
@@ -39,7 +39,7 @@ export interface Range {
 }
 
 export interface Increment extends ImageOutline {
-  /** UNIX time in seconds, since when this table was in force. */
+  /** When this table was published, in UNIX seconds. */
   readonly savedAtSecs: number;
   readonly ranges: readonly Range[];
 }
@@ -57,18 +57,21 @@ export function buildIncrement(
 ): Uint8Array {
   const octets = new Uint8Array(sizeOfIncrement(ranges));
   const view = new DataView(octets.buffer);
-  const put = (at: number, words: readonly number[]): void => {
+  const putWords = (at: number, words: readonly number[]): void => {
     for (const [i, word] of words.entries()) view.setUint32(at + 4 * i, word, true);
   };
+
   const time = [savedAtSecs, Math.floor(savedAtSecs / 2 ** 32)];
-  put(0, [octets.length, ~octets.length, root, used, planRows, ...time]);
+  putWords(0, [octets.length, ~octets.length, root, used, planRows, ...time]);
   octets.set(previous, PREVIOUS);
+
   let end = RANGES;
   for (const { memory, at, size } of ranges) {
-    put(end, [memory, at, size]);
+    putWords(end, [memory, at, size]);
     octets.set(memories[memory]!.subarray(at, at + size), end + RANGE_HEAD_SIZE);
     end += RANGE_HEAD_SIZE + size;
   }
+
   octets.set(digest(octets.subarray(0, end)).subarray(0, DIGEST_SIZE), end);
   return octets;
 }
@@ -79,13 +82,16 @@ export function buildIncrement(
  */
 export function incrementSize(head: Uint8Array, left: number): number | "unfinished" | "damaged" {
   if (left < INCREMENT_HEAD_SIZE) return "unfinished";
-  const [size = 0, inverse = 0] = wordsAt(head, 0, 2);
+  const [size = 0, inverse = 0] = readWords(head, 0, 2);
   if (size === 0 && inverse === 0 && left <= INCREMENT_SIZE_MAX) return "unfinished";
   if (size !== ~inverse >>> 0 || size < SIZE_MIN || size > INCREMENT_SIZE_MAX) return "damaged";
   return size > left ? "unfinished" : size;
 }
 
-/** The header of the table after the increment; null unless that is whole and follows `before` (G2). */
+/**
+ * The header of the table after the increment. Null unless the increment is intact and follows
+ * `before` (G2).
+ */
 export function headerAfter(
   octets: Uint8Array,
   before: ImageHeader,
@@ -95,9 +101,11 @@ export function headerAfter(
   const isSound =
     equalDigests(octets, PREVIOUS, before.digest, 0) &&
     equalDigests(octets, end, digest(octets.subarray(0, end)), 0);
-  const [root = 0, used = 0, planRows = 0, low = 0, high = 0] = wordsAt(octets, 8, 5);
+
+  const [root = 0, used = 0, planRows = 0, low = 0, high = 0] = readWords(octets, 8, 5);
   if (!isSound || used % 4 !== 0 || root % SEGMENT_ALIGN !== 0) return null;
   if (used < before.used || planRows < before.planRows) return null;
+
   const savedAtSecs = low + high * 2 ** 32;
   return { ...before, root: root as Ref, used, planRows, savedAtSecs, digest: octets.slice(end) };
 }
@@ -114,7 +122,7 @@ export function applyIncrement(
   const ends = [after.used, planOctets(after)];
   const last = octets.length - DIGEST_SIZE;
   for (let from = RANGES; from < last; ) {
-    const [memory = 0, at = 0, size = 0] = wordsAt(octets, from, 3);
+    const [memory = 0, at = 0, size = 0] = readWords(octets, from, 3);
     from += RANGE_HEAD_SIZE + size;
     if (from > last || at + size > (ends[memory] ?? -1)) return false;
     memories[memory]!.set(octets.subarray(from - size, from), at);
@@ -122,7 +130,7 @@ export function applyIncrement(
   return true;
 }
 
-function wordsAt(octets: Uint8Array, at: number, length: number): number[] {
+function readWords(octets: Uint8Array, at: number, length: number): number[] {
   const view = new DataView(octets.buffer, octets.byteOffset + at);
   return Array.from({ length }, (_, i) => view.getUint32(4 * i, true));
 }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The index of zones while a change of the table is made: the index in force, and the zones that differ.
+ * Tracks the changes to the index of zones while the next table is built (patch.ts): the published
+ * index, plus the zone headers that were added or dropped. From them it derives the index shards
+ * that must be rebuilt.
  */
 import { mixHash } from "../../base/common/hash.ts";
 import { SEGMENT_SIZE, ZONE_APEX_LABELS } from "../../base/layout/gen/table.ts";
@@ -13,12 +15,15 @@ import { headerOf, nameHashOf, type TableImage } from "./table-image.ts";
 
 export interface IndexDraft {
   readonly image: TableImage;
-  /** Headers that have come, and the hashes of their apexes. */
+  /** The added headers, and the hashes of their apexes. */
   readonly added: IndexZones;
   /** By hash: the headers of `added`. */
   readonly byHash: Map<number, number | number[]>;
-  /** By header, in force or added: the hash of a zone that was replaced or removed. */
+  /**
+   * The headers, published or added, that were replaced or removed, each with the hash of its apex.
+   */
   readonly dropped: Map<number, number>;
+  /** The number of zones whose apex has n labels, by n. */
   readonly depths: Uint32Array;
   zoneCount: number;
 }
@@ -32,51 +37,55 @@ export function createIndexDraft(image: TableImage): IndexDraft {
 /** The ref of a zone's header as the draft has it so far; 0 for none. */
 export function draftHeader(draft: IndexDraft, apex: Uint8Array, hash = nameHashOf(apex)): number {
   const { image, byHash, dropped } = draft;
-  const inForce = headerOf(image, apex);
-  if (inForce !== 0 && !dropped.has(inForce)) return inForce;
+  const published = headerOf(image, apex);
+  if (published !== 0 && !dropped.has(published)) return published;
+
   const added = byHash.get(hash);
   if (added === undefined) return 0;
-  const isIt = (zone: number): boolean => !dropped.has(zone) && hasApex(image.views, zone, apex);
-  return [added].flat().find(isIt) ?? 0;
+  const isMatch = (zone: number): boolean => !dropped.has(zone) && hasApex(image.views, zone, apex);
+  return [added].flat().find(isMatch) ?? 0;
 }
 
-/** `zone`: the ref of a header whose apex the draft does not have. */
+/** Adds the header at `zone`. The draft must not have a zone with that apex. */
 export function addHeader(draft: IndexDraft, zone: number, hash: number): void {
   const others = draft.byHash.get(hash);
   draft.byHash.set(hash, others === undefined ? zone : [others, zone].flat());
   draft.added.hashes.push(hash);
   draft.added.headers.push(zone);
-  count(draft, zone, 1);
+  countZone(draft, zone, 1);
 }
 
 export function dropHeader(draft: IndexDraft, zone: number, hash: number): void {
   draft.dropped.set(zone, hash);
-  count(draft, zone, -1);
+  countZone(draft, zone, -1);
 }
 
-function count(draft: IndexDraft, zone: number, more: number): void {
-  draft.depths[draft.image.views.u8[zone + SEGMENT_SIZE + ZONE_APEX_LABELS]!]! += more;
-  draft.zoneCount += more;
+function countZone(draft: IndexDraft, zone: number, delta: number): void {
+  draft.depths[draft.image.views.u8[zone + SEGMENT_SIZE + ZONE_APEX_LABELS]!]! += delta;
+  draft.zoneCount += delta;
 }
 
-/** For each shard of the new index its zones; undefined if it is the one in force. */
+/** The zones of each shard of the new index; undefined for a shard that is unchanged. */
 export function changedShards(draft: IndexDraft): readonly (IndexZones | undefined)[] {
   const { image, added, dropped } = draft;
   const bits = bitsFor(draft.zoneCount, INDEX_ZONES_MAX);
   const shards = new Array<IndexZones | undefined>(2 ** bits).fill(undefined);
   const isResized = shards.length !== image.index.length;
-  const touch = (shard: number): IndexZones => (shards[shard] ??= { hashes: [], headers: [] });
-  const put = (zone: number, hash: number): void => {
-    const { hashes, headers } = touch(shardOf(mixHash(hash), bits));
+
+  const markChanged = (shard: number): IndexZones =>
+    (shards[shard] ??= { hashes: [], headers: [] });
+  const addZone = (zone: number, hash: number): void => {
+    const { hashes, headers } = markChanged(shardOf(mixHash(hash), bits));
     if (dropped.has(zone)) return;
     hashes.push(hash);
     headers.push(zone);
   };
-  if (isResized) for (const shard of shards.keys()) touch(shard);
-  for (const hash of dropped.values()) touch(shardOf(mixHash(hash), bits));
-  for (let i = 0; i < added.headers.length; i += 1) put(added.headers[i]!, added.hashes[i]!);
+
+  if (isResized) for (const shard of shards.keys()) markChanged(shard);
+  for (const hash of dropped.values()) markChanged(shardOf(mixHash(hash), bits));
+  for (let i = 0; i < added.headers.length; i += 1) addZone(added.headers[i]!, added.hashes[i]!);
   for (const [i, { ref }] of image.index.entries()) {
-    if (isResized || shards[i] !== undefined) forEachSlot(image.views, ref, put);
+    if (isResized || shards[i] !== undefined) forEachSlot(image.views, ref, addZone);
   }
   return shards;
 }

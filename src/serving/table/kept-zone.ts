@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A zone of the table in the form that compilers give, so that it can be put there again.
+ * Converts a zone in the table back into a `BuiltZone`, the form that compilers produce, so that it
+ * can be signed or published again.
  */
 import type { BuiltZone } from "./build/build-zone.ts";
 import { DIGEST_SIZE } from "./digest.ts";
@@ -16,23 +17,27 @@ export interface ZoneInTable {
 
 const NO_OCTETS = new Uint8Array(0);
 
-/** Without octets: it counts on the segments of the table. Its source is left out. */
+/**
+ * The result has no octets, and so relies on the segments in the table. The source of a signed zone
+ * is left out.
+ */
 export function keptZone(zone: ZoneInTable): BuiltZone {
-  return builtFrom(zone, () => NO_OCTETS);
+  return toBuiltZone(zone, () => NO_OCTETS);
 }
 
-/** The same with copies of all segments. */
+/** Like `keptZone`, but with copies of all segments. */
 export function copiedZone(zone: ZoneInTable): BuiltZone {
   const { views } = zone;
-  return builtFrom(zone, (ref) => views.u8.slice(ref, ref + segmentLength(views, ref)));
+  return toBuiltZone(zone, (ref) => views.u8.slice(ref, ref + segmentLength(views, ref)));
 }
 
-function builtFrom(zone: ZoneInTable, octetsAt: (ref: number) => Uint8Array): BuiltZone {
+function toBuiltZone(zone: ZoneInTable, octetsAt: (ref: number) => Uint8Array): BuiltZone {
   const { header, policies } = zone;
   const { apex, serial, ownerCount, shardBits, negativeSoa, signed, hinted } = header;
   const parts = Array.from(header.shardRefs, octetsAt);
   const at = new Uint32Array(parts.length + 1);
   for (const [i, part] of parts.entries()) at[i + 1] = at[i]! + part.length;
+
   const segments = Array.from(header.denialRefs, (ref, i) => ({
     octets: octetsAt(ref),
     digest: header.denialDigests.slice(i * DIGEST_SIZE, (i + 1) * DIGEST_SIZE),

@@ -13,7 +13,7 @@ export interface MapNetworks {
   readonly regions: readonly string[];
 }
 
-/** `map`: where its segment stands. */
+/** The IPv4 networks of the map whose segment is at `map`. */
 export function networksOf(table: TableViews, map: number): MapNetworks {
   const { u16, u32 } = table;
   const field = (offset: number): number => u32[(map + layout.SEGMENT_SIZE + offset) >> 2]!;
@@ -21,6 +21,7 @@ export function networksOf(table: TableViews, map: number): MapNetworks {
   const keys = (map + field(layout.MAP_V4_KEYS)) >> 1;
   const leaves = (map + field(layout.MAP_V4_LEAVES)) >> 2;
   const count = field(layout.MAP_V4_COUNT);
+
   const starts = new Uint32Array(count);
   for (let bucket = 0; bucket < MAP_BUCKETS; bucket += 1) {
     const end = u32[buckets + bucket + 1]!;
@@ -28,6 +29,7 @@ export function networksOf(table: TableViews, map: number): MapNetworks {
       starts[i] = bucket * 0x10000 + u16[keys + i]!;
     }
   }
+
   const rows = map + field(layout.MAP_REGIONS);
   const regions = Array.from({ length: field(layout.MAP_REGION_COUNT) }, (_, i) => {
     const row = rows + i * layout.REGION_ROW_SIZE;
@@ -36,7 +38,7 @@ export function networksOf(table: TableViews, map: number): MapNetworks {
   return { starts, leaves: u32.slice(leaves, leaves + count), regions };
 }
 
-/** The first half of the first address of each IPv6 network, and its leaf. */
+/** The IPv6 networks: the upper 64 bits of each first address, as two words, and its leaf. */
 export function v6NetworksOf({ u32 }: TableViews, map: number) {
   const field = (offset: number): number => u32[(map + layout.SEGMENT_SIZE + offset) >> 2]!;
   const column = (offset: number): Uint32Array => {

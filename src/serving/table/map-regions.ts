@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the regions of a map from the table, in the form in which plans need them (build-map.ts
- * M3).
+ * Reads the regions of a geographic map back from its segment in the table, in the form that
+ * planning needs. So a starting server can plan before it has read any database (M3 of
+ * build-map.ts).
  */
 import { stripProvider } from "../../base/common/provider-region.ts";
 import { isRecordRegion } from "../../base/common/record-network.ts";
@@ -13,17 +14,16 @@ import { networksOf } from "./map-networks.ts";
 import { readText, segmentLength, type TableViews } from "./reader.ts";
 
 /**
- * `map`: where its segment stands. Null if it does not say where its regions are: tables of earlier
- * versions have no such texts.
+ * `map` is the ref of the segment. Returns null if it lacks the texts with the locations of
+ * regions, as in tables of earlier versions.
  */
 export function regionsOf(table: TableViews, map: number): readonly Region[] | null {
   const { u32 } = table;
   const field = (offset: number): number => u32[(map + layout.SEGMENT_SIZE + offset) >> 2]!;
   const end = map + segmentLength(table, map);
-  const placesAt = behindText(table, map + field(layout.MAP_NAME), end);
-  const namesAt = placesAt === null ? null : behindText(table, placesAt, end);
-  if (placesAt === null || namesAt === null || behindText(table, namesAt, end) === null)
-    return null;
+  const placesAt = skipText(table, map + field(layout.MAP_NAME), end);
+  const namesAt = placesAt === null ? null : skipText(table, placesAt, end);
+  if (placesAt === null || namesAt === null || skipText(table, namesAt, end) === null) return null;
   const places = readPairs(table, placesAt);
   const names = readPairs(table, namesAt);
 
@@ -52,8 +52,8 @@ export function regionName(table: TableViews, map: number, region: number): stri
   return readText(table, map + u32[(row + layout.REGION_ROW_NAME) >> 2]!);
 }
 
-/** Where the next text begins; null if this one is not within the segment. */
-function behindText({ u32 }: TableViews, at: number, end: number): number | null {
+/** The offset behind the text at `at`; null if that text does not fit in the segment. */
+function skipText({ u32 }: TableViews, at: number, end: number): number | null {
   if (at + layout.TEXT_SIZE > end) return null;
   const next = at + layout.TEXT_SIZE + Math.ceil(u32[at >> 2]! / 4) * 4;
   return next > end ? null : next;

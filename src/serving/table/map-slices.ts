@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The second index of a map's IPv6 networks. Nearly all of them lie in fifty buckets, with up to a hundred thousand in
- * one, so each bucket is divided again: into equal slices of address bits 16 to 31, one for about four networks.
+ * The second index of a map's IPv6 networks, which shortens the search for a client's address. The
+ * first index divides the addresses into 65,536 buckets by their top 16 bits (build/build-map.ts).
+ * But nearly all networks are in fifty buckets, with up to a hundred thousand in one. So each
+ * bucket is divided again, into equal slices of address bits 16 to 31, one for about four networks.
  *
  * Invariants
  *   S1  The index has a word for every four networks. Those of a bucket begin at a quarter of the number of its first
@@ -20,7 +22,7 @@ export const SLICE_INDEX_AT = SEGMENT_SIZE + MAP_SIZE;
 /** The words of the index that belong to the first `networks` networks. */
 export const countSliceWords = (networks: number): number => networks >>> 2;
 
-/** The slices of a bucket with so many networks. Below 1, the bucket is not divided. */
+/** The number of slices of a bucket with this many networks. Below 1, the bucket is not divided. */
 export const countSlices = (networks: number): number =>
   Math.min(countSliceWords(networks) - 1, 0x7fff);
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Brings a saved table of an earlier release to the present layout, in place, so that the first start
- * of a new version answers as soon as any other.
+ * Converts a saved table of an earlier release to the present layout, in place, so that the first
+ * start after an upgrade answers as soon as any other. Layouts are identified by their
+ * fingerprints:
  *
  * | layout | release | what is different |
  * |---|---|---|
@@ -35,15 +36,18 @@ import type { ImageHeader } from "./image.ts";
 import { PLAN_ROW_WORDS, type PlanEntry, type Plans, setPlan } from "./plans.ts";
 import type { TableViews } from "./reader.ts";
 
-/** Of the rows of release 0.1.0, which have the size of the present ones. */
+/**
+ * A plan row of release 0.1.0 has the present size. It lists up to 8 endpoints ("candidates"), from
+ * word 4 on.
+ */
 const CANDIDATES_MAX = 8;
 const FIRST_CANDIDATE = 4;
 
-/** Layouts that can be brought to the present one. */
+/** The layouts that can be converted. */
 export const EARLIER_LAYOUTS: readonly number[] = [
   0xf6072020, 0x7dbfd90b, 0x9e216045, 0x5d70730c, 0xbc037558, 0x1190e833,
 ];
-/** Of those, the one with plans of its own. */
+/** The layout of release 0.1.0, the only one whose plan rows need converting. */
 export const LAYOUT_OF_CANDIDATES = 0xf6072020;
 
 interface Migration {
@@ -52,22 +56,23 @@ interface Migration {
   readonly endpoints: readonly { readonly own: number; readonly seed: number }[];
   /** First row of each group, by its members. */
   readonly groups: Map<string, number>;
-  /** Behind the last group. */
+  /** The row behind the last group. */
   end: number;
 }
 
-/** The header of the table as it stands afterwards; null if it cannot be brought there. */
+/** Converts the table and returns its new header; null if it cannot be converted. */
 export function migrateTable(
   header: ImageHeader,
   views: TableViews,
   words: Int32Array,
 ): ImageHeader | null {
-  const word = (at: number): number => views.u32[at >> 2] ?? 0;
+  const word = (offset: number): number => views.u32[offset >> 2] ?? 0;
   const head = header.root + layout.SEGMENT_SIZE;
   if (header.layout !== LAYOUT_OF_CANDIDATES) {
     views.u32[(head + layout.DIRECTORY_FINGERPRINT) >> 2] = TABLE_FINGERPRINT;
     return header;
   }
+
   const steering = word(head + layout.DIRECTORY_STEERING);
   const migration: Migration = {
     plans: { words },
@@ -75,19 +80,21 @@ export function migrateTable(
     groups: new Map(),
     end: header.planRows,
   };
+
   const policies = steering + word(steering + layout.SEGMENT_SIZE + layout.STEERING_POLICIES);
   const list = header.root + word(head + layout.DIRECTORY_PLAN_ROWS);
   const policyCount = steering === 0 ? 0 : word(head + layout.DIRECTORY_POLICY_COUNT);
-  let left = header.planRows;
+  let rowsLeft = header.planRows;
   for (let policy = 0; policy < policyCount; policy += 1) {
     const first = word(list + policy * 4);
     const count = word(policies + policy * layout.POLICY_SIZE + layout.POLICY_REGION_COUNT);
-    if (first + count > header.planRows || count > left) return null;
-    left -= count;
+    if (first + count > header.planRows || count > rowsLeft) return null;
+    rowsLeft -= count;
     for (let row = first; row < first + count; row += 1) {
       if (!migrateRow(migration, row)) return null;
     }
   }
+
   views.u32[(head + layout.DIRECTORY_FINGERPRINT) >> 2] = TABLE_FINGERPRINT;
   return { ...header, planRows: migration.end };
 }
@@ -97,10 +104,10 @@ function readEndpoints(views: TableViews, steering: number): Migration["endpoint
   const first = steering + (views.u32[(head + layout.STEERING_ENDPOINTS) >> 2] ?? 0);
   const count = views.u32[(head + layout.STEERING_ENDPOINT_COUNT) >> 2] ?? 0;
   return Array.from({ length: Math.min(count, ENDPOINTS_MAX) }, (_, i) => {
-    const at = first + i * layout.ENDPOINT_SIZE;
+    const endpoint = first + i * layout.ENDPOINT_SIZE;
     return {
-      own: views.u16[(at + layout.ENDPOINT_FLAGS) >> 1] ?? 0,
-      seed: views.i32[(at + layout.ENDPOINT_HASH_SEED) >> 2] ?? 0,
+      own: views.u16[(endpoint + layout.ENDPOINT_FLAGS) >> 1] ?? 0,
+      seed: views.i32[(endpoint + layout.ENDPOINT_HASH_SEED) >> 2] ?? 0,
     };
   });
 }
@@ -109,57 +116,70 @@ interface Candidate extends GroupMember {
   readonly rank: number;
 }
 
-/** False if the row names what is not there, or there is no room for its groups. */
+/** Returns false if the row refers to a missing endpoint, or there is no room for its groups. */
 function migrateRow(migration: Migration, row: number): boolean {
   const { words } = migration.plans;
   const base = row * PLAN_ROW_WORDS;
   const [ttl = 0, settings = 0, state = 0] = words.subarray(base, base + FIRST_CANDIDATE);
   const count = settings >>> 24;
   if (count > CANDIDATES_MAX) return false;
-  const all: Candidate[] = [];
+
+  const candidates: Candidate[] = [];
   for (let i = 0; i < count; i += 1) {
     const [endpoint = 0, share = 0] = words.subarray(base + FIRST_CANDIDATE + i * 2);
-    const known = migration.endpoints[endpoint];
-    if (known === undefined) return false;
-    all.push({ endpoint, ...known, weight: share & WEIGHT_MAX, rank: share >>> 16 });
+    const stored = migration.endpoints[endpoint];
+    if (stored === undefined) return false;
+    candidates.push({ endpoint, ...stored, weight: share & WEIGHT_MAX, rank: share >>> 16 });
   }
-  const allDown = all.every(({ weight }) => weight === 0);
-  const able = allDown ? all.map((one) => ({ ...one, weight: 1 })) : all;
+
+  const allDown = candidates.every(({ weight }) => weight === 0);
+  const usable = allDown
+    ? candidates.map((candidate) => ({ ...candidate, weight: 1 }))
+    : candidates;
   const entries: PlanEntry[] = [];
-  for (let kind = 0; kind < PLAN_FAMILIES; kind += 1) {
-    const serving = bestOf(able.filter(({ own, weight }) => weight > 0 && (own >> kind) & 1));
+  for (let family = 0; family < PLAN_FAMILIES; family += 1) {
+    const serving = keepBestRank(
+      usable.filter(({ own, weight }) => weight > 0 && (own >> family) & 1),
+    );
     if (serving.length === 0) continue;
-    const group = groupOf(migration, serving);
+    const group = ensureGroup(migration, serving);
     if (group === null) return false;
-    entries.push({ group, families: 1 << kind, part: PLAN_PART_ALL });
+    entries.push({ group, families: 1 << family, part: PLAN_PART_ALL });
   }
+
   const rule = {
     picker: settings & 0xff,
     answers: (settings >>> 8) & 0xff,
     allDown: (settings >>> 16) & 0xff,
     tally: 0,
   };
+  // Release 0.1.0 stored the TTL in network order.
   const ttlSecs = new DataView(Int32Array.of(ttl).buffer).getUint32(0);
-  const next = allDown && count > 0 ? PLAN_STATE_ALL_DOWN : state;
-  setPlan(migration.plans, row, rule, { ttlSecs, state: next, entries });
+  const newState = allDown && count > 0 ? PLAN_STATE_ALL_DOWN : state;
+  setPlan(migration.plans, row, rule, { ttlSecs, state: newState, entries });
   return true;
 }
 
-function bestOf(candidates: readonly Candidate[]): readonly Candidate[] {
+function keepBestRank(candidates: readonly Candidate[]): readonly Candidate[] {
   const best = Math.min(...candidates.map(({ rank }) => rank));
   return candidates.filter(({ rank }) => rank === best);
 }
 
-/** The first row of a group with these members, written if it is the first one; null without room. */
-function groupOf(migration: Migration, members: readonly GroupMember[]): number | null {
+/**
+ * Returns the first row of the group with these members, and writes the group if it is new. Null if
+ * there is no room.
+ */
+function ensureGroup(migration: Migration, members: readonly GroupMember[]): number | null {
   const { words } = migration.plans;
   const key = JSON.stringify(members.map(({ endpoint, weight }) => [endpoint, weight]));
-  const before = migration.groups.get(key);
-  if (before !== undefined) return before;
+  const existing = migration.groups.get(key);
+  if (existing !== undefined) return existing;
+
   const form = formGroup(members);
   const row = migration.end;
   const end = row + Math.ceil(groupWords(form) / PLAN_ROW_WORDS);
   if (end * PLAN_ROW_WORDS > words.length) return null;
+
   shapeGroup(words, row * PLAN_ROW_WORDS, form);
   const shares = members.map(({ own }) => ({ ramp: RAMP_STEPS, answers: own }));
   setGroup(words, row * PLAN_ROW_WORDS, form, shares);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The records of a shard that no answer has, because their RRset is larger than a message
- * (layout/table.ts T9). Transfers and flushes need them.
+ * Writes and reads the "overflow" of a shard: the records that no answer has, because their RRset
+ * is larger than a message (layout/table.ts T9). Transfers and flushes need them. It is stored
+ * between the slots and the nodes.
  *
  *   OVERFLOW_MARK │ u32 octets of the records │ records │ pad 4
  *   record = u8 size │ labels in front of the apex │ u16 type │ u32 TTL │ u16 size │ RDATA
@@ -17,7 +18,7 @@ import type { RRset } from "../../dns/zone/records.ts";
 import { align, put8, put16, put32, putOctets, skip, type Writer } from "./build/writer.ts";
 import { segmentLength, type TableViews } from "./reader.ts";
 
-/** No node begins with it: it has unknown flags. */
+/** No node can begin with this word, which would be invalid flags. */
 const OVERFLOW_MARK = 0xffff_ffff;
 const HEAD_SIZE = 8;
 /** Type, TTL, size. */
@@ -26,6 +27,7 @@ const FIELDS_SIZE = 8;
 /** Appends these records, if there are any. */
 export function putOverflow(w: Writer, apex: Uint8Array, rrsets: readonly RRset[]): void {
   if (rrsets.length === 0) return;
+
   const head = skip(w, HEAD_SIZE);
   for (const { owner, type, ttl, rdatas } of rrsets) {
     const labels = owner.subarray(0, owner.length - apex.length);
@@ -39,27 +41,29 @@ export function putOverflow(w: Writer, apex: Uint8Array, rrsets: readonly RRset[
       putOctets(w, rdata);
     }
   }
+
   put32(w, head, OVERFLOW_MARK);
   put32(w, head + 4, w.at - head - HEAD_SIZE);
   align(w, 4);
 }
 
-/** Those of the ZoneShard at `ref`, as copies. */
+/** The overflow records of the ZoneShard at `ref`, as copies. */
 export function readOverflow(views: TableViews, ref: number, apex: Uint8Array): readonly RRset[] {
   const { u8, u32 } = views;
   const slotCount = u32[(ref + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SLOT_COUNT) >> 2]!;
   const head = ref + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SIZE + slotCount * layout.SLOT_SIZE;
   const segmentEnd = ref + segmentLength(views, ref);
   if (head + HEAD_SIZE > segmentEnd || u32[head >> 2] !== OVERFLOW_MARK) return [];
+
   const end = Math.min(segmentEnd, head + HEAD_SIZE + u32[(head + 4) >> 2]!);
   const view = new DataView(u8.buffer, u8.byteOffset);
   const rrsets: (RRset & { readonly rdatas: Uint8Array[] })[] = [];
-  for (let at = head + HEAD_SIZE; at + 1 + u8[at]! + FIELDS_SIZE <= end; ) {
-    const fields = at + 1 + u8[at]!;
-    const owner = concat([u8.subarray(at + 1, fields), apex]);
+  for (let offset = head + HEAD_SIZE; offset + 1 + u8[offset]! + FIELDS_SIZE <= end; ) {
+    const fields = offset + 1 + u8[offset]!;
+    const owner = concat([u8.subarray(offset + 1, fields), apex]);
     const type = view.getUint16(fields, true);
-    at = Math.min(end, fields + FIELDS_SIZE + view.getUint16(fields + 6, true));
-    const rdata = u8.slice(fields + FIELDS_SIZE, at);
+    offset = Math.min(end, fields + FIELDS_SIZE + view.getUint16(fields + 6, true));
+    const rdata = u8.slice(fields + FIELDS_SIZE, offset);
     const last = rrsets.at(-1);
     if (last?.type === type && sameOctets(last.owner, owner)) last.rdatas.push(rdata);
     else rrsets.push({ owner, type, ttl: view.getUint32(fields + 2, true), rdatas: [rdata] });

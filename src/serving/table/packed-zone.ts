@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A zone whose header was completed by the thread that compiled it (src/reconciler/compile/pack-zones.ts). Many
- * share one buffer, and placing one is a copy. This is possible for zones without policies, whose
- * headers have nothing that only the table can give but the refs and the tally.
+ * A "packed" zone is a small zone whose header was already built by the thread that compiled it
+ * (src/reconciler/compile/pack-zones.ts). Many share one buffer, the pack, and placing one in the
+ * table is a plain copy. This works for zones without policies, whose headers need nothing from the
+ * table but the refs and the tally.
  */
 import { ZONE_OWNER_COUNT, ZONE_SERIAL } from "../../base/layout/gen/table.ts";
 import type { BuiltZone } from "./build/build-zone.ts";
@@ -13,7 +14,10 @@ import { readZoneHeader } from "./table-image.ts";
 
 const NO_POLICIES: readonly string[] = [];
 
-/** Its header is at `at` of `pack`, and its other segments follow up to `end`. Refs count in `pack`. */
+/**
+ * The header is at `at` of `pack`, and the other segments follow up to `end`. Its refs are offsets
+ * in `pack`.
+ */
 export class PackedZone {
   readonly pack: TableViews;
   readonly at: number;
@@ -37,7 +41,7 @@ export class PackedZone {
     return NO_POLICIES;
   }
 
-  /** Signing unpacks a zone. */
+  /** A packed zone is never signed by Azimuth: signing unpacks it first. */
   get signing(): undefined {
     return undefined;
   }

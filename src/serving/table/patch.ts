@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Builds the next table from the current one: places only the segments that differ.
+ * Builds the next table from the current one and a change. Only the segments that differ are placed
+ * in the arena, in this order:
  *
  *   1 maps, steering        by digest: an equal one keeps its place
  *   2 shards of the zones   by digest, shard by shard; denial segments by digest
- *   3 zone headers          of changed zones, and of those with other clients or other numbers of policies
+ *   3 zone headers          of changed zones, and of those with another access list or other policy numbers
  *   4 index shards          that hold a changed header; all if their number changes
  *   5 directory             always, unless nothing changed at all: then the revision stays, too
  *
@@ -72,26 +73,26 @@ import {
 } from "./table-image.ts";
 import { hasAccess, PUBLIC_ACCESS } from "./zone-access.ts";
 
-/** The counter of each zone (`Zone.tally`). */
+/** Assigns each zone a statistics counter (`Zone.tally`). */
 export interface TallySource {
-  /** One for a zone that has none; 0 if none is left. */
+  /** Returns a counter for a zone that has none; 0 if none is left. */
   take(apex: Uint8Array): number;
-  /** A zone is no longer served, and gives up its own. */
+  /** Frees the counter of a zone that is no longer served. */
   leave(tally: number): void;
 }
 
-/** What is to be different. A part that is left out stays as it is. */
+/** The desired changes. A part that is left out stays as it is. */
 export interface TableChange {
   readonly revision: number;
   /** Zones to be served, new or instead of the present one. */
   readonly put?: readonly ReadyZone[];
-  /** Apexes of zones that have a placeholder without data put in their place if they are not there. */
+  /** Apexes of zones that get a placeholder without data, unless they are already in the table. */
   readonly hold?: readonly Uint8Array[];
   /** Apexes of zones to be dropped. */
   readonly remove?: readonly Uint8Array[];
   /**
-   * By `apexKey`: who may query a zone (`encodeAccess`). A zone of `put` or `hold` without an entry is public. Other
-   * zones with an entry keep their records, and get that list.
+   * By `apexKey`: the clients that may query a zone (`encodeAccess`). A zone of `put` or `hold`
+   * without an entry is public. Other zones with an entry keep their records, and get that list.
    */
   readonly access?: ReadonlyMap<string, { readonly apex: Uint8Array; readonly list: Uint8Array }>;
   /** All maps. One that the table has needs no octets. */
@@ -116,24 +117,24 @@ export interface TablePatch {
   readonly retired: readonly Extent[];
 }
 
-/** The next picture while it is being made. */
+/** The next table while it is being built. */
 interface Draft {
   readonly image: TableImage;
   readonly change: TableChange;
   readonly placed: Extent[];
-  /** Those of `placed` that nobody has looked at yet. */
+  /** The segments of `placed` that still have to be verified. */
   readonly unverified: Extent[];
   readonly retired: Extent[];
   maps: TableImage["maps"];
   steering: TableImage["steering"];
   readonly zones: IndexDraft;
-  /** Headers in force that were put again as they are. */
+  /** Published headers that the change has put again, unchanged. */
   readonly confirmed: Set<number>;
-  /** Allocated for packed zones, and not used yet. */
+  /** Space that was allocated for packed zones and is not used yet. */
   readonly room: { ref: number; size: number };
 }
 
-/** Thrown inside this file only: the way out of nested placing when there is no room. */
+/** Aborts a change from any depth. `applyChange` catches it, so it never leaves this file. */
 class Refused extends Error {
   readonly fault: Fault;
   constructor(key: FaultKey, detail: string) {
@@ -143,10 +144,10 @@ class Refused extends Error {
 }
 
 /**
- * Brings the arena and the picture to the new state. The caller publishes `root` and then retires;
- * until it does, no reader sees anything. Faults: TABLE_FULL, TABLE_REFERENCE, TABLE_HASH_FLOOD,
- * and those of open.ts, which looks at every new segment: here, or, for the shards of a large zone,
- * in the thread that built them (build-shard.ts).
+ * Places the changed segments in the arena, and updates `image`. The caller publishes `root` and
+ * then calls `retireAll`; until then no reader sees a change. Faults: TABLE_FULL, TABLE_REFERENCE,
+ * TABLE_HASH_FLOOD, and those of open.ts, which verifies every new segment: here, or, for the
+ * shards of a large zone, in the thread that built them (build-shard.ts).
  */
 export function applyChange(image: TableImage, change: TableChange): Result<TablePatch> {
   const draft: Draft = {
@@ -162,22 +163,22 @@ export function applyChange(image: TableImage, change: TableChange): Result<Tabl
     room: { ref: 0, size: 0 },
   };
   try {
-    return good(carryOut(draft));
+    return good(buildPatch(draft));
   } catch (error) {
-    // The core of the placing is deep; C1 is easiest to hold where all of it comes back to one place.
+    // All refusals end here, so one place undoes the allocations (C1).
     if (!(error instanceof Refused)) throw error;
     releaseRoom(draft);
-    for (const one of draft.placed) release(image.arena, one.ref, one.size);
+    for (const extent of draft.placed) release(image.arena, extent.ref, extent.size);
     return bad([error.fault]);
   }
 }
 
 /** Retires what a publication replaced, at its epoch. */
 export function retireAll(image: TableImage, retired: readonly Extent[], epoch: Epoch): void {
-  for (const one of retired) retire(image.arena, one.ref, one.size, epoch);
+  for (const extent of retired) retire(image.arena, extent.ref, extent.size, epoch);
 }
 
-function carryOut(draft: Draft): TablePatch {
+function buildPatch(draft: Draft): TablePatch {
   const { image, change } = draft;
   placeMaps(draft);
   placeSteering(draft);
@@ -185,28 +186,14 @@ function carryOut(draft: Draft): TablePatch {
   if (planRows.length !== (draft.steering?.policyRows.length ?? 0)) {
     throw new Refused("TABLE_REFERENCE", `${planRows.length} runs of plan rows`);
   }
-  for (const apex of change.remove ?? []) removeZone(draft, apex);
-  const put = change.put ?? [];
-  // The header of a packed zone has no room for a list of clients.
-  const isCopied = (zone: ReadyZone): zone is PackedZone =>
-    zone instanceof PackedZone && wantedAccess(draft, apexAt(zone.pack, zone.at)).length === 0;
-  const others: ReadyZone[] = [];
-  for (const zone of put) {
-    if (isCopied(zone)) putPacked(draft, zone);
-    else others.push(zone);
-  }
-  releaseRoom(draft);
-  for (const zone of others) putZone(draft, unpackZone(zone));
-  for (const apex of change.hold ?? []) {
-    if (draftHeader(draft.zones, apex) === 0) putZone(draft, buildEmptyZone(apex, change.digest));
-  }
-  for (const { apex, list } of change.access?.values() ?? []) changeAccess(draft, apex, list);
-  if (draft.steering?.policyIds !== image.steering?.policyIds) renumberPolicies(draft);
+
+  placeZones(draft);
   const index = placeIndex(draft);
   if (isUnchanged(draft, planRows)) {
     const { ref, digest } = image.directory!;
     return { root: ref, digest, placed: [], retired: [] };
   }
+
   const built = buildDirectory(
     {
       revision: change.revision,
@@ -220,9 +207,11 @@ function carryOut(draft: Draft): TablePatch {
     },
     change.digest,
   );
-  const directory = place(draft, built);
+  const directory = placeSegment(draft, built);
   if (image.directory !== null) draft.retired.push(image.directory);
-  verify(draft);
+  verifyNewSegments(draft);
+
+  // Nothing can fail from here on, so `image` may change (C1).
   image.maps = draft.maps;
   image.steering = draft.steering;
   image.index = index;
@@ -239,17 +228,40 @@ function carryOut(draft: Draft): TablePatch {
   };
 }
 
-/** Nothing came and nothing went, down to the last octet; only the revision would be another. */
+/** Removes, adds and replaces zones, and rebuilds the headers whose access list or policy numbers change. */
+function placeZones(draft: Draft): void {
+  const { image, change } = draft;
+  for (const apex of change.remove ?? []) removeZone(draft, apex);
+
+  // The header of a packed zone has no room for a list of clients.
+  const isCopied = (zone: ReadyZone): zone is PackedZone =>
+    zone instanceof PackedZone && wantedAccess(draft, apexAt(zone.pack, zone.at)).length === 0;
+  const others: ReadyZone[] = [];
+  for (const zone of change.put ?? []) {
+    if (isCopied(zone)) putPacked(draft, zone);
+    else others.push(zone);
+  }
+  releaseRoom(draft);
+  for (const zone of others) putZone(draft, unpackZone(zone));
+
+  for (const apex of change.hold ?? []) {
+    if (draftHeader(draft.zones, apex) === 0) putZone(draft, buildEmptyZone(apex, change.digest));
+  }
+  for (const { apex, list } of change.access?.values() ?? []) changeAccess(draft, apex, list);
+  if (draft.steering?.policyIds !== image.steering?.policyIds) renumberPolicies(draft);
+}
+
+/** Whether the new table equals the published one in everything but the revision. */
 function isUnchanged(draft: Draft, planRows: readonly number[]): boolean {
   const { image, placed, retired } = draft;
   if (image.directory === null || placed.length > 0 || retired.length > 0) return false;
-  return sameRows(planRows, image.planRows);
+  return sameElements(planRows, image.planRows);
 }
 
-/** Copies a segment into the arena. `verified`: open.ts has nothing to find in it any more. */
-function place(draft: Draft, segment: BuiltSegment, verified = false): PlacedSegment {
+/** Copies a segment into the arena. `verified`: open.ts has already checked it. */
+function placeSegment(draft: Draft, segment: BuiltSegment, verified = false): PlacedSegment {
   const size = segment.octets.length;
-  const ref = allocated(draft, size);
+  const ref = allocateOrRefuse(draft, size);
   draft.image.views.u8.set(segment.octets, ref);
   const placed = { ref, size, digest: segment.digest };
   draft.placed.push(placed);
@@ -257,7 +269,7 @@ function place(draft: Draft, segment: BuiltSegment, verified = false): PlacedSeg
   return placed;
 }
 
-function allocated({ image }: Draft, size: number): Ref {
+function allocateOrRefuse({ image }: Draft, size: number): Ref {
   const ref = allocate(image.arena, size);
   if (ref === null)
     throw new Refused(
@@ -267,13 +279,16 @@ function allocated({ image }: Draft, size: number): Ref {
   return ref;
 }
 
-/** One allocation serves the rest of a pack, which has `packSize` octets, if there is room for that. */
+/**
+ * Allocates `size` octets for a packed zone. If there is room, one allocation of `packSize` octets
+ * serves the rest of its pack.
+ */
 function takeRoom(draft: Draft, size: number, packSize: number): number {
   const { room } = draft;
   if (room.size < size) {
     releaseRoom(draft);
     const ref = allocate(draft.image.arena, packSize);
-    if (ref === null) return allocated(draft, size);
+    if (ref === null) return allocateOrRefuse(draft, size);
     [room.ref, room.size] = [ref, packSize];
   }
   room.ref += size;
@@ -286,18 +301,21 @@ function releaseRoom({ image, room }: Draft): void {
   room.size = 0;
 }
 
-/** What is wrong in our own octets is found before a reader can meet it. */
-function verify(draft: Draft): void {
-  for (const one of draft.unverified) {
-    const found = openSegment(draft.image.views, one.ref);
-    if (found !== null) throw new Refused(found.key, found.detail);
+/**
+ * Verifies the new segments, so that a fault of our own builders is found before a reader meets it.
+ */
+function verifyNewSegments(draft: Draft): void {
+  for (const extent of draft.unverified) {
+    const problem = openSegment(draft.image.views, extent.ref);
+    if (problem !== null) throw new Refused(problem.key, problem.detail);
   }
 }
 
 function placeMaps(draft: Draft): void {
   const { image, change } = draft;
   if (change.maps === undefined) return;
-  const present = new Map(image.maps.map((one) => [one.id, one]));
+
+  const present = new Map(image.maps.map((map) => [map.id, map]));
   const sorted = [...change.maps].sort((a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : 0));
   draft.maps = sorted.map((built) => {
     const old = present.get(built.id) ?? null;
@@ -307,7 +325,7 @@ function placeMaps(draft: Draft): void {
     }
     if (built.octets.length === 0)
       throw new Refused("TABLE_REFERENCE", `the map ${built.id} is not in the table`);
-    return { ...place(draft, built), id: built.id, regionCount: built.regionCount };
+    return { ...placeSegment(draft, built), id: built.id, regionCount: built.regionCount };
   });
   draft.retired.push(...present.values());
 }
@@ -321,12 +339,13 @@ function placeSteering(draft: Draft): void {
     draft.steering = null;
     return;
   }
+
   const { policyIndex, policyRows } = change.steering;
   const ids = [...policyIndex.keys()];
   const before = image.steering?.policyIds;
-  // The same list shows that no zone needs other numbers.
-  const policyIds = before !== undefined && sameRows(before, ids) ? before : ids;
-  draft.steering = { ...place(draft, change.steering), policyIndex, policyIds, policyRows };
+  // An equal list keeps its identity, which shows that no zone needs new policy numbers.
+  const policyIds = before !== undefined && sameElements(before, ids) ? before : ids;
+  draft.steering = { ...placeSegment(draft, change.steering), policyIndex, policyIds, policyRows };
 }
 
 function u32At(octets: Uint8Array, at: number): number {
@@ -352,19 +371,21 @@ function dropZone(draft: Draft, zone: number, hash: number): void {
   dropHeader(draft.zones, zone, hash);
 }
 
-/** Such a zone is small, so it is replaced as a whole. */
+/** Copies a packed zone into the arena. It is small, so it is replaced as a whole. */
 function putPacked(draft: Draft, { pack, at, end }: PackedZone): void {
   const { views } = draft.image;
   const apex = apexAt(pack, at);
   const hash = nameHashOf(apex);
   const old = draftHeader(draft.zones, apex, hash);
   const tally = (old && views.u16[tallyAt(old)]) || (draft.change.tallies?.take(apex) ?? 0);
+
   if (old !== 0) {
     const digest = layout.SEGMENT_DIGEST;
     const isSame = equalDigests(views.u8, old + digest, pack.u8, at + digest);
     if (isSame && views.u16[tallyAt(old)] === tally) return;
     dropZone(draft, old, hash);
   }
+
   const zone = takeRoom(draft, end - at, pack.u8.length - at);
   views.u8.set(pack.u8.subarray(at, end), zone);
   views.u16[tallyAt(zone)] = tally;
@@ -373,17 +394,19 @@ function putPacked(draft: Draft, { pack, at, end }: PackedZone): void {
     views.u32[word]! += zone - at;
     draft.placed.push(extentAt(draft, views.u32[word]!));
   });
+
   addHeader(draft.zones, zone, hash);
 }
 
 function putZone(draft: Draft, zone: BuiltZone): void {
   const { views } = draft.image;
   const hash = nameHashOf(zone.apex);
-  const before = draftHeader(draft.zones, zone.apex, hash);
-  const old = before === 0 ? null : readZoneHeader(views, before);
+  const oldRef = draftHeader(draft.zones, zone.apex, hash);
+  const old = oldRef === 0 ? null : readZoneHeader(views, oldRef);
   const tally = old?.tally || (draft.change.tallies?.take(zone.apex) ?? 0);
-  const oldSource = old === null ? 0 : sourceAt(views, before);
-  // Unsigned segments succeed unsigned ones, also when signing begins or ends.
+  const oldSource = old === null ? 0 : sourceAt(views, oldRef);
+
+  // The new unsigned segments replace the old unsigned ones, also when signing begins or ends.
   const unsigned = placeParts(draft, zone.signing?.source ?? zone, old && sourceOf(old));
   const oldSigned = oldSource === 0 ? null : old;
   let input: ZoneHeaderInput = { ...unsigned, tally };
@@ -394,34 +417,39 @@ function putZone(draft: Draft, zone: BuiltZone): void {
   } else if (oldSigned !== null) {
     for (const ref of [...segmentRefs(oldSigned), oldSource]) retireSegment(draft, ref);
   }
+
   const built = buildZoneHeader(
     { ...input, access: wantedAccess(draft, zone.apex) },
     draft.change.digest,
   );
   const isSame =
-    old?.tally === tally && equalDigests(views.u8, before + layout.SEGMENT_DIGEST, built.digest, 0);
-  // The header has numbers: a policy of another name may stand at the same one.
-  if (isSame) draft.confirmed.add(before);
-  else replaceHeader(draft, before, built, hash);
+    old?.tally === tally && equalDigests(views.u8, oldRef + layout.SEGMENT_DIGEST, built.digest, 0);
+  // The header has only the numbers of its policies, which are already the new ones. So it must not
+  // be renumbered.
+  if (isSame) draft.confirmed.add(oldRef);
+  else replaceHeader(draft, oldRef, built, hash);
 }
 
 function wantedAccess({ change: { access } }: Draft, apex: Uint8Array): Uint8Array {
   return (access?.size && access.get(apexKey(apex))?.list) || PUBLIC_ACCESS;
 }
 
-/** Replaces only the header. Zones that this change has put have their list already. */
+/**
+ * Changes the access list of a zone by replacing only its header. Zones that this change has put
+ * already have theirs.
+ */
 function changeAccess(draft: Draft, apex: Uint8Array, list: Uint8Array): void {
   const { image } = draft;
   const zone = draftHeader(draft.zones, apex);
   if (zone === 0 || hasAccess(image.views, zone, list)) return;
 
-  const keep = (at: number): BuiltZone => {
-    const header = readZoneHeader(image.views, at);
-    return keptZone({ views: image.views, header, policies: policiesAt(image, at) });
+  const readBuiltZone = (headerRef: number): BuiltZone => {
+    const header = readZoneHeader(image.views, headerRef);
+    return keptZone({ views: image.views, header, policies: policiesAt(image, headerRef) });
   };
   const facts = factsAt(image.views, zone);
-  const signing = facts && { source: keep(sourceAt(image.views, zone)), facts };
-  putZone(draft, { ...keep(zone), ...(signing && { signing }) });
+  const signing = facts && { source: readBuiltZone(sourceAt(image.views, zone)), facts };
+  putZone(draft, { ...readBuiltZone(zone), ...(signing && { signing }) });
 }
 
 /** Places the segments that `old` does not have, and retires those that only it has. */
@@ -433,43 +461,48 @@ function placeParts(draft: Draft, zone: BuiltZone, old: ZoneHeader | null): Zone
     shardDigests: zone.shards.digests,
     denialFlag: zone.denial.flag,
     denialRefs: placeDenials(draft, zone, old),
-    denialDigests: joinDigests(zone.denial.segments.map((one) => one.digest)),
+    denialDigests: joinDigests(zone.denial.segments.map((segment) => segment.digest)),
     nsec3: zone.denial,
-    policies: policyNumbers(draft, zone.apex, zone.policies),
+    policies: lookUpPolicyNumbers(draft, zone.apex, zone.policies),
   };
 }
 
 function placeShards(draft: Draft, zone: BuiltZone, old: ZoneHeader | null): Uint32Array {
   const { shards } = zone;
-  const comparable = old !== null && old.shardBits === zone.shardBits;
+  const isComparable = old !== null && old.shardBits === zone.shardBits;
   const shardRefs = new Uint32Array(2 ** zone.shardBits);
   for (let i = 0; i < shardRefs.length; i += 1) {
-    const at = i * DIGEST_SIZE;
-    if (comparable && equalDigests(old.shardDigests, at, shards.digests, at)) {
+    const digestOffset = i * DIGEST_SIZE;
+    if (
+      isComparable &&
+      equalDigests(old.shardDigests, digestOffset, shards.digests, digestOffset)
+    ) {
       shardRefs[i] = old.shardRefs[i]!;
       continue;
     }
+
     const octets = shardOctets(shards, i);
     if (octets.length === 0) {
       const name = nameToText(zone.apex);
       throw new Refused("TABLE_REFERENCE", `shard ${i} of ${name} was built upon another table`);
     }
-    const digest = shards.digests.slice(at, at + DIGEST_SIZE);
-    const whole = octets.length === u32At(octets, layout.SEGMENT_LENGTH);
-    shardRefs[i] = place(draft, { octets, digest }, shards.verified && whole).ref;
-    if (comparable) retireSegment(draft, old.shardRefs[i]!);
+    const digest = shards.digests.slice(digestOffset, digestOffset + DIGEST_SIZE);
+    const hasRightLength = octets.length === u32At(octets, layout.SEGMENT_LENGTH);
+    shardRefs[i] = placeSegment(draft, { octets, digest }, shards.verified && hasRightLength).ref;
+    if (isComparable) retireSegment(draft, old.shardRefs[i]!);
   }
-  if (old !== null && !comparable) for (const ref of old.shardRefs) retireSegment(draft, ref);
+
+  if (old !== null && !isComparable) for (const ref of old.shardRefs) retireSegment(draft, ref);
   return shardRefs;
 }
 
-/** The header of the source of a signed zone. `before` is that in force, or 0. */
+/** Places the header of the source of a signed zone. `before` is the published one, or 0. */
 function placeSource(draft: Draft, input: ZoneHeaderInput, before: number): PlacedSegment {
   const built = buildZoneHeader(input, draft.change.digest);
   const old = before === 0 ? null : placedAt(draft.image.views, before);
   if (old !== null && sameDigest(old, built)) return old;
   if (old !== null) retireSegment(draft, before);
-  return place(draft, built);
+  return placeSegment(draft, built);
 }
 
 /** `before` is 0 for a new zone. */
@@ -478,40 +511,44 @@ function replaceHeader(draft: Draft, before: number, built: BuiltSegment, hash: 
     retireSegment(draft, before);
     dropHeader(draft.zones, before, hash);
   }
-  addHeader(draft.zones, place(draft, built).ref, hash);
+  addHeader(draft.zones, placeSegment(draft, built).ref, hash);
 }
 
 /**
- * Places the denial segments of a zone. Equal ones are found by their digest wherever they stand: an
- * edit may make one more of them and move all that follow.
+ * Places the denial segments of a zone. Unchanged ones are found by their digest at any index,
+ * since an edit may add a segment and shift all that follow.
  */
 function placeDenials(draft: Draft, zone: BuiltZone, old: ZoneHeader | null): Uint32Array {
   const { segments } = zone.denial;
-  const known = old?.denialRefs ?? new Uint32Array(0);
-  const shift = known.length - segments.length;
-  const isAt = (i: number, place: number): boolean =>
-    equalDigests(old!.denialDigests, place * DIGEST_SIZE, segments[i]!.digest, 0);
-  // Those in front of an edit and behind it need no search.
+  const oldRefs = old?.denialRefs ?? new Uint32Array(0);
+  const shift = oldRefs.length - segments.length;
+  const equalsOld = (i: number, oldIndex: number): boolean =>
+    equalDigests(old!.denialDigests, oldIndex * DIGEST_SIZE, segments[i]!.digest, 0);
+
+  // The equal segments at the start and at the end need no search.
   let [from, to] = [0, segments.length];
-  while (from < Math.min(to, known.length) && isAt(from, from)) from += 1;
-  while (from < Math.min(to, to + shift) && isAt(to - 1, to - 1 + shift)) to -= 1;
-  const left = new Map<string, number>();
+  while (from < Math.min(to, oldRefs.length) && equalsOld(from, from)) from += 1;
+  while (from < Math.min(to, to + shift) && equalsOld(to - 1, to - 1 + shift)) to -= 1;
+
+  const unmatched = new Map<string, number>();
   for (let i = from; i < to + shift; i += 1) {
-    left.set(digestKey(old!.denialDigests, i * DIGEST_SIZE), known[i]!);
+    unmatched.set(digestKey(old!.denialDigests, i * DIGEST_SIZE), oldRefs[i]!);
   }
+
   const refs = segments.map((segment, i) => {
-    if (i < from || i >= to) return known[i < from ? i : i + shift]!;
+    if (i < from || i >= to) return oldRefs[i < from ? i : i + shift]!;
     const key = digestKey(segment.digest, 0);
-    const ref = left.get(key);
+    const ref = unmatched.get(key);
     if (ref === undefined && segment.octets.length === 0) {
       const name = nameToText(zone.apex);
       throw new Refused("TABLE_REFERENCE", `the chain of ${name} was built upon another table`);
     }
-    if (ref === undefined) return place(draft, segment).ref;
-    left.delete(key);
+    if (ref === undefined) return placeSegment(draft, segment).ref;
+    unmatched.delete(key);
     return ref;
   });
-  for (const ref of left.values()) retireSegment(draft, ref);
+
+  for (const ref of unmatched.values()) retireSegment(draft, ref);
   return Uint32Array.from(refs);
 }
 
@@ -527,7 +564,7 @@ function extentAt({ image }: Draft, ref: number): Extent {
   return { ref: ref as Ref, size: segmentLength(image.views, ref) };
 }
 
-function policyNumbers(draft: Draft, apex: Uint8Array, ids: readonly string[]): number[] {
+function lookUpPolicyNumbers(draft: Draft, apex: Uint8Array, ids: readonly string[]): number[] {
   return ids.map((id) => {
     const number = draft.steering?.policyIndex.get(id);
     if (number !== undefined) return number;
@@ -535,21 +572,26 @@ function policyNumbers(draft: Draft, apex: Uint8Array, ids: readonly string[]): 
   });
 }
 
-/** Headers of zones that are not in the change, where their policies stand at other numbers now. */
+/**
+ * Replaces the headers of unchanged zones whose policies have other numbers in the new Steering
+ * segment.
+ */
 function renumberPolicies(draft: Draft): void {
   const { image, steering } = draft;
   const { views } = image;
   const numbers = image.steering?.policyIds.map((id) => steering?.policyIndex.get(id) ?? -1) ?? [];
   if (numbers.every((number, i) => number === i)) return;
+
   const visit = (zone: number, hash: number): void => {
     if (draft.zones.dropped.has(zone) || draft.confirmed.has(zone)) return;
     let isMoved = false;
     forEachPolicy(views, zone, (word) => {
       const number = numbers[views.u32[word]!]!;
-      // It throws, and names the policy.
-      if (number < 0) policyNumbers(draft, apexAt(views, zone), policiesAt(image, zone));
+      // The policy is gone. This call throws a refusal that names it.
+      if (number < 0) lookUpPolicyNumbers(draft, apexAt(views, zone), policiesAt(image, zone));
       isMoved ||= number !== views.u32[word];
     });
+
     if (!isMoved) return;
     dropHeader(draft.zones, zone, hash);
     addHeader(draft.zones, placeRenumbered(draft, zone, numbers), hash);
@@ -557,17 +599,22 @@ function renumberPolicies(draft: Draft): void {
   for (const { ref } of image.index) forEachSlot(views, ref, visit);
 }
 
-/** A copy in the arena, since one new policy may move those of all zones. `numbers`: by the old ones. */
+/**
+ * Copies a header within the arena, which is fast: one new policy may renumber those of all zones.
+ * `numbers` maps old numbers to new ones.
+ */
 function placeRenumbered(draft: Draft, old: number, numbers: readonly number[]): number {
   const { views } = draft.image;
   const size = segmentLength(views, old);
-  const zone = allocated(draft, size);
+  const zone = allocateOrRefuse(draft, size);
   draft.placed.push({ ref: zone, size });
   retireSegment(draft, old);
   views.u8.copyWithin(zone, old, old + size);
+
   forEachPolicy(views, zone, (word) => {
     views.u32[word] = numbers[views.u32[word]!]!;
   });
+
   const source = sourceAt(views, old);
   if (source !== 0) {
     const word = (zone + SIGNING_AT + layout.SIGNING_SOURCE) >> 2;
@@ -587,7 +634,7 @@ function placeIndex(draft: Draft): readonly PlacedSegment[] {
     if (zones === undefined) return index[i]!;
     const built = buildIndexShard(views, zones, draft.change.digest);
     if (built === null) throw new Refused("TABLE_HASH_FLOOD", "among the apexes of the zones");
-    return place(draft, built);
+    return placeSegment(draft, built);
   });
 }
 
@@ -595,7 +642,7 @@ function sameDigest(a: PlacedSegment | null, b: BuiltSegment): boolean {
   return a !== null && equalDigests(a.digest, 0, b.digest, 0);
 }
 
-function sameRows<T>(a: ArrayLike<T>, b: ArrayLike<T>): boolean {
+function sameElements<T>(a: ArrayLike<T>, b: ArrayLike<T>): boolean {
   if (a.length !== b.length) return false;
   for (let i = 0; i < a.length; i += 1) if (a[i] !== b[i]) return false;
   return true;

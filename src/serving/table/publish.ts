@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Publication: how a new root reaches the readers, and how the writer learns that an old one is free.
+ * The lock-free protocol by which a new root of the table reaches the readers, and by which the
+ * control thread learns that the memory of an old one can be reused. Each publication has a number,
+ * its epoch.
  *
  * It uses quiescent states and not reference counts: a reader reports once per batch which epoch it
  * is in. This costs two loads and one store for any number of segments. A sleeping reader delays
@@ -40,13 +42,17 @@ const READERS = at.CONTROL_BLOCK_SIZE >> 2;
 const READER = at.READER_SIZE >> 2;
 const OBSERVED = READERS + (at.READER_OBSERVED >> 2);
 
-/** Stands for the epoch of a reader that holds nothing back. */
+/** The epoch of a reader that is not using the table, and so delays no reclamation. */
 export const OFFLINE = Number.POSITIVE_INFINITY as Epoch;
 
 const WORD_MASK = 2 ** 30 - 1;
-/** An eighth of a lap of the word, so an era that is read a moment too early or too late does as well. */
+/**
+ * The block has only 30 bits of an epoch, and beside them its "era", epoch / 2^27. That is an
+ * eighth of the word's cycle, so an era that is read a moment too early or too late still decodes
+ * correctly.
+ */
 const ERA_EPOCHS = 2 ** 27;
-/** The first wrap comes at once, so that every test and drill passes one. */
+/** The word first wraps at this epoch, so that every test and drill passes a wrap. */
 const FIRST_WRAP = 4;
 
 export const encodeEpoch = (epoch: number): number => (epoch - FIRST_WRAP) & WORD_MASK;
@@ -63,7 +69,7 @@ function storeEpoch(block: Int32Array, epoch: number): void {
   Atomics.store(block, EPOCH, encodeEpoch(epoch));
 }
 
-/** Puts the block into its first state: no root, every reader absent. Before any reader. */
+/** Initializes the block: no root, and every reader offline. Call it before any reader starts. */
 export function initControl(block: Int32Array, epoch = 0): void {
   assert(block.length >= CONTROL_MEMORY_SIZE >> 2, "the control block has room for all readers");
   block.fill(0);
@@ -71,12 +77,16 @@ export function initControl(block: Int32Array, epoch = 0): void {
   for (let worker = 0; worker < WORKERS_MAX; worker += 1) goOffline(block, worker);
 }
 
-/** Makes `root` the root in force. Control thread only. Returns the epoch to retire the old parts at. */
+/**
+ * Publishes `root`. Control thread only. Returns the epoch at which to retire the replaced
+ * segments.
+ */
 export function publishRoot(block: Int32Array, root: Ref): Epoch {
   const epoch = currentEpoch(block) + 1;
   Atomics.store(block, ROOT, root);
   storeEpoch(block, epoch);
-  // Readers need not be told, but for one that speaks for others (src/runtime/dataplane/xdp/reader.ts).
+  // Ordinary readers poll. Only the one that acts on behalf of others waits
+  // (src/runtime/dataplane/xdp/reader.ts).
   Atomics.notify(block, EPOCH);
   return epoch as Epoch;
 }
@@ -89,8 +99,8 @@ export function observeRoot(block: Int32Array, worker: number): Ref {
 }
 
 /**
- * Says that the reader is in `epoch`, which it read before the root that it goes on with: for one
- * that stays in an epoch while it looks at what was published since. Reader `worker` only.
+ * Announces that the reader is in `epoch`, which it read before the root that it uses. This is for
+ * a reader that stays in an epoch while it looks at later publications. Reader `worker` only.
  */
 export function observeEpoch(block: Int32Array, worker: number, epoch: Epoch): void {
   Atomics.store(block, OBSERVED + worker * READER, encodeEpoch(epoch));
@@ -122,7 +132,9 @@ export function currentEpoch(block: Int32Array): Epoch {
   return decodeEpoch(block, Atomics.load(block, EPOCH));
 }
 
-/** The root in force; null (0) before the first publication. For the control thread and for people. */
+/**
+ * The published root; 0 before the first publication. For the control thread and for diagnostics.
+ */
 export function currentRoot(block: Int32Array): Ref {
   return Atomics.load(block, ROOT) as Ref;
 }

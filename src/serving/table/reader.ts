@@ -34,25 +34,25 @@ export function tableViews(buffer: ArrayBufferLike): TableViews {
   };
 }
 
-/** Views of octets that lie anywhere; they are copied if they do not start on a multiple of 4. */
+/** Views of any octets. They are copied if they do not start on a multiple of 4. */
 export function viewsOf(octets: Uint8Array): TableViews {
-  const whole = octets.length - (octets.length % 4);
+  const size = octets.length - (octets.length % 4);
   const aligned = octets.byteOffset % 4 === 0 ? octets : octets.slice();
   const { buffer, byteOffset } = aligned;
   return {
-    u8: new Uint8Array(buffer, byteOffset, whole),
-    u16: new Uint16Array(buffer, byteOffset, whole / 2),
-    u32: new Uint32Array(buffer, byteOffset, whole / 4),
-    i32: new Int32Array(buffer, byteOffset, whole / 4),
+    u8: new Uint8Array(buffer, byteOffset, size),
+    u16: new Uint16Array(buffer, byteOffset, size / 2),
+    u32: new Uint32Array(buffer, byteOffset, size / 4),
+    i32: new Int32Array(buffer, byteOffset, size / 4),
   };
 }
 
-/** True where integers in memory have the table's order of octets. */
+/** Whether this machine has the byte order of the table. */
 export function littleEndian(): boolean {
   return new Uint8Array(new Uint16Array([1]).buffer)[0] === 1;
 }
 
-/** Octets of the segment at `ref`. */
+/** The size of the segment at `ref`, in octets. */
 export function segmentLength(views: TableViews, ref: number): number {
   return views.u32[(ref + at.SEGMENT_LENGTH) >> 2]!;
 }
@@ -63,13 +63,13 @@ export function segmentDigestAt(views: TableViews, ref: number): Uint8Array {
   return views.u8.slice(from, from + DIGEST_SIZE);
 }
 
-/** The octets of a Text at the absolute offset `ref`, as a string. For people, never in the hot path. */
+/** The Text at the absolute offset `ref`, as a string. Not for the hot path. */
 export function readText(views: TableViews, ref: number): string {
   const from = ref + at.TEXT_SIZE;
   return new TextDecoder().decode(views.u8.slice(from, from + views.u32[ref >> 2]!));
 }
 
-/** True if the Text at the absolute offset `a` stands before the one at `b`, by their octets. */
+/** Whether the Text at the absolute offset `a` sorts before the one at `b`, by their octets. */
 export function textBefore(views: TableViews, a: number, b: number): boolean {
   const sizeA = views.u32[a >> 2]!;
   const sizeB = views.u32[b >> 2]!;
@@ -87,13 +87,13 @@ export function signaturesAt(views: TableViews, rrset: number): number {
   return (rrset + at.RRSET_SIZE + length + (length & 1) + fixups * 2 + 3) & ~3;
 }
 
-/** Where the offsets of the blocks of variants of the node at `node` stand (layout/table.ts T10). */
+/** Where a node lists the offsets of its blocks of variants (layout/table.ts T10). */
 export function variantListAt({ u8 }: TableViews, node: number): number {
   const refs = u8[node + at.NODE_RRSET_COUNT]! * at.RRSET_REF_SIZE;
   return (node + at.NODE_SIZE + refs + u8[node + at.NODE_OWNER_SIZE]! + 3) & ~3;
 }
 
-/** The block of the RRsetRef at `ref` of that node, which has the flag VARIANTS. */
+/** The block of variants for the node's RRsetRef at `ref`, which must have the flag VARIANTS. */
 export function variantsAt(views: TableViews, node: number, ref: number): number {
   const number = ((ref - node - at.NODE_SIZE) / at.RRSET_REF_SIZE) | 0;
   return node + views.u32[(variantListAt(views, node) >> 2) + number]!;

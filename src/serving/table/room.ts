@@ -2,9 +2,9 @@
 /**
  * Estimates whether a change fits into the table, so that it can be refused before it is stored.
  *
- * A publication writes new segments beside those that they replace. So a change needs room for its copies for a moment,
- * and for its growth for good. Growth may not take the reserve: in a table without any room, no zone could change a
- * record or an endpoint any more.
+ * A publication writes new segments beside those that they replace. So a change needs room briefly
+ * for its copies, and permanently for its growth. Growth may not use the reserve: in a table
+ * without any room, no zone could change a record or an endpoint any more.
  */
 
 import { ZONE_OWNER_COUNT } from "../../base/layout/gen/table.ts";
@@ -21,17 +21,17 @@ import { regionsOf } from "./map-regions.ts";
 import { segmentLength, type TableViews } from "./reader.ts";
 import type { MapEntry, TableImage } from "./table-image.ts";
 
-/** Octets. */
+/** The size of table memory, in octets. */
 export interface Room {
   readonly total: number;
-  /** With the segments that are only waiting for their last reader. */
+  /** Includes retired segments that only wait for their last reader. */
   readonly free: number;
 }
 
-/** Octets. */
+/** The room that a change needs, in octets. */
 export interface Need {
   readonly growth: number;
-  /** What is written again, and freed after the publication. */
+  /** Segments that are rewritten, whose old versions are freed after the publication. */
   readonly copies: number;
   /** The part of the reserve that must stay free. Default: all. */
   readonly reserveShare?: number;
@@ -63,7 +63,10 @@ function sizeText(octets: number): string {
   return kib < 1024 ? `${kib} KiB` : `${(kib / 1024).toFixed(1)} MiB`;
 }
 
-/** Measured: what the table has beside the name or the data. An owner takes less while its shard has few free slots. */
+/**
+ * Measured octets that the table needs beside the name or the data. An owner takes less while its
+ * shard has few free slots.
+ */
 const OVERHEAD = { owner: 28, rrset: 16, record: 12 };
 /** An RRSIG with ECDSA, without the name of the signer. */
 const SIGNATURE_SIZE = OVERHEAD.rrset + OVERHEAD.record + 18 + 64;
@@ -105,8 +108,9 @@ export function estimateSigning(views: TableViews, zone: number, apex: Uint8Arra
 }
 
 /**
- * For the changes of one transaction: each gets what the earlier ones have left. The result tells why a difference does
- * not fit, or is null.
+ * Returns a function that checks the diffs of one transaction, each against the room that the
+ * earlier ones have left. It returns why a diff does not fit, or null. Only a diff with `isKept`
+ * uses up room.
  */
 export function createRoomTaker(
   views: TableViews,
@@ -159,11 +163,14 @@ function measureZone(views: TableViews, zone: number): number {
 export interface UnfitMap {
   readonly id: string;
   readonly reason: string;
-  /** The version that the table has, without its octets; null if there is none. */
+  /** The version that is in the table, without its octets; null if there is none. */
   readonly served: { readonly built: BuiltMap; readonly regions: readonly Region[] } | null;
 }
 
-/** Of the maps that the table lacks, the smallest get the room. Enough is left to serve the others bare. */
+/**
+ * The new or changed maps that do not fit. The smallest get the room first, and enough is left to
+ * serve the others without their databases.
+ */
 export function listUnfitMaps(image: TableImage, maps: readonly BuiltMap[]): UnfitMap[] {
   const placed = new Map(image.maps.map((map) => [map.id, map]));
   const lacking = maps.filter(({ id, digest }) => {
@@ -172,12 +179,12 @@ export function listUnfitMaps(image: TableImage, maps: readonly BuiltMap[]): Unf
   });
 
   const { total, free } = measureRoom(image);
-  let left = free - lacking.length * BARE_MAP_SIZE;
+  let remaining = free - lacking.length * BARE_MAP_SIZE;
   const unfit: UnfitMap[] = [];
   for (const { id, octets } of lacking.toSorted((a, b) => a.octets.length - b.octets.length)) {
     const growth = Math.max(0, octets.length - BARE_MAP_SIZE);
-    const reason = describeShortage({ total, free: left }, { growth, copies: 0 });
-    if (reason === null) left -= growth;
+    const reason = describeShortage({ total, free: remaining }, { growth, copies: 0 });
+    if (reason === null) remaining -= growth;
     else unfit.push({ id, reason, served: readServedMap(image, placed.get(id)) });
   }
   return unfit;

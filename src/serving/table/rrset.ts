@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * RRset templates: wire form that a kernel copies into an answer, complete except for some
- * pointers.
+ * Writes RRsets into the table as "templates": wire form that a kernel copies into an answer. Only
+ * some compression pointers, the "fix-ups", have to be patched there.
  *
  *   RRset │ RR RR … │ pad 2 │ fix-ups: u16 offsets, counted from the first RR │ pad 4
  *   RR = C0 0C │ type │ class IN │ TTL │ RDLENGTH │ RDATA
@@ -50,21 +50,23 @@ export const RR_FIXED_SIZE = 12;
 
 /** What the templates of one type have in common. */
 interface TypeTraits {
-  /** Offset of the followed name in every RDATA; 0 where none is followed. */
+  /**
+   * The offset in every RDATA of the target name for the additional section; 0 if there is none.
+   */
   readonly targetAt: number;
   /** rrsetFlags of a static RRset. */
   readonly flags: number;
-  /** Some names may be cut (T4a). */
+  /** Some names may be compressed (T4a). */
   readonly cuts: boolean;
-  /** Every RDATA ends in its only name, which begins here; −1 for other forms. */
+  /** If every RDATA ends in its only name, the offset of that name; else −1. */
   readonly lastNameAt: number;
 }
 
-/** A zone whose RRsets are written, and what was learned of its types on the way. */
+/** A zone whose RRsets are being written, with a cache of the traits of its types. */
 export interface RRsetSource {
   readonly zone: ZoneValue;
   readonly traits: Map<number, TypeTraits>;
-  /** The type asked for last, and its traits. */
+  /** The most recently used type, and its traits. */
   lastType: number;
   last: TypeTraits | null;
 }
@@ -75,7 +77,7 @@ export function createSource(zone: ZoneValue): RRsetSource {
 
 /** The rrsetFlags of the static RRset whose first record is `record`. */
 export function rrsetFlagsOf(source: RRsetSource, record: number): number {
-  return traitsOf(source, record).flags;
+  return getTypeTraits(source, record).flags;
 }
 
 /** RRSET_FLAG_HINTS if one of the records [from, to), all of one RRset, has a hint to fill in; else 0. */
@@ -89,32 +91,34 @@ export function hintsFlagOf({ zone }: RRsetSource, from: number, to: number): nu
 }
 
 /**
- * Asks the table of RR types once per type and not once per record. What the first RDATA shows
- * holds for all: in front of a followed name, and of the last name in the types of RFC 1035, there
- * are only numbers of fixed size.
+ * Looks up the traits once per type and not once per record. Those of the first RDATA hold for all:
+ * in front of a target name, and of the last name in the types of RFC 1035, there are only numbers
+ * of fixed size.
  */
-function traitsOf(source: RRsetSource, record: number): TypeTraits {
+function getTypeTraits(source: RRsetSource, record: number): TypeTraits {
   const { zone, traits } = source;
   const type = recordType(zone, record);
   if (type === source.lastType) return source.last!;
-  const known = traits.get(type);
+
+  const cached = traits.get(type);
   source.lastType = type;
-  source.last = known ?? null;
-  if (known !== undefined) return known;
+  source.last = cached ?? null;
+  if (cached !== undefined) return cached;
+
   const rdata = recordRdata(zone, record);
   const names = rdataNames(type, rdata);
   const [first] = names;
   const target = rdataTarget(type, rdata);
-  const ends = names.length === 1 && first!.at + first!.size === rdata.length;
-  const found = {
+  const endsInName = names.length === 1 && first!.at + first!.size === rdata.length;
+  const computed = {
     targetAt: target?.at ?? 0,
     flags: target === null ? 0 : RRSET_FLAG_ADDITIONAL,
     cuts: names.some((name) => name.compressible),
-    lastNameAt: ends ? first!.at : -1,
+    lastNameAt: endsInName ? first!.at : -1,
   };
-  traits.set(type, found);
-  source.last = found;
-  return found;
+  traits.set(type, computed);
+  source.last = computed;
+  return computed;
 }
 
 const fixups = new Uint16Array(RRSET_SIZE_MAX);
@@ -122,7 +126,7 @@ const ends = createNameEnds();
 
 /**
  * Appends the RRset of records `order[from, to)`, which are of one type and sorted. `ttlCap` lowers
- * the TTL further (the negative SOA, RFC 2308 §3). Gives the offset of the RRset, or −1 if it is
+ * the TTL further (the negative SOA, RFC 2308 §3). Returns the offset of the RRset, or −1 if it is
  * larger than rrsetSizeMax of its owner.
  */
 export function putRRset(
@@ -139,8 +143,8 @@ export function putRRset(
 }
 
 /**
- * The same with the RRSIGs `order[signed, signedTo)` that cover it right behind (layout/table.ts
- * T5); they have its TTL, whatever the text says (RFC 4034 §3). Without any it is putRRset.
+ * Like `putRRset`, followed by the RRSIGs `order[signed, signedTo)` that cover the RRset
+ * (layout/table.ts T5). They get its TTL, whatever the zone file has (RFC 4034 §3).
  */
 export function putSigned(
   w: Writer,
@@ -150,30 +154,30 @@ export function putSigned(
   [signed, signedTo]: readonly [number, number],
   ttlCap = 0x7fffffff,
 ): number {
-  const here = putRRset(w, source, order, from, to, ttlCap);
-  if (here < 0 || signed === signedTo) return here;
-  const ttl = w.view.getUint32(here + layout.RRSET_SIZE + 6);
-  return putTemplate(w, source, order, signed, signedTo, ttl) < 0 ? -1 : here;
+  const rrset = putRRset(w, source, order, from, to, ttlCap);
+  if (rrset < 0 || signed === signedTo) return rrset;
+  const ttl = w.view.getUint32(rrset + layout.RRSET_SIZE + 6);
+  return putTemplate(w, source, order, signed, signedTo, ttl) < 0 ? -1 : rrset;
 }
 
-/** Appends an RRset whose names are not shortened, so that it suits any owner. Gives its offset. */
+/** Appends an RRset whose names are not shortened, so that it suits any owner. Returns its offset. */
 export function putWholeRRset(
   w: Writer,
   type: number,
   ttl: number,
   rdatas: readonly Uint8Array[],
 ): number {
-  const here = skip(w, layout.RRSET_SIZE);
+  const rrset = skip(w, layout.RRSET_SIZE);
   for (const rdata of rdatas) {
     const rr = skip(w, RR_FIXED_SIZE);
     putFixed(w, rr, type, ttl);
     w.view.setUint16(rr + RR_FIXED_SIZE - 2, rdata.length);
     putOctets(w, rdata);
   }
-  put16(w, here + layout.RRSET_COUNT, rdatas.length);
-  put16(w, here + layout.RRSET_LENGTH, w.at - here - layout.RRSET_SIZE);
+  put16(w, rrset + layout.RRSET_COUNT, rdatas.length);
+  put16(w, rrset + layout.RRSET_LENGTH, w.at - rrset - layout.RRSET_SIZE);
   align(w, 4);
-  return here;
+  return rrset;
 }
 
 function putTemplate(
@@ -185,12 +189,13 @@ function putTemplate(
   ttl: number,
 ): number {
   const { zone } = source;
-  const here = skip(w, layout.RRSET_SIZE);
+  const rrset = skip(w, layout.RRSET_SIZE);
   const first = w.at;
   const type = recordType(zone, order[from]!);
-  const traits = traitsOf(source, order[from]!);
+  const traits = getTypeTraits(source, order[from]!);
   let fixupCount = 0;
   ends.count = 0;
+
   for (let i = from; i < to; i += 1) {
     const record = order[i]!;
     const size = recordRdataSize(zone, record);
@@ -199,24 +204,26 @@ function putTemplate(
     const rr = w.at;
     w.at += RR_FIXED_SIZE;
     putFixed(w, rr, type, ttl);
-    if (traits.cuts) fixupCount = putCutRdata(w, zone, traits, record, first, fixupCount);
+    if (traits.cuts) fixupCount = putCompressedRdata(w, zone, traits, record, first, fixupCount);
     else copyOctets(w, zone.octets, recordRdataAt(zone, record), size);
     const rdlength = w.at - rr - RR_FIXED_SIZE;
     w.octets[rr + 10] = rdlength >> 8;
     w.octets[rr + 11] = rdlength & 0xff;
   }
+
   const length = w.at - first;
   // The owner is measured only where it can matter.
   if (length > rrsetSizeMax(NAME_SIZE_MAX) && length > sizeMaxOf(zone, order[from]!)) return -1;
-  put16(w, here + layout.RRSET_COUNT, to - from);
-  put16(w, here + layout.RRSET_LENGTH, length);
-  put16(w, here + layout.RRSET_FIXUP_COUNT, fixupCount);
-  put16(w, here + layout.RRSET_TARGET_AT, traits.targetAt);
+  put16(w, rrset + layout.RRSET_COUNT, to - from);
+  put16(w, rrset + layout.RRSET_LENGTH, length);
+  put16(w, rrset + layout.RRSET_FIXUP_COUNT, fixupCount);
+  put16(w, rrset + layout.RRSET_TARGET_AT, traits.targetAt);
+
   align(w, 2);
   const list = skip(w, fixupCount * 2);
   for (let i = 0; i < fixupCount; i += 1) put16(w, list + i * 2, fixups[i]!);
   align(w, 4);
-  return here;
+  return rrset;
 }
 
 function sizeMaxOf(zone: ZoneValue, record: number): number {
@@ -239,7 +246,10 @@ function putFixed(w: Writer, rr: number, type: number, ttl: number): void {
   octets[rr + 11] = 0;
 }
 
-/** Copies short RDATA by hand: a call of `set` costs more than four octets do. Room is reserved. */
+/**
+ * Short RDATA is copied in a loop, which is faster than a call of `set`. The caller has reserved
+ * the room.
+ */
 function copyOctets(w: Writer, octets: Uint8Array, at: number, size: number): void {
   const to = w.at;
   if (size > 48) w.octets.set(octets.subarray(at, at + size), to);
@@ -247,8 +257,11 @@ function copyOctets(w: Writer, octets: Uint8Array, at: number, size: number): vo
   w.at = to + size;
 }
 
-/** Writes RDATA with its names cut (T4c); gives the new number of fix-ups. Room is reserved. */
-function putCutRdata(
+/**
+ * Writes RDATA with compressed names (T4c), and returns the new number of fix-ups. The caller has
+ * reserved the room.
+ */
+function putCompressedRdata(
   w: Writer,
   zone: ZoneValue,
   traits: TypeTraits,
@@ -261,25 +274,30 @@ function putCutRdata(
   const end = at + recordRdataSize(zone, record);
   let from = at;
   let count = fixupCount;
-  const cutName = (nameAt: number, nameEnd: number): void => {
+
+  const compressName = (nameAt: number, nameEnd: number): void => {
+    // Find a suffix that is the apex or the owner.
     let tailAt = nameAt;
     let place = -1;
     while (octets[tailAt] !== 0) {
-      place = ownPlace(zone, record, tailAt, nameEnd);
+      place = findApexOrOwnerPlace(zone, record, tailAt, nameEnd);
       if (place >= 0) break;
       tailAt += 1 + octets[tailAt]!;
     }
+
     const tail = place < 0 ? 0 : nameEnd - tailAt;
+    // Prefer a longer suffix that an earlier name of the RRset has.
     let cut = nameAt;
     while (cut < tailAt) {
-      const before = placeOfEnd(ends, octets, cut, nameEnd - cut, tail);
-      if (before >= 0) {
-        place = before;
+      const earlierPlace = placeOfEnd(ends, octets, cut, nameEnd - cut, tail);
+      if (earlierPlace >= 0) {
+        place = earlierPlace;
         break;
       }
       rememberEnd(ends, cut, nameEnd - cut, tail, w.at - first + cut - from);
       cut += 1 + octets[cut]!;
     }
+
     if (place < 0) return;
     copyOctets(w, octets, from, cut - from);
     fixups[count] = w.at - first;
@@ -289,11 +307,12 @@ function putCutRdata(
     w.at += 2;
     from = nameEnd;
   };
+
   // NS, CNAME, PTR and MX end in their only name: no list of names for the millions of them.
-  if (traits.lastNameAt >= 0) cutName(at + traits.lastNameAt, end);
+  if (traits.lastNameAt >= 0) compressName(at + traits.lastNameAt, end);
   else {
     for (const name of rdataNames(recordType(zone, record), octets.subarray(at, end))) {
-      if (name.compressible) cutName(at + name.at, at + name.at + name.size);
+      if (name.compressible) compressName(at + name.at, at + name.at + name.size);
     }
   }
   copyOctets(w, octets, from, end - from);
@@ -301,7 +320,7 @@ function putCutRdata(
 }
 
 /** PLACE_APEX or PLACE_OWNER if octets[at, end) is that name, else −1. */
-function ownPlace(zone: ZoneValue, record: number, at: number, end: number): number {
+function findApexOrOwnerPlace(zone: ZoneValue, record: number, at: number, end: number): number {
   const { octets, apex } = zone;
   const size = end - at;
   if (size === apex.length && equalSpan(octets, at, apex, 0, size)) return PLACE_APEX;

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads a zone shard back: its nodes with all their records, as values.
+ * Decodes a zone shard of the table into objects: its nodes with all their records.
  *
  * This is the inverse of build-zone.ts, for edits of a part of a shard. It trusts the segment,
  * which was verified before it was published (open-zone.ts).
  *
  * Invariants
- *   Y1  Names are complete: the endings that a template leaves out are restored, apex and owner in
+ *   Y1  Names are complete: the suffixes that a template compresses are restored, apex and owner in
  *       lower case.
  *   Y2  Reading a shard and writing it again gives the same octets.
  */
@@ -35,7 +35,7 @@ export interface ShardNode {
   readonly rrsets: ReadonlyMap<number, RRset>;
   /** RRSIGs, a set for each type that they cover, in the order of `rrsets`. */
   readonly signatures: readonly RRset[];
-  /** Their blocks of variants are not copied: they are parts of the table. */
+  /** The steered types. Their blocks of variants are views into the table, not copies. */
   readonly steered: readonly SteeredType[];
   /** The blocks of static RRsets with hints, if there are any; likewise not copied. */
   readonly hinted?: readonly SteeredType[];
@@ -56,32 +56,36 @@ export function readShard(
     const node = readNode(views, ref, ref + target, apex);
     nodes.set(apexKey(node.name), node);
   }
+
   for (const { owner, type, rdatas } of readOverflow(views, ref, apex)) {
     const node = nodes.get(apexKey(owner));
-    const first = node?.rrsets.get(type);
-    if (node === undefined || first === undefined) continue;
-    const whole = { ...first, rdatas: [...first.rdatas, ...rdatas] };
+    const inTemplate = node?.rrsets.get(type);
+    if (node === undefined || inTemplate === undefined) continue;
+    const whole = { ...inTemplate, rdatas: [...inTemplate.rdatas, ...rdatas] };
     nodes.set(apexKey(owner), { ...node, rrsets: new Map(node.rrsets).set(type, whole) });
   }
   return nodes;
 }
 
-/** The names of the nodes of the ZoneShard at `ref`, without the apex; not to be kept. */
+/**
+ * The names of the nodes of the ZoneShard at `ref`, without the apex. They are views into the
+ * table, so do not keep them.
+ */
 export function* readNames(views: TableViews, ref: number): Generator<Uint8Array> {
   const slotCount = views.u32[(ref + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SLOT_COUNT) >> 2]!;
   const slots = ref + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SIZE;
   for (let i = 0; i < slotCount; i += 1) {
     const target = views.u32[(slots + i * layout.SLOT_SIZE + layout.SLOT_TARGET) >> 2]!;
     if (target === 0) continue;
-    const at = ref + target;
-    const labels = labelsAt(views, at);
-    yield views.u8.subarray(labels, labels + views.u8[at + layout.NODE_OWNER_SIZE]!);
+    const node = ref + target;
+    const labels = labelsAt(views, node);
+    yield views.u8.subarray(labels, labels + views.u8[node + layout.NODE_OWNER_SIZE]!);
   }
 }
 
 /**
- * One node of the ZoneShard at `ref` by its name in lower case, with the records that answers have
- * (layout/table.ts T9); null if it is not there.
+ * One node of the ZoneShard at `ref` by its name in lower case; null if it is not there. Overflow
+ * records are not included (layout/table.ts T9).
  */
 export function readShardNode(
   views: TableViews,
@@ -89,11 +93,11 @@ export function readShardNode(
   apex: Uint8Array,
   owner: Uint8Array,
 ): ShardNode | null {
-  const at = findNode(views, ref, apex, owner);
-  return at === 0 ? null : readNode(views, ref, at, apex);
+  const node = findNode(views, ref, apex, owner);
+  return node === 0 ? null : readNode(views, ref, node, apex);
 }
 
-/** Where that node lies in the table; 0 if it is not there. */
+/** The offset in the table of the node of `owner`; 0 if the shard has none. */
 export function findNode(
   views: TableViews,
   ref: number,
@@ -105,26 +109,29 @@ export function findNode(
   const mask = u32[(head + layout.ZONE_SHARD_SLOT_COUNT) >> 2]! - 1;
   const probeMax = u32[(head + layout.ZONE_SHARD_PROBE_MAX) >> 2]!;
   const hash = nameHash(owner, 0, owner.length);
+
   for (let i = 0; i < probeMax; i += 1) {
     const slot = head + layout.ZONE_SHARD_SIZE + ((mixHash(hash) + i) & mask) * layout.SLOT_SIZE;
     const target = u32[(slot + layout.SLOT_TARGET) >> 2]!;
     if (target === 0) return 0;
     if (i32[(slot + layout.SLOT_HASH) >> 2] !== hash) continue;
-    const at = ref + target;
-    const size = u8[at + layout.NODE_OWNER_SIZE]!;
-    const labels = labelsAt(views, at);
+    const node = ref + target;
+    const size = u8[node + layout.NODE_OWNER_SIZE]!;
+    const labels = labelsAt(views, node);
     if (size + apex.length !== owner.length) continue;
-    if (compareOctets(u8, labels, size, owner, 0, size) === 0) return at;
+    if (compareOctets(u8, labels, size, owner, 0, size) === 0) return node;
   }
   return 0;
 }
 
 /** Where the labels of a node's owner begin. */
-export function labelsAt(views: TableViews, at: number): number {
-  return at + layout.NODE_SIZE + views.u8[at + layout.NODE_RRSET_COUNT]! * layout.RRSET_REF_SIZE;
+export function labelsAt(views: TableViews, node: number): number {
+  return (
+    node + layout.NODE_SIZE + views.u8[node + layout.NODE_RRSET_COUNT]! * layout.RRSET_REF_SIZE
+  );
 }
 
-/** The node at `at` of the ZoneShard at `shard`, with the records that answers have. */
+/** Decodes the node at `at` of the ZoneShard at `shard`, without overflow records. */
 export function readNode(
   views: TableViews,
   shard: number,
@@ -138,6 +145,7 @@ export function readNode(
   const name = new Uint8Array(ownerSize + apex.length);
   name.set(views.u8.subarray(labels, labels + ownerSize));
   name.set(apex, ownerSize);
+
   const rrsets = new Map<number, RRset>();
   const signatures: RRset[] = [];
   const steered: SteeredType[] = [];
@@ -147,7 +155,9 @@ export function readNode(
     const type = views.u16[(ref + layout.RRSET_REF_TYPE) >> 1]!;
     const flags = views.u16[(ref + layout.RRSET_REF_FLAGS) >> 1]!;
     const data = views.u32[(ref + layout.RRSET_REF_DATA) >> 2]!;
-    const signed = (flags & enums.RRSET_FLAG_VARIANTS) === 0 ? null : blockOf(views, at, ref);
+
+    const signed =
+      (flags & enums.RRSET_FLAG_VARIANTS) === 0 ? null : viewVariantBlock(views, at, ref);
     if ((flags & enums.RRSET_FLAG_STEERED) !== 0) {
       steered.push(signed === null ? { type, policy: data } : { type, policy: data, signed });
       continue;
@@ -157,17 +167,18 @@ export function readNode(
     if ((flags & enums.RRSET_FLAG_SIGNED) === 0) continue;
     signatures.push(readRRset(views, signaturesAt(views, shard + data), name, apex));
   }
+
   const flags = views.u16[(at + layout.NODE_FLAGS) >> 1]!;
   const node = { name, flags, rrsets, signatures, steered };
   return hinted.length === 0 ? node : { ...node, hinted };
 }
 
-function blockOf(views: TableViews, node: number, ref: number): Uint8Array {
+function viewVariantBlock(views: TableViews, node: number, ref: number): Uint8Array {
   const block = variantsAt(views, node, ref);
   return views.u8.subarray(block, block + views.u32[(block + layout.VARIANTS_LENGTH) >> 2]!);
 }
 
-/** The RRset whose template lies at `at`. */
+/** Decodes the RRset whose template is at `at`. */
 export function readRRset(
   views: TableViews,
   at: number,
@@ -180,19 +191,21 @@ export function readRRset(
   const fixupCount = u16[(at + layout.RRSET_FIXUP_COUNT) >> 1]!;
   const first = at + layout.RRSET_SIZE;
   const list = (first + length + (length & 1)) >> 1;
+
   const rdatas: Uint8Array[] = [];
   let fixup = 0;
   let rr = first;
   for (let i = 0; i < count; i += 1) {
     const rdata = rr + RR_FIXED_SIZE;
     const end = rdata + ((u8[rr + 10]! << 8) | u8[rr + 11]!);
-    const cuts: number[] = [];
+    const pointers: number[] = [];
     for (; fixup < fixupCount && first + u16[list + fixup]! < end; fixup += 1) {
-      cuts.push(first + u16[list + fixup]!);
+      pointers.push(first + u16[list + fixup]!);
     }
-    rdatas.push(wholeRdata(u8, first, rdata, end, cuts, owner, apex));
+    rdatas.push(decompressRdata(u8, first, rdata, end, pointers, owner, apex));
     rr = end;
   }
+
   const type = (u8[first + 2]! << 8) | u8[first + 3]!;
   const ttl =
     ((u8[first + 6]! << 24) | (u8[first + 7]! << 16) | (u8[first + 8]! << 8) | u8[first + 9]!) >>>
@@ -200,26 +213,29 @@ export function readRRset(
   return { owner, type, ttl, rdatas, ...(type === Type.ALIAS && { isOpaque: true }) };
 }
 
-/** The RDATA octets[at, end) of the template at `first`, with whole names for the pointers at `cuts`. */
-function wholeRdata(
+/**
+ * The RDATA octets[at, end) of the template at `first`, with the compression pointers at `pointers`
+ * expanded.
+ */
+function decompressRdata(
   octets: Uint8Array,
   first: number,
   at: number,
   end: number,
-  cuts: readonly number[],
+  pointers: readonly number[],
   owner: Uint8Array,
   apex: Uint8Array,
 ): Uint8Array {
-  if (cuts.length === 0) return octets.slice(at, end);
-  const out = new Uint8Array(end - at + cuts.length * NAME_SIZE_MAX);
+  if (pointers.length === 0) return octets.slice(at, end);
+  const out = new Uint8Array(end - at + pointers.length * NAME_SIZE_MAX);
   const labels = owner.subarray(0, owner.length - apex.length);
   let from = at;
   let to = 0;
-  for (const cut of cuts) {
-    out.set(octets.subarray(from, cut), to);
-    to += cut - from;
-    to = copyEnd(octets, first, cut, labels, apex, out, to);
-    from = cut + 2;
+  for (const pointer of pointers) {
+    out.set(octets.subarray(from, pointer), to);
+    to += pointer - from;
+    to = copyEnd(octets, first, pointer, labels, apex, out, to);
+    from = pointer + 2;
   }
   out.set(octets.subarray(from, end), to);
   return out.slice(0, to + end - from);

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Plan rows that the policies of a large configuration share. A million policies × regions have only some
- * thousand different plans. So a policy has an index, with the number of a row for each region.
+ * Plan rows that the policies of a large configuration share. A plan is the steering decision of
+ * one policy for one region (plans.ts). A million policies × regions have only some thousand
+ * different plans. So each policy gets an index instead of its own rows, with the number of a
+ * shared row for each region.
  *
  *   indices of all policies │ header row │ rows in use │ spare rows
  *
@@ -30,7 +32,10 @@ const SPARE_FACTOR = 3;
 const SPARE_MIN = 16_384;
 const SPARE_MAX = 262_144;
 
-/** A new run for `cells` policies × regions with so many different `plans`; null without room. */
+/**
+ * Allocates a run for `cells` (policies × regions) that have `plans` different plans; null without
+ * room.
+ */
 export function createSharedRows(
   words: Int32Array,
   cells: number,
@@ -49,7 +54,7 @@ export function createSharedRows(
   words[base + RENEW_AT] = row + count - (spare >> 1);
   words[base + END] = row + count;
 
-  // An index is valid from the start, even if its plan should find no row.
+  // Every index first points to a SERVFAIL row, so it is valid even if its plan later gets no row.
   const rule = { picker: 0, answers: 1, allDown: ALL_DOWN_SERVFAIL };
   const failure = encodePlan(rule, { ttlSecs: 0, state: PLAN_STATE_ALL_DOWN, entries: [] });
   words.fill(appendRow(words, run, failure, 0)!, row * PLAN_ROW_WORDS, base);
@@ -67,7 +72,7 @@ export function appendRow(
   const row = words[base + NEXT]!;
   if (row >= words[base + END]!) return null;
 
-  // A saved table may have a part of a row here.
+  // A saved table may have a half-written row here.
   words.fill(0, row * PLAN_ROW_WORDS, (row + 1) * PLAN_ROW_WORDS);
   storePlan(words, row, plan, tally);
   Atomics.store(words, base + NEXT, row + 1);
@@ -84,7 +89,10 @@ export function findRowsInUse(words: Int32Array, { header }: SharedRows): RowRun
   return { row: header + 1, count: words[header * PLAN_ROW_WORDS + NEXT]! - header - 1 };
 }
 
-/** `first`: what the directory has for a policy. */
+/**
+ * Whether `first`, the directory's entry for a policy, refers to an index instead of rows of its
+ * own.
+ */
 export function isIndex(first: number): boolean {
   return first >= PLAN_INDEX_BASE;
 }

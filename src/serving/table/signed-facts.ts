@@ -1,31 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What is known of a zone that Azimuth has signed. It stands in the zone's header, so a restart and a
- * follower know it too.
+ * The "facts" of a zone that Azimuth has signed: with which spec, for which times and for which
+ * steering it was signed. They are stored in the zone's header, so they survive a restart and reach
+ * followers too.
  */
 
-/** Seconds of UNIX time. */
+/** The validity period of signatures, in UNIX seconds. */
 export interface Window {
   readonly inception: number;
   readonly expiration: number;
 }
 
 export interface SignedFacts {
-  /** Of the spec that it was signed by. */
+  /** The step of the signing spec. */
   readonly step: number;
-  /** Digest of all of that spec. */
+  /** The digest of the whole spec. */
   readonly spec: string;
-  /** Of the signatures in each slice of its shards; empty if it has no keys. */
+  /** The validity of the signatures in each slice of the shards; empty if the zone has no keys. */
   readonly windows: readonly Window[];
-  /** What its serial is ahead of that of its source. */
+  /** How far the served serial is ahead of that of the source. */
   readonly serialOffset: number;
   /** By policy, sorted: the versions of the policy whose answers are all signed. */
   readonly versions: Readonly<Record<string, readonly string[]>>;
   /** The largest TTL that is signed, negative ones included. Seconds. */
   readonly largestTtl: number;
-  /** Signatures of steered answers. */
+  /** The number of signatures of steered answers. */
   readonly variants: number;
-  /** For each of its policies a digest of what transfers have for it; not given: they have nothing. */
+  /**
+   * For each of its policies, a digest of the flattened records that transfers send. Missing if the
+   * zone is not flattened.
+   */
   readonly flattened?: readonly string[] | undefined;
 }
 

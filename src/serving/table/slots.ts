@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Hash slots in the table: the position of each entry, chosen so that searches are short and
- * bounded.
+ * Lays out the hash tables of the table (zone shards and index shards): it chooses the slot of each
+ * entry so that searches are short and bounded. A "mixed" hash is a name's hash after `mixHash`.
  *
  * Open addressing with robin-hood order: an entry that is further from its home slot takes the
  * place of one that is nearer. This keeps the longest search short at a load of 0.8. A search for a
@@ -16,30 +16,33 @@
  */
 import { PROBE_MAX } from "../../base/layout/limits.ts";
 
-/** Where the entries stand. `entries[slot]` is the index of an entry in `mixed`, or −1. */
+/** The layout of one hash table. `entries[slot]` is the index of an entry in `mixed`, or −1. */
 export interface Placement {
   readonly slotCount: number;
   /** Slots that the longest search looks at: greatest distance + 1; 0 without entries. */
   readonly probeMax: number;
-  /** Valid up to the next placement: the memory is reused. */
+  /** Valid until the next placement, which reuses the memory. */
   readonly entries: Int32Array;
 }
 
 let scratch = new Int32Array(1024);
 
-/** How often the slots may be doubled beyond the load of 0.8 before the names are taken for an attack. */
+/**
+ * How often the slots may be doubled beyond the load of 0.8 before the names count as an attack.
+ */
 const DOUBLINGS_MAX = 6;
 
 /**
- * Places entries [from, to), whose mixed hashes (src/base/common/hash.ts) stand in `mixed`. Null if
- * PROBE_MAX cannot be kept: FNV is not a secret, and whoever writes a zone can choose names that
- * collide; that zone is refused, rather than that memory fills with empty slots.
+ * Places entries [from, to), whose mixed hashes (src/base/common/hash.ts) are in `mixed`. Returns
+ * null if PROBE_MAX cannot be kept. FNV is not secret, so the author of a zone can choose names
+ * that collide. Such a zone is refused, so that memory does not fill with empty slots.
  */
 export function placeEntries(mixed: Uint32Array, from: number, to: number): Placement | null {
   const count = to - from;
   let slotCount = 1;
   // A load of at most 0.8; integers, so that every machine agrees.
   while (slotCount * 4 < count * 5) slotCount *= 2;
+
   for (let doublings = 0; doublings <= DOUBLINGS_MAX; doublings += 1) {
     if (scratch.length < slotCount) scratch = new Int32Array(slotCount * 2);
     const entries = scratch.subarray(0, slotCount);
@@ -50,23 +53,28 @@ export function placeEntries(mixed: Uint32Array, from: number, to: number): Plac
   return null;
 }
 
+/**
+ * Fills `entries` and returns the length of the longest search. It gives up once that exceeds
+ * PROBE_MAX.
+ */
 function tryPlace(entries: Int32Array, mixed: Uint32Array, from: number, to: number): number {
   const mask = entries.length - 1;
   let probeMax = 0;
   entries.fill(-1);
+
   for (let i = from; i < to; i += 1) {
     let entry = i;
     let distance = 0;
     let slot = mixed[i]! & mask;
     for (;;) {
-      const there = entries[slot]!;
-      if (there < 0) break;
-      const itsDistance = (slot - mixed[there]!) & mask;
-      if (itsDistance < distance) {
+      const occupant = entries[slot]!;
+      if (occupant < 0) break;
+      const occupantDistance = (slot - mixed[occupant]!) & mask;
+      if (occupantDistance < distance) {
         entries[slot] = entry;
         if (distance >= probeMax) probeMax = distance + 1;
-        entry = there;
-        distance = itsDistance;
+        entry = occupant;
+        distance = occupantDistance;
       }
       slot = (slot + 1) & mask;
       distance += 1;
@@ -83,17 +91,19 @@ export function shardOf(mixed: number, bits: number): number {
   return bits === 0 ? 0 : mixed >>> (32 - bits);
 }
 
-/** Numbers in the order of their mixed hashes, and these beside them. */
+/** Indices sorted by their mixed hashes. */
 export interface HashOrder {
   readonly order: Uint32Array;
   /** `mixed[i]` is the mixed hash of `order[i]`. */
   readonly mixed: Uint32Array;
 }
 
-/** So few are quicker put in their places than counted: most servers have many small zones. */
+/**
+ * Up to this many, insertion sort is faster than radix sort. Most servers have many small zones.
+ */
 const FEW_HASHES_MAX = 64;
 
-function sortFew(mixed: Uint32Array, count: number): HashOrder {
+function insertionSortByHash(mixed: Uint32Array, count: number): HashOrder {
   const order = new Uint32Array(count);
   const keys = new Uint32Array(count);
   for (let i = 0; i < count; i += 1) {
@@ -110,18 +120,19 @@ function sortFew(mixed: Uint32Array, count: number): HashOrder {
 }
 
 /**
- * The numbers 0..count sorted by their mixed hash: a radix sort in three passes, since a comparison
- * sort of a million would take longer than everything else. The hashes move along, so that no pass
- * reads out of turn. Equal hashes keep order; the caller orders those.
+ * Sorts the indices 0..count by their mixed hash. It is a radix sort in three passes, since a
+ * comparison sort of a million would take longer than everything else. The hashes move with the
+ * indices, so that each pass reads sequentially. It is stable; the caller orders equal hashes.
  */
 export function sortByHash(mixed: Uint32Array, count: number): HashOrder {
-  if (count <= FEW_HASHES_MAX) return sortFew(mixed, count);
+  if (count <= FEW_HASHES_MAX) return insertionSortByHash(mixed, count);
   let order = new Uint32Array(count);
   let keys = mixed.slice(0, count);
   let toOrder = new Uint32Array(count);
   let toKeys = new Uint32Array(count);
   const starts = new Uint32Array(2049);
   for (let i = 0; i < count; i += 1) order[i] = i;
+
   for (let shift = 0; shift < 33; shift += 11) {
     starts.fill(0);
     for (let i = 0; i < count; i += 1) starts[((keys[i]! >>> shift) & 0x7ff) + 1]! += 1;

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Manages the space of a memory in units: which runs are allocated, and when a retired run may be
- * allocated again. Table memory (units of SEGMENT_ALIGN octets) and plan memory (units of one row)
- * need the same bookkeeping, so it is here once, independent of the memory's content.
+ * A free-list allocator with deferred freeing. It hands out "runs" of consecutive units, and keeps
+ * a retired run until all readers have left it. Table memory (units of SEGMENT_ALIGN octets) and
+ * plan memory (units of one row) need the same bookkeeping, so it is here once, independent of the
+ * memory's content.
  *
  * Free runs are kept in classes of similar size, 8 per power of two. A request examines some runs
  * of its own class for the best fit, then takes one from the next class that has any. Every run
@@ -42,12 +43,13 @@ export interface Space {
 
 const STEPS_LOG2 = 3;
 const CLASS_COUNT = 32 << STEPS_LOG2;
-/** Runs of the own class that are looked at for the tightest. */
+/** How many runs of the request's own class are examined for the best fit. */
 const FIT_TRIES_MAX = 16;
 
 /**
- * Space of the units [first, end), all of it free; or all but the runs in `live`, as after loading
- * a memory that holds something. Throws a Breach unless those ascend, without overlap, within the space.
+ * Creates the space of the units [first, end). All of it is free except the runs in `live`, as
+ * after loading a saved memory. Throws a Breach unless those ascend, without overlap, within the
+ * space.
  */
 export function createSpace(
   first: number,
@@ -64,6 +66,7 @@ export function createSpace(
     freeUnits: 0,
     retiredUnits: 0,
   };
+
   let free = first;
   for (const { at, units } of live) {
     assert(at >= free && at + units <= end, "runs lie in their space and do not overlap");
@@ -79,23 +82,28 @@ export function takeRun(space: Space, units: number): number {
   assert(units > 0, "a run has at least one unit");
   const at = findRun(space, units);
   if (at < 0) return -1;
+
   const size = space.starts.get(at)!;
   removeRun(space, at, size);
   if (size > units) insertRun(space, at + units, size - units);
   return at;
 }
 
-/** Frees a run at once: one that was never published to readers. */
+/**
+ * Frees a run at once, and merges it with free neighbours. Readers must not be able to reach it.
+ */
 export function giveRun(space: Space, at: number, units: number): void {
   assert(at >= space.first && at + units <= space.end, "a run lies in its space");
   let from = at;
   let size = units;
+
   const before = space.ends.get(from);
   if (before !== undefined) {
     from -= before;
     size += before;
     removeRun(space, from, before);
   }
+
   const after = space.starts.get(at + units);
   if (after !== undefined) {
     removeRun(space, at + units, after);
@@ -104,9 +112,13 @@ export function giveRun(space: Space, at: number, units: number): void {
   insertRun(space, from, size);
 }
 
-/** Gives a run up at `epoch`: it is free when every reader that is awake has observed it (A3). */
+/**
+ * Retires a run at `epoch`. It is freed when every reader that is awake has observed that epoch
+ * (A3).
+ */
 export function retireRun(space: Space, at: number, units: number, epoch: number): void {
-  // Epochs grow from call to call but for a caller that gives up something older: keep the order.
+  // Epochs usually grow from call to call. An older one is inserted at its place, to keep the
+  // order.
   let to = space.retired.length;
   while (to > 0 && space.retired[to - 1]!.epoch > epoch) to -= 1;
   space.retired.splice(to, 0, { at, units, epoch });
@@ -131,6 +143,7 @@ export function reclaimRuns(
     count += 1;
     units += run.units;
   }
+
   if (count > 0) space.retired.splice(0, count);
   space.retiredUnits -= units;
   return units;
@@ -144,11 +157,11 @@ function classOf(units: number): number {
 }
 
 function findRun(space: Space, units: number): number {
-  const own = classOf(units);
+  const sizeClass = classOf(units);
   let best = -1;
   let bestSize = Number.POSITIVE_INFINITY;
   let tries = 0;
-  for (const at of space.classes[own]!) {
+  for (const at of space.classes[sizeClass]!) {
     const size = space.starts.get(at)!;
     if (size >= units && size < bestSize) {
       best = at;
@@ -158,12 +171,14 @@ function findRun(space: Space, units: number): number {
     if (bestSize === units || tries === FIT_TRIES_MAX) break;
   }
   if (best >= 0) return best;
-  for (let c = own + 1; c < CLASS_COUNT; c += 1) {
+
+  for (let c = sizeClass + 1; c < CLASS_COUNT; c += 1) {
     if (space.classes[c]!.size === 0) continue;
     for (const at of space.classes[c]!) return at;
   }
-  // The rest of the own class: better a slow search than a refused publication.
-  for (const at of space.classes[own]!) if (space.starts.get(at)! >= units) return at;
+
+  // Search all of the own class: a slow search is better than a refused publication.
+  for (const at of space.classes[sizeClass]!) if (space.starts.get(at)! >= units) return at;
   return -1;
 }
 

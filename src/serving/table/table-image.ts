@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The control side's index of the current table: its segments, their positions and their digests.
+ * The control thread's record of the published table, a `TableImage`: its top-level segments, their
+ * positions and their digests. It is not the saved file, which is in image.ts. This file also reads
+ * zone headers, and lists the memory that a table occupies.
  *
  * It keeps nothing for a single zone: that is read from the table when it is needed. With a million
  * zones, an object for each would be larger than the table, and could differ from it.
  *
  * Invariants
- *   P1  The index is a function of the memory and the root: restoreImage gives the same index as
+ *   P1  The record is a function of the memory and the root: restoreImage gives the same record as
  *       the changes that led there. So a loaded table can be patched like one that was built.
  *   P2  Every segment is reached by one path only, so a replaced segment can be retired at once.
  */
@@ -63,8 +65,9 @@ export interface TableImage {
   readonly arena: Arena;
   readonly views: TableViews;
   zoneCount: number;
+  /** The index shards. */
   index: readonly PlacedSegment[];
-  /** Zones by the number of labels of their apex. */
+  /** The number of zones whose apex has n labels, by n. */
   depths: Uint32Array;
   maps: readonly MapEntry[];
   steering: SteeringEntry | null;
@@ -78,7 +81,7 @@ export interface TableImage {
 /** Label counts of names: 0..127. */
 export const DEPTHS = 128;
 
-/** The picture of a table that holds nothing yet. */
+/** The record of an empty table. */
 export function createImage(arena: Arena): TableImage {
   return {
     arena,
@@ -94,14 +97,17 @@ export function createImage(arena: Arena): TableImage {
   };
 }
 
-/** An apex as a key of maps: its octets as characters. */
+/**
+ * A name as a string key for Maps: one character for each octet. It works for any name, not only an
+ * apex.
+ */
 export function apexKey(apex: Uint8Array): string {
   let key = "";
   for (const octet of apex) key += String.fromCharCode(octet);
   return key;
 }
 
-/** A zone of the picture; null if it is not served. */
+/** Finds a zone in the table; null if it is not served. */
 export function findZone(image: TableImage, apex: Uint8Array): ZoneEntry | null {
   const zone = headerOf(image, apex);
   return zone === 0 ? null : zoneEntry(image, zone);
@@ -151,7 +157,7 @@ export interface ZoneHeader {
   readonly serial: number;
   readonly ownerCount: number;
   readonly shardBits: number;
-  /** Which counter its answers go to. */
+  /** The statistics counter of its answers. */
   readonly tally: number;
   readonly shardRefs: Uint32Array;
   /** DIGEST_SIZE octets per shard. */
@@ -171,7 +177,10 @@ export interface ZoneHeader {
   readonly signing?: { readonly source: ZoneHeader; readonly facts: SignedFacts } | undefined;
 }
 
-/** The zone as its file, its primary and the store give it: what edits are made against. */
+/**
+ * The header of the zone as its file, its primary or the store gives it, before Azimuth signs it.
+ * Edits apply to this version.
+ */
 export const sourceOf = (header: ZoneHeader): ZoneHeader => header.signing?.source ?? header;
 
 /** Null unless Azimuth has signed the zone whose header is at `zone`. */
@@ -202,12 +211,12 @@ export function readZoneHeader(views: TableViews, ref: number): ZoneHeader {
     shardBits,
     tally: views.u16[(head + layout.ZONE_TALLY) >> 1]!,
     shardRefs,
-    shardDigests: childDigests(views, ref, "shards", shardRefs),
+    shardDigests: readChildDigests(views, ref, "shards", shardRefs),
     signed: (flags & ZONE_FLAG_SIGNED) !== 0,
     hinted: (flags & ZONE_FLAG_HINTS) !== 0,
     denialFlag: flags & (ZONE_FLAG_NSEC | ZONE_FLAG_NSEC3),
     denialRefs,
-    denialDigests: childDigests(views, ref, "denials", denialRefs),
+    denialDigests: readChildDigests(views, ref, "denials", denialRefs),
     nsec3: {
       iterations: views.u16[(head + layout.ZONE_NSEC3_ITERATIONS) >> 1]!,
       salt: views.u8.slice(saltAt, saltAt + views.u16[(head + layout.ZONE_NSEC3_SALT_SIZE) >> 1]!),
@@ -227,19 +236,26 @@ export function segmentRefs(header: Pick<ZoneHeader, "shardRefs" | "denialRefs">
   return [...header.shardRefs, ...header.denialRefs];
 }
 
-/** By the digest of their header, which covers them. */
+/**
+ * A cache of the digests of large zones' segments, by the digest of their header, which covers
+ * them.
+ */
 const recentDigests = new Map<string, Uint8Array>();
 const RECENT_LISTS_MAX = 8;
 const RECENT_REFS_MIN = 512;
 
-/** Each is a read of main memory. A large zone has thousands, and an edit asks for them several times. */
-function childDigests(
+/**
+ * The digests of the segments `refs`. Each costs a read of main memory, a large zone has thousands,
+ * and an edit needs them several times; so they are cached.
+ */
+function readChildDigests(
   views: TableViews,
   zone: number,
   list: string,
   refs: Uint32Array,
 ): Uint8Array {
   if (refs.length < RECENT_REFS_MIN) return digestsAt(views, refs);
+
   const key = `${list} ${digestText(segmentDigestAt(views, zone))}`;
   const digests = recentDigests.get(key) ?? digestsAt(views, refs);
   recentDigests.set(key, digests);
@@ -271,8 +287,10 @@ export function restoreImage(
   const word = (field: number): number => views.u32[(head + field) >> 2]!;
   const list = (field: number, count: number): number[] =>
     Array.from({ length: count }, (_, i) => views.u32[((root + word(field)) >> 2) + i]!);
+
   const steeringRef = word(layout.DIRECTORY_STEERING);
-  const steering = steeringRef === 0 ? null : steeringAt(views, steeringRef);
+  const steering = steeringRef === 0 ? null : readSteeringEntry(views, steeringRef);
+
   const depths = new Uint32Array(DEPTHS);
   const index = list(layout.DIRECTORY_INDEX_SHARDS, 2 ** word(layout.DIRECTORY_INDEX_BITS)).map(
     (ref) => placedAt(views, ref),
@@ -281,6 +299,7 @@ export function restoreImage(
     depths[views.u8[zone + layout.SEGMENT_SIZE + layout.ZONE_APEX_LABELS]!]! += 1;
   };
   for (const { ref } of index) forEachSlot(views, ref, countDepth);
+
   const image: TableImage = {
     ...createImage(createArena(new Uint8Array(0))),
     views,
@@ -288,7 +307,7 @@ export function restoreImage(
     index,
     depths,
     maps: list(layout.DIRECTORY_MAPS, word(layout.DIRECTORY_MAP_COUNT)).map((ref) =>
-      mapAt(views, ref),
+      readMapEntry(views, ref),
     ),
     steering,
     planRows: list(layout.DIRECTORY_PLAN_ROWS, word(layout.DIRECTORY_POLICY_COUNT)),
@@ -298,23 +317,26 @@ export function restoreImage(
   return { ...image, arena: createArena(memory, { ...options, live: liveExtents(image) }) };
 }
 
-/** The places of all segments that the root reaches, in ascending order. */
+/** The extents of all segments that the root reaches, in ascending order. */
 export function* liveExtents(image: TableImage): Generator<Extent> {
   const { views } = image;
-  const refs: number[] = ownExtents(image).map(({ ref }) => ref);
-  for (const { ref } of image.index) forEachSegment(views, ref, (one) => refs.push(one));
+  const refs: number[] = listTopLevelExtents(image).map(({ ref }) => ref);
+  for (const { ref } of image.index) forEachSegment(views, ref, (segment) => refs.push(segment));
   for (const ref of new Uint32Array(refs).sort()) {
     yield { ref: ref as Ref, size: segmentLength(views, ref) };
   }
 }
 
-/** By shard of the index: where the last of its segments ends. A change makes a new shard. */
+/**
+ * For each index shard, the end of the last segment that it reaches. A change makes a new shard, so
+ * an entry is never stale.
+ */
 const shardEnds = new WeakMap<PlacedSegment, number>();
 
 /** Where the last of `liveExtents` ends. Only zones of shards that are new since the last call are read. */
 export function liveEnd(image: TableImage): number {
   const { views } = image;
-  const endOf = (shard: PlacedSegment): number => {
+  const computeEnd = (shard: PlacedSegment): number => {
     let last = 0;
     forEachSegment(views, shard.ref, (ref) => {
       last = Math.max(last, ref);
@@ -323,13 +345,17 @@ export function liveEnd(image: TableImage): number {
     shardEnds.set(shard, end);
     return end;
   };
-  const ends = ownExtents(image).map(({ ref, size }) => ref + size);
-  const own = Math.max(0, ...ends);
-  return image.index.reduce((most, one) => Math.max(most, shardEnds.get(one) ?? endOf(one)), own);
+
+  const ends = listTopLevelExtents(image).map(({ ref, size }) => ref + size);
+  const topLevelEnd = Math.max(0, ...ends);
+  return image.index.reduce(
+    (end, shard) => Math.max(end, shardEnds.get(shard) ?? computeEnd(shard)),
+    topLevelEnd,
+  );
 }
 
-function ownExtents({ maps, directory, steering }: TableImage): Extent[] {
-  return [...maps, directory, steering].filter((one) => one !== null);
+function listTopLevelExtents({ maps, directory, steering }: TableImage): Extent[] {
+  return [...maps, directory, steering].filter((segment) => segment !== null);
 }
 
 /** Calls `visit` with the index shard at `shard`, and with all that it reaches. */
@@ -342,19 +368,21 @@ function forEachSegment(views: TableViews, shard: number, visit: (ref: number) =
   });
 }
 
-/** The rows that the directory names, and the groups that these name: what plan memory must keep. */
+/**
+ * The rows of plan memory that are in use: those that the directory refers to, and their groups.
+ */
 export function liveRows(image: TableImage, plans: Int32Array): RowRun[] {
   const counts = image.steering?.policyRows ?? [];
   const runs = image.planRows
     .map((row, i) => ({ row, count: counts[i] ?? 0 }))
     .filter((run) => run.count > 0);
-  const own = runs.filter(({ row }) => !isIndex(row));
+  const unshared = runs.filter(({ row }) => !isIndex(row));
   const shared = findSharedRows(plans, runs);
-  if (shared === null) return [...own, ...groupRuns(plans, own)];
-  return [...own, shared, ...groupRuns(plans, [...own, findRowsInUse(plans, shared)])];
+  if (shared === null) return [...unshared, ...groupRuns(plans, unshared)];
+  return [...unshared, shared, ...groupRuns(plans, [...unshared, findRowsInUse(plans, shared)])];
 }
 
-function mapAt(views: TableViews, ref: number): MapEntry {
+function readMapEntry(views: TableViews, ref: number): MapEntry {
   const head = ref + layout.SEGMENT_SIZE;
   return {
     ...placedAt(views, ref),
@@ -363,16 +391,16 @@ function mapAt(views: TableViews, ref: number): MapEntry {
   };
 }
 
-function steeringAt(views: TableViews, ref: number): SteeringEntry {
+function readSteeringEntry(views: TableViews, ref: number): SteeringEntry {
   const head = ref + layout.SEGMENT_SIZE;
   const count = views.u32[(head + layout.STEERING_POLICY_COUNT) >> 2]!;
   const policies = ref + views.u32[(head + layout.STEERING_POLICIES) >> 2]!;
   const policyIndex = new Map<string, number>();
   const policyRows: number[] = [];
   for (let i = 0; i < count; i += 1) {
-    const at = policies + i * layout.POLICY_SIZE;
-    policyIndex.set(readText(views, ref + views.u32[(at + layout.POLICY_NAME) >> 2]!), i);
-    policyRows.push(views.u32[(at + layout.POLICY_REGION_COUNT) >> 2]!);
+    const policy = policies + i * layout.POLICY_SIZE;
+    policyIndex.set(readText(views, ref + views.u32[(policy + layout.POLICY_NAME) >> 2]!), i);
+    policyRows.push(views.u32[(policy + layout.POLICY_REGION_COUNT) >> 2]!);
   }
   return { ...placedAt(views, ref), policyIndex, policyIds: [...policyIndex.keys()], policyRows };
 }

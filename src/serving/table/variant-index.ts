@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides where each variant of a policy lies in a block (variants.ts). The owner has no part in it,
- * so one index serves all names of the policy.
+ * Decides the position of each variant (a possible answer of a steering policy) in a block of
+ * signatures (variants.ts). It does not depend on the owner, so one index serves all names of the
+ * policy.
  *
  * It is a minimal perfect hash. Variants fall into small buckets, and each bucket gets a number, its
  * pilot, that sends all of its variants to free entries. So no entry is empty, and a lookup reads one
@@ -49,7 +50,7 @@ export function indexVariants(sets: VariantSets): VariantIndex {
     assert(attempt <= SEEDS_MAX, "no two variants are equal");
     const seed = mixHash(attempt) | 0;
     const hashes = hashVariants(sets, seed);
-    const placed = place(hashes);
+    const placed = findPilots(hashes);
     if (placed !== null) return { sets, seed, hashes, ...placed };
   }
 }
@@ -60,6 +61,7 @@ export function hashVariants({ rdatas, members, ends }: VariantSets, seed: numbe
   for (const [i, rdata] of rdatas.entries()) {
     addRecord(records.subarray(i * 2), seed, rdata, 0, rdata.length);
   }
+
   const hashes = new Int32Array(ends.length * 2);
   for (let variant = 0, i = 0; variant < ends.length; variant += 1) {
     for (; i < ends[variant]!; i += 1) {
@@ -70,12 +72,13 @@ export function hashVariants({ rdatas, members, ends }: VariantSets, seed: numbe
   return hashes;
 }
 
-/** Null if no pilot can separate two variants. */
-function place(hashes: Int32Array): Pick<VariantIndex, "pilots" | "places"> | null {
+/** Finds a pilot for each bucket. Returns null if no pilot can separate two variants. */
+function findPilots(hashes: Int32Array): Pick<VariantIndex, "pilots" | "places"> | null {
   const count = hashes.length / 2;
   const pilots = new Uint32Array(2 ** bitsFor(count, BUCKET_MEAN_MAX));
   const buckets = Array.from(pilots, (): number[] => []);
   for (let i = 0; i < count; i += 1) buckets[hashes[i * 2]! & (pilots.length - 1)]!.push(i);
+
   const places = new Uint32Array(count);
   const taken = new Uint8Array(count);
   const tryPilot = (variants: readonly number[], pilot: number): boolean => {
@@ -90,6 +93,7 @@ function place(hashes: Int32Array): Pick<VariantIndex, "pilots" | "places"> | nu
     }
     return true;
   };
+
   // The largest first, while most entries are free.
   const order = [...buckets.keys()].sort((a, b) => buckets[b]!.length - buckets[a]!.length);
   for (const bucket of order) {

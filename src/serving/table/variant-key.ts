@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the signatures of an RRset in a block of variants (layout/table.ts T10), by the data of its
- * records. Kernels, builder and verifier all use it; nothing is allocated.
+ * Finds the signatures of an RRset in a block of variants (layout/table.ts T10). The key is the sum
+ * of the hashes of its RDATAs, and the block is a perfect hash table (variant-index.ts). Kernels,
+ * builder and verifier all use this code; nothing is allocated.
  *
  * Why the data and not the numbers of endpoints: steering and zones are replaced one after the
  * other, and endpoints may share an address. Why a sum: the order of the records does not matter.
@@ -45,7 +46,9 @@ export function addRecord(
   sum[1] = (sum[1]! + low) | 0;
 }
 
-/** The number of the entry, of `count` above 0, that the pilot of its bucket gives to a hash. */
+/**
+ * The index of the entry that a hash gets with the pilot of its bucket. `count` must be above 0.
+ */
 export function placeOf(low: number, pilot: number, count: number): number {
   return (mixHash(low ^ pilot) >>> 1) % count;
 }
@@ -60,7 +63,7 @@ export function entriesAt(views: TableViews, block: number): number {
   return pilotsAt(views, block) + (views.u32[(block + VARIANTS_BUCKET_MASK) >> 2]! + 1) * 4;
 }
 
-/** Where the VariantEntry of the hash in `sum` lies; 0 if the block has none. */
+/** The offset of the VariantEntry for the hash in `sum`; 0 if the block has none. */
 export function findEntry(views: TableViews, block: number, sum: Int32Array): number {
   const { u16, i32 } = views;
   const count = i32[(block + VARIANTS_COUNT) >> 2]!;

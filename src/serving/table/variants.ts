@@ -6,7 +6,7 @@
  *   Variants │ VariantKeys │ pilots │ VariantEntries, each with its signatures │ NODATA record
  *
  * The records themselves are not in it: a kernel has just written them, and a signer knows them.
- * Reading trusts the block, which is verified with its shard (open-variants.ts).
+ * Reading assumes a valid block, which is verified with its shard (open-variants.ts).
  */
 import { assert } from "../../base/common/assert.ts";
 import * as layout from "../../base/layout/gen/table.ts";
@@ -21,7 +21,7 @@ import { addRecord, findEntry } from "./variant-key.ts";
 
 export { indexVariants, type VariantIndex, type VariantSets } from "./variant-index.ts";
 
-/** What one key has signed. */
+/** The signatures of one key. */
 export interface KeySignatures {
   /** The RDATA of its RRSIGs in front of the signer's name, which is the apex. */
   readonly fields: Uint8Array;
@@ -50,6 +50,7 @@ export function buildVariants(
   const sizes = keys.map(({ signatures }) => (count === 0 ? 0 : signatures.length / count));
   assert(sizes.every(Number.isInteger), "each variant has a signature of each key");
   const entrySize = (sizes.reduce((sum, size) => sum + size, layout.VARIANT_ENTRY_SIZE) + 3) & ~3;
+
   const w = createWriter(pilots.byteLength + count * entrySize + 512 * keys.length);
   skip(w, layout.VARIANTS_SIZE);
   put32(w, layout.VARIANTS_COUNT, count);
@@ -57,12 +58,14 @@ export function buildVariants(
   put32(w, layout.VARIANTS_BUCKET_MASK, pilots.length - 1);
   put16(w, layout.VARIANTS_STRIDE, entrySize);
   put16(w, layout.VARIANTS_KEY_COUNT, keys.length);
+
   for (const [i, { fields }] of keys.entries()) {
     assert(fields.length === RRSIG_FIELDS_SIZE, "the fields of an RRSIG end before its signer");
     const key = skip(w, layout.VARIANT_KEY_SIZE);
     w.octets.set(fields, key + layout.VARIANT_KEY_FIELDS);
     put16(w, key + layout.VARIANT_KEY_SIGNATURE_SIZE, sizes[i]!);
   }
+
   putWords(w, pilots);
   const entries = skip(w, count * entrySize);
   for (let variant = 0; variant < count; variant += 1) {
@@ -75,6 +78,7 @@ export function buildVariants(
       at += size;
     }
   }
+
   if (nodata !== null) putNodata(w, nodata);
   put32(w, layout.VARIANTS_LENGTH, w.at);
   return w.octets.subarray(0, w.at);
@@ -96,12 +100,12 @@ export interface ReadVariants {
   readonly nodata: NodataRecord | null;
   /** The bare signature of each key for distinct records in canonical form; null if there is none. */
   signaturesOf(rdatas: readonly Uint8Array[]): Uint8Array[] | null;
-  /** The same as RDATA of RRSIGs. */
+  /** Like `signaturesOf`, as complete RDATA of RRSIGs. */
   rrsigsOf(rdatas: readonly Uint8Array[], apex: Uint8Array): Uint8Array[] | null;
   /**
-   * What key number `key` has signed of the variants of `index`, as `KeySignatures.signatures`, and the
-   * variants for which zeros stand there. A block without variants knows no size of a signature,
-   * and gives no octets.
+   * The signatures that key number `key` has for the variants of `index`, as
+   * `KeySignatures.signatures`. `missing` lists the variants that have none, and get zeros. A block
+   * without variants has no signature size, and so gives no octets.
    */
   signaturesFor(index: VariantIndex, key: number): { signatures: Uint8Array; missing: number[] };
 }
@@ -112,26 +116,29 @@ export function readVariants(block: Uint8Array): ReadVariants {
   const seed = i32[layout.VARIANTS_SEED >> 2]!;
   let end = layout.VARIANT_ENTRY_SIZE;
   const keys = Array.from({ length: u16[layout.VARIANTS_KEY_COUNT >> 1]! }, (_, i) => {
-    const at = layout.VARIANTS_SIZE + i * layout.VARIANT_KEY_SIZE;
+    const key = layout.VARIANTS_SIZE + i * layout.VARIANT_KEY_SIZE;
     const from = end;
-    end += u16[(at + layout.VARIANT_KEY_SIGNATURE_SIZE) >> 1]!;
-    const fields = at + layout.VARIANT_KEY_FIELDS;
+    end += u16[(key + layout.VARIANT_KEY_SIGNATURE_SIZE) >> 1]!;
+    const fields = key + layout.VARIANT_KEY_FIELDS;
     return { fields: u8.subarray(fields, fields + RRSIG_FIELDS_SIZE), from, to: end };
   });
+
   const signaturesOf = (rdatas: readonly Uint8Array[]): Uint8Array[] | null => {
     const sum = new Int32Array(2);
     for (const rdata of rdatas) addRecord(sum, seed, rdata, 0, rdata.length);
     const entry = findEntry(views, 0, sum);
     return entry === 0 ? null : keys.map(({ from, to }) => u8.subarray(entry + from, entry + to));
   };
+
   return {
     count: i32[layout.VARIANTS_COUNT >> 2]!,
     fields: keys.map(({ fields }) => fields),
     nodata: readNodata(views),
     signaturesOf,
     rrsigsOf: (rdatas, apex) =>
-      signaturesOf(rdatas)?.map((own, i) => Uint8Array.of(...keys[i]!.fields, ...apex, ...own)) ??
-      null,
+      signaturesOf(rdatas)?.map((signature, i) =>
+        Uint8Array.of(...keys[i]!.fields, ...apex, ...signature),
+      ) ?? null,
     signaturesFor(index, key) {
       const { from, to } = keys[key]!;
       const hashes = index.seed === seed ? index.hashes : hashVariants(index.sets, seed);
@@ -147,7 +154,7 @@ export function readVariants(block: Uint8Array): ReadVariants {
   };
 }
 
-/** The names in these records are whole, so they need neither owner nor apex. */
+/** The names in these records are not compressed, so reading them needs neither owner nor apex. */
 const NO_NAME = new Uint8Array(0);
 
 function readNodata(views: TableViews): NodataRecord | null {

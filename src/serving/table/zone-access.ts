@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The clients that may query a private zone, as its header has them (layout/table.ts T11). The list belongs to the
- * settings of a zone and not to its records, so it is added when a zone is placed, and no compiler knows it.
+ * Encodes and decodes the list of clients that may query a private zone, as stored in its header
+ * (layout/table.ts T11). The list belongs to the settings of a zone and not to its records, so it
+ * is added when a zone is placed in the table, and compilers never see it.
  */
 
 import { ZONE_FLAG_PRIVATE } from "../../base/layout/gen/enums.ts";
@@ -73,6 +74,6 @@ export function hasAccess(views: TableViews, zone: number, access: Uint8Array): 
   if (!isPrivateZone(views, zone)) return access.length === 0;
 
   // Both begin with their count, so lists of different lengths differ there.
-  const at = findAccess(views, zone);
-  return access.length > 0 && access.every((octet, i) => octet === views.u8[at + i]);
+  const stored = findAccess(views, zone);
+  return access.length > 0 && access.every((octet, i) => octet === views.u8[stored + i]);
 }

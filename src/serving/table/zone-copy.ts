@@ -19,27 +19,29 @@ export interface ZoneCopy {
   readonly octets: number;
 }
 
-/** Copies the zone whose header lies at `ref`. */
+/** Copies the zone whose header is at `ref`. */
 export function copyZone(views: TableViews, ref: number): ZoneCopy {
   const header = readZoneHeader(views, ref);
   let size = 0;
   const sizes = new Map<number, number>();
-  for (const one of segmentRefs(header)) {
-    const length = segmentLength(views, one);
+  for (const segment of segmentRefs(header)) {
+    const length = segmentLength(views, segment);
     assert(length % 4 === 0, "a segment is a multiple of 4");
-    sizes.set(one, length);
+    sizes.set(segment, length);
     size += length;
   }
+
   const copy = tableViews(new ArrayBuffer(size));
-  let at = 0;
-  const moved = (refs: Uint32Array): Uint32Array =>
+  let nextOffset = 0;
+  const copySegments = (refs: Uint32Array): Uint32Array =>
     refs.map((from) => {
-      const here = at;
-      copy.u8.set(views.u8.subarray(from, from + sizes.get(from)!), here);
-      at += sizes.get(from)!;
-      return here;
+      const offset = nextOffset;
+      copy.u8.set(views.u8.subarray(from, from + sizes.get(from)!), offset);
+      nextOffset += sizes.get(from)!;
+      return offset;
     });
-  const shardRefs = moved(header.shardRefs);
-  const zone = { ...header, shardRefs, denialRefs: moved(header.denialRefs) };
+
+  const shardRefs = copySegments(header.shardRefs);
+  const zone = { ...header, shardRefs, denialRefs: copySegments(header.denialRefs) };
   return { views: copy, zone, serial: header.serial, octets: size };
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A signed zone as one server passes it to another: an outline, and pieces that it names by their digests.
- * The pieces are the shards and denial segments of the zone and of its source, as the table has them.
+ * Splits a signed zone for passing it to a server that has no keys, and joins it again there. It
+ * travels as an "outline" (the fields of its headers, with the digests of its segments) and as
+ * "pieces": the shards and denial segments of the zone and of its unsigned source, as the table has
+ * them. The receiver needs only the pieces that it lacks.
  */
 import { nameHash } from "../../base/common/hash.ts";
 import { SEGMENT_KIND_DENIAL, SEGMENT_KIND_ZONE_SHARD } from "../../base/layout/gen/enums.ts";
@@ -19,20 +21,20 @@ import { segmentRefs, sourceOf, type ZoneHeader } from "./table-image.ts";
  */
 export const PIECES_FORMAT = 1;
 
-type Parts = Omit<ZoneHeader, "tally" | "shardRefs" | "denialRefs" | "policies" | "signing">;
+type HeaderFields = Omit<ZoneHeader, "tally" | "shardRefs" | "denialRefs" | "policies" | "signing">;
 
 export interface Outline {
-  readonly zone: Parts;
-  readonly source: Parts;
+  readonly zone: HeaderFields;
+  readonly source: HeaderFields;
   /** Ids of its policies, in its own order. */
   readonly policies: readonly string[];
-  /** As in the header. */
+  /** The encoded `SignedFacts`, as in the header. */
   readonly facts: Uint8Array;
 }
 
 export interface Piece {
   readonly digest: Uint8Array;
-  /** Its number; -1 for a denial segment. */
+  /** The index of its shard; -1 for a denial segment. */
   readonly shard: number;
 }
 
@@ -49,10 +51,15 @@ export function pieceKey(digests: Uint8Array, at = 0): string {
 export function outlineOf(header: ZoneHeader, policies: readonly string[]): Outline | null {
   if (header.signing === undefined) return null;
   const { source, facts } = header.signing;
-  return { zone: partsOf(header), source: partsOf(source), policies, facts: encodeFacts(facts) };
+  return {
+    zone: pickHeaderFields(header),
+    source: pickHeaderFields(source),
+    policies,
+    facts: encodeFacts(facts),
+  };
 }
 
-function partsOf(header: ZoneHeader): Parts {
+function pickHeaderFields(header: ZoneHeader): HeaderFields {
   const { tally, shardRefs, denialRefs, policies, signing, ...parts } = header;
   return parts;
 }
@@ -61,35 +68,46 @@ export function pieceRefs(header: ZoneHeader): number[] {
   return header.signing ? [...segmentRefs(header), ...segmentRefs(header.signing.source)] : [];
 }
 
-/** The pieces that a publication would not find in the zone `inForce` (patch.ts), by key. */
-export function lackingPieces(outline: Outline, inForce: ZoneHeader | null): Map<string, Piece> {
+/**
+ * The pieces that are not in the published zone, where a publication would look for them
+ * (patch.ts). By `pieceKey`.
+ */
+export function lackingPieces(outline: Outline, published: ZoneHeader | null): Map<string, Piece> {
   const lacking = new Map<string, Piece>();
   const add = (digests: Uint8Array, at: number, shard: number): void =>
     void lacking.set(pieceKey(digests, at), { digest: digests.slice(at, at + DIGEST_SIZE), shard });
-  const compare = ({ shardBits, shardDigests, denialDigests }: Parts, old: Parts | null): void => {
-    const known = old?.shardBits === shardBits ? old.shardDigests : null;
+
+  const compare = (
+    { shardBits, shardDigests, denialDigests }: HeaderFields,
+    old: HeaderFields | null,
+  ): void => {
+    const oldDigests = old?.shardBits === shardBits ? old.shardDigests : null;
     for (let at = 0; at < shardDigests.length; at += DIGEST_SIZE) {
-      if (!known || !equalDigests(known, at, shardDigests, at))
+      if (!oldDigests || !equalDigests(oldDigests, at, shardDigests, at))
         add(shardDigests, at, at / DIGEST_SIZE);
     }
-    for (const at of newDigests(denialDigests, old?.denialDigests ?? NO_OCTETS))
+    for (const at of findNewDigests(denialDigests, old?.denialDigests ?? NO_OCTETS))
       add(denialDigests, at, -1);
   };
-  compare(outline.zone, inForce?.signing ? inForce : null);
-  compare(outline.source, inForce && sourceOf(inForce));
+
+  compare(outline.zone, published?.signing ? published : null);
+  compare(outline.source, published && sourceOf(published));
   return lacking;
 }
 
-/** Where `digests` has those that `old` has not. Most are at their old places. */
-function newDigests(digests: Uint8Array, old: Uint8Array): number[] {
-  const moved = (own: Uint8Array, other: Uint8Array): number[] => {
+/**
+ * The offsets of the digests that `old` lacks. Most are at their old offsets, and so need no
+ * lookup.
+ */
+function findNewDigests(digests: Uint8Array, old: Uint8Array): number[] {
+  const listDiffering = (list: Uint8Array, other: Uint8Array): number[] => {
     const places: number[] = [];
-    for (let at = 0; at < own.length; at += DIGEST_SIZE)
-      if (!equalDigests(own, at, other, at)) places.push(at);
+    for (let at = 0; at < list.length; at += DIGEST_SIZE)
+      if (!equalDigests(list, at, other, at)) places.push(at);
     return places;
   };
-  const known = new Set(moved(old, digests).map((at) => pieceKey(old, at)));
-  return moved(digests, old).filter((at) => !known.has(pieceKey(digests, at)));
+  const displaced = new Set(listDiffering(old, digests).map((at) => pieceKey(old, at)));
+  return listDiffering(digests, old).filter((at) => !displaced.has(pieceKey(digests, at)));
 }
 
 /** The size of the piece that begins with these octets; 0 if they are too few. */
@@ -98,7 +116,7 @@ export function pieceSize(first: Uint8Array): number {
   return new DataView(first.buffer, first.byteOffset).getUint32(layout.SEGMENT_LENGTH, true);
 }
 
-/** Whether the octets are those that the digest stands for. */
+/** Whether the octets have the piece's digest. */
 export function isPiece({ digest: wanted }: Piece, octets: Uint8Array, digest: Digest): boolean {
   if (!equalDigests(octets, layout.SEGMENT_DIGEST, wanted, 0)) return false;
   return equalDigests(leafDigest(octets, digest), 0, wanted, 0);
@@ -111,6 +129,7 @@ export function pieceTrouble(outline: Outline, { shard }: Piece, octets: Uint8Ar
   const { length } = octets;
   const isWhole = length % 4 === 0 && length === pieceSize(octets) && length > layout.SEGMENT_SIZE;
   if (!isWhole || views.u32[layout.SEGMENT_KIND >> 2] !== kind) return "a piece is malformed";
+
   // The publication verifies denial segments.
   if (shard < 0) return "";
   const { apex, shardBits } = outline.zone;
@@ -119,26 +138,32 @@ export function pieceTrouble(outline: Outline, { shard }: Piece, octets: Uint8Ar
   return checkShard({ views, ref: 0, length }, { ...zone, shard, shardBits })?.detail ?? "";
 }
 
-/** The zone for a publication. `pieces` have passed `pieceTrouble`; the others must be in the table. */
+/**
+ * Assembles the zone for a publication. `pieces` must have passed `pieceTrouble`; all others must
+ * be in the table.
+ */
 export function joinPieces(outline: Outline, pieces: Pieces): BuiltZone {
-  // An edit has few of them, and a key for each digest of a large zone would take milliseconds.
+  // A filter on the first two octets. An edit has few pieces, and a key for each digest of a large
+  // zone would take milliseconds.
   const starts = new Set(pieces.keys().map((key) => key.charCodeAt(0) | (key.charCodeAt(1) << 8)));
   const octetsOf = (digest: Uint8Array): Uint8Array =>
     (starts.has(digest[0]! | (digest[1]! << 8)) && pieces.get(pieceKey(digest))) || NO_OCTETS;
-  const join = (own: Parts): BuiltZone => {
-    const { shardDigests: digests, denialDigests, denialFlag: flag, nsec3, ...rest } = own;
-    const all = (list: Uint8Array) =>
+
+  const join = (fields: HeaderFields): BuiltZone => {
+    const { shardDigests: digests, denialDigests, denialFlag: flag, nsec3, ...rest } = fields;
+    const toSegments = (list: Uint8Array) =>
       Array.from({ length: list.length / DIGEST_SIZE }, (_, i) => {
         const digest = list.subarray(i * DIGEST_SIZE, (i + 1) * DIGEST_SIZE);
         return { digest, octets: octetsOf(digest) };
       });
-    const parts = all(digests).map(({ octets }) => octets);
+    const parts = toSegments(digests).map(({ octets }) => octets);
     const at = new Uint32Array(parts.length + 1);
     for (const [i, part] of parts.entries()) at[i + 1] = at[i]! + part.length;
     const shards = { parts, at, digests, verified: true };
-    const denial = { flag, segments: all(denialDigests), ...nsec3 };
+    const denial = { flag, segments: toSegments(denialDigests), ...nsec3 };
     return { ...rest, shards, denial, policies: outline.policies };
   };
+
   const signing = { source: join(outline.source), facts: decodeFacts(outline.facts) };
   return { ...join(outline.zone), signing };
 }

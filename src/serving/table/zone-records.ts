@@ -21,7 +21,7 @@ import { readShard, readShardNode, type ShardNode } from "./shard-nodes.ts";
 import { shardOf } from "./slots.ts";
 import { readZoneHeader, sourceOf, type ZoneHeader } from "./table-image.ts";
 
-/** Where a zone lies: what readZoneHeader gives, as far as it is asked for here. */
+/** The fields of a zone header that locate its records. */
 export type ZonePlace = Pick<ZoneHeader, "apex" | "shardRefs" | "shardBits" | "denialRefs"> & {
   /** The ids of its policies, if its ALIAS records are to be read as records. */
   readonly aliases?: readonly string[] | undefined;
@@ -37,8 +37,8 @@ export function* zoneRRsets(views: TableViews, zone: ZonePlace): Generator<RRset
 }
 
 /**
- * The same for a reader that takes its time. The segments are copied at once, which is far quicker
- * than unpacking them, so the table may change meanwhile.
+ * Like `zoneRRsets`, for a slow reader. The segments are copied at once, which is far quicker than
+ * decoding them, so the table may change meanwhile.
  */
 export function copiedRRsets(views: TableViews, zone: ZonePlace): Iterable<RRset> {
   const copyOf = (ref: number): TableViews =>
@@ -63,21 +63,26 @@ function* shardRRsets(
   }
 }
 
-/** One owner, lower case, of a zone; null if it is no node. */
+/** The node of an owner, given in lower case; null if the zone has none. */
 export function zoneNode(views: TableViews, zone: ZonePlace, owner: Uint8Array): ShardNode | null {
   const node = readShardNode(views, zone.shardRefs[ownerShard(zone, owner)]!, zone.apex, owner);
   return node && writtenNode(node, zone.aliases);
 }
 
-/** The same with the records that no answer has room for. */
+/** Like `zoneNode`, including the overflow records, which no answer has room for. */
 export function wholeNode(views: TableViews, zone: ZonePlace, owner: Uint8Array): ShardNode | null {
   const ref = zone.shardRefs[ownerShard(zone, owner)]!;
   const node = readShardNode(views, ref, zone.apex, owner);
   if (node === null) return null;
+
   const rrsets = new Map(node.rrsets);
-  for (const more of readOverflow(views, ref, zone.apex)) {
-    const first = equalName(more.owner, owner) ? rrsets.get(more.type) : undefined;
-    if (first) rrsets.set(more.type, { ...first, rdatas: [...first.rdatas, ...more.rdatas] });
+  for (const overflow of readOverflow(views, ref, zone.apex)) {
+    const inTemplate = equalName(overflow.owner, owner) ? rrsets.get(overflow.type) : undefined;
+    if (inTemplate)
+      rrsets.set(overflow.type, {
+        ...inTemplate,
+        rdatas: [...inTemplate.rdatas, ...overflow.rdatas],
+      });
   }
   return writtenNode({ ...node, rrsets }, zone.aliases);
 }
@@ -85,8 +90,8 @@ export function wholeNode(views: TableViews, zone: ZonePlace, owner: Uint8Array)
 /** All static RRsets of one owner, with its signatures and its NSEC3. */
 export function ownerRRsets(views: TableViews, zone: ZonePlace, owner: Uint8Array): RRset[] {
   const node = wholeNode(views, zone, owner);
-  const own = node === null ? [] : [...node.rrsets.values(), ...node.signatures];
-  return [...own, ...nsec3At(views, zone, owner)];
+  const ofNode = node === null ? [] : [...node.rrsets.values(), ...node.signatures];
+  return [...ofNode, ...nsec3At(views, zone, owner)];
 }
 
 /** The number of the shard that has the apex, and so the SOA. */
@@ -105,7 +110,10 @@ export function servedZone(views: TableViews, root: number, apex: Uint8Array): Z
   return header === null || header.negativeSoa.length === 0 ? null : header;
 }
 
-/** The same without what Azimuth has added by signing it: the zone that operators read and change. */
+/**
+ * Like `servedZone`, without what Azimuth has added by signing: the zone that operators read and
+ * change.
+ */
 export function sourceZone(
   views: TableViews,
   root: number,

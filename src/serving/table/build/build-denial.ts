@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Builds denial segments: the records with which a signed zone proves absence, in search order.
+ * Builds denial segments: the NSEC or NSEC3 chain of a signed zone, sorted so that a kernel can
+ * search for the record that proves a name's absence.
  *
  * An NSEC belongs to its owner and is stored at the owner's node. Its denial segment has only the
  * owner's key, to find the record that covers a name. An NSEC3 is stored only in its denial
  * segment, because its owner is not a name of the zone (RFC 5155 §7.2.8).
  *
  * Invariants
- *   DN1  The first key of a segment is chosen by the keys themselves and not by their number. So an
- *        edit replaces only the segment in which it falls.
+ *   DN1  A key begins a new segment if its hash says so, regardless of its position. So an edit
+ *        replaces only the segment in which it falls.
  *   DN2  Equal zones give equal segments, whatever the order of records.
  */
 import type { Fault } from "../../../base/common/faults.ts";
@@ -51,7 +52,7 @@ import {
 export interface BuiltDenial {
   /** ZONE_FLAG_NSEC, ZONE_FLAG_NSEC3 or 0. */
   readonly flag: number;
-  /** After an edit, one that the table has already has no octets. */
+  /** After an edit, a segment that is already in the table has no octets. */
   readonly segments: readonly BuiltSegment[];
   readonly iterations: number;
   readonly salt: Uint8Array;
@@ -64,14 +65,14 @@ export const NO_DENIAL: BuiltDenial = {
   salt: new Uint8Array(0),
 };
 
-/** Owners of the chain with their keys. */
+/** The owners of the chain. The key of `owners[i]` is `keys[keyAt[i], keyAt[i + 1])`. */
 interface Chain {
   readonly owners: readonly number[];
   readonly keys: Uint8Array;
   readonly keyAt: Uint32Array;
 }
 
-/** The denial segments of a zone; those of a zone that proves nothing are none. */
+/** Builds the denial segments of a zone. A zone without an NSEC or NSEC3 chain gets `NO_DENIAL`. */
 export function buildDenial(
   zone: ZoneValue,
   index: ZoneIndex,
@@ -79,15 +80,17 @@ export function buildDenial(
 ): BuiltDenial | Fault {
   const form = denialForm(zone, index);
   if (form === null) return NO_DENIAL;
+
   const segments = buildChain(zone, index, form, digest);
   if ("key" in segments) return segments;
   if (segments.length === 0) return NO_DENIAL;
+
   const { iterations, salt } = form;
   const flag = form.kind === "nsec" ? ZONE_FLAG_NSEC : ZONE_FLAG_NSEC3;
   return { flag, segments, iterations, salt };
 }
 
-/** The segments of those records of a zone that are links of a chain of this form. */
+/** Builds the segments from the records of a zone that belong to a chain of this form. */
 export function buildChain(
   zone: ZoneValue,
   index: ZoneIndex,
@@ -97,9 +100,10 @@ export function buildChain(
   const chain = gatherChain(zone, index, form);
   const { keys, keyAt } = chain;
   const job = { source: createSource(zone), index, form, chain };
+
   const segments: BuiltSegment[] = [];
   const order = sortKeys(keys, keyAt);
-  const begins = (i: number) => beginsSegment(keys, keyAt[order[i]!]!, sizeOf(keyAt, order[i]!));
+  const begins = (i: number) => beginsSegment(keys, keyAt[order[i]!]!, keySizeAt(keyAt, order[i]!));
   for (const { from, to } of cutKeys(order.length, begins)) {
     const built = putSegment(job, order.subarray(from, to), digest);
     if ("key" in built) return built;
@@ -108,16 +112,16 @@ export function buildChain(
   return segments;
 }
 
-/** The numbers of the keys keys[keyAt[i], keyAt[i + 1]) in their order. */
+/** Returns the indices of the keys in sorted order. Key `i` is `keys[keyAt[i], keyAt[i + 1])`. */
 export function sortKeys(keys: Uint8Array, keyAt: Uint32Array): Uint32Array {
   const order = new Uint32Array(keyAt.length - 1);
   for (let i = 0; i < order.length; i += 1) order[i] = i;
   return order.sort((a, b) =>
-    compareOctets(keys, keyAt[a]!, sizeOf(keyAt, a), keys, keyAt[b]!, sizeOf(keyAt, b)),
+    compareOctets(keys, keyAt[a]!, keySizeAt(keyAt, a), keys, keyAt[b]!, keySizeAt(keyAt, b)),
   );
 }
 
-/** Which of `count` ascending keys each segment has. */
+/** Splits `count` ascending keys into segments. `begins(i)` is true if key `i` starts a new one. */
 export function cutKeys(
   count: number,
   begins: (i: number) => boolean,
@@ -130,18 +134,18 @@ export function cutKeys(
   return segments;
 }
 
-function sizeOf(keyAt: Uint32Array, i: number): number {
+function keySizeAt(keyAt: Uint32Array, i: number): number {
   return keyAt[i + 1]! - keyAt[i]!;
 }
 
-/** DN1. */
+/** Whether this key starts a segment, which depends on its hash alone (DN1). */
 export function beginsSegment(keys: Uint8Array, at: number, size: number): boolean {
   const hash = hashLabel(NAME_HASH_ROOT, keys, at, size);
   return (mixHash(hash) & (DENIAL_ENTRIES_MEAN - 1)) === 0;
 }
 
 const labelAt = new Uint16Array(128);
-const key = new Uint8Array(DENIAL_KEY_SIZE_MAX);
+const keyBuffer = new Uint8Array(DENIAL_KEY_SIZE_MAX);
 
 function gatherChain(zone: ZoneValue, index: ZoneIndex, form: DenialForm): Chain {
   const owners: number[] = [];
@@ -149,40 +153,47 @@ function gatherChain(zone: ZoneValue, index: ZoneIndex, form: DenialForm): Chain
   const w = createWriter(index.ownerCount * 24);
   for (let owner = 0; owner < index.ownerCount; owner += 1) {
     const size =
-      form.kind === "nsec" ? nsecKey(zone, index, owner) : nsec3Key(zone, index, owner, form);
+      form.kind === "nsec" ? putNsecKey(zone, index, owner) : putNsec3Key(zone, index, owner, form);
     if (size < 0) continue;
     owners.push(owner);
-    putOctets(w, key.subarray(0, size));
+    putOctets(w, keyBuffer.subarray(0, size));
     keyAt.push(w.at);
   }
   return { owners, keys: w.octets, keyAt: Uint32Array.from(keyAt) };
 }
 
-/** The key of an owner in `key`; −1 if it has no NSEC. */
-function nsecKey(zone: ZoneValue, index: ZoneIndex, owner: number): number {
+/**
+ * Writes the NSEC key of an owner into `keyBuffer` and returns its size; −1 if the owner has no
+ * NSEC.
+ */
+function putNsecKey(zone: ZoneValue, index: ZoneIndex, owner: number): number {
   if (findRRset(zone, index, owner, Type.NSEC) < 0) return -1;
-  const at = index.ownerAt[owner]!;
-  const end = at + index.ownerSize[owner]! - zone.apex.length;
+  const start = index.ownerAt[owner]!;
+  const end = start + index.ownerSize[owner]! - zone.apex.length;
+
   let labels = 0;
-  for (let i = at; i < end; i += 1 + zone.octets[i]!) {
-    labelAt[labels] = i - at;
+  for (let i = start; i < end; i += 1 + zone.octets[i]!) {
+    labelAt[labels] = i - start;
     labels += 1;
   }
-  return putNameKey(key, zone.octets.subarray(at), labelAt, 0, labels);
+  return putNameKey(keyBuffer, zone.octets.subarray(start), labelAt, 0, labels);
 }
 
-/** The same of an NSEC3 of the chain, right below the apex. */
-function nsec3Key(zone: ZoneValue, index: ZoneIndex, owner: number, form: DenialForm): number {
+/**
+ * Like `putNsecKey`, for an NSEC3 of the chain. Its owner is one label of 32 characters below the
+ * apex.
+ */
+function putNsec3Key(zone: ZoneValue, index: ZoneIndex, owner: number, form: DenialForm): number {
   if (index.ownerSize[owner]! !== zone.apex.length + 33) return -1;
-  if (chainRecords(zone, index, owner, form).length === 0) return -1;
+  if (listChainRecords(zone, index, owner, form).length === 0) return -1;
   const hash = hashOfLabel(zone.octets, index.ownerAt[owner]!);
   if (hash === null) return -1;
-  key.set(hash);
+  keyBuffer.set(hash);
   return hash.length;
 }
 
-/** The NSEC3 records of an owner that belong to the chain, as an order of their own. */
-function chainRecords(
+/** The indices of an owner's NSEC3 records that belong to the chain. */
+function listChainRecords(
   zone: ZoneValue,
   index: ZoneIndex,
   owner: number,
@@ -204,12 +215,14 @@ interface Job {
 
 function putSegment(job: Job, entries: Uint32Array, digest: Digest): BuiltSegment | Fault {
   const { keys, keyAt, owners } = job.chain;
-  let wrong: Fault | null = null;
-  const own = Array.from(entries, (entry) => keys.subarray(keyAt[entry]!, keyAt[entry + 1]!));
-  const built = writeDenial(own, digest, (w, at, i) => {
-    if (job.form.kind === "nsec3") wrong ??= putNsec3(job, w, at, owners[entries[i]!]!);
+  let fault: Fault | null = null;
+  const segmentKeys = Array.from(entries, (entry) =>
+    keys.subarray(keyAt[entry]!, keyAt[entry + 1]!),
+  );
+  const built = writeDenial(segmentKeys, digest, (w, entryAt, i) => {
+    if (job.form.kind === "nsec3") fault ??= putNsec3(job, w, entryAt, owners[entries[i]!]!);
   });
-  return wrong ?? built;
+  return fault ?? built;
 }
 
 /** A segment of ascending keys. `putData` appends the NSEC3 of key `i`, whose DenialEntry is at `entry`. */
@@ -222,14 +235,16 @@ export function writeDenial(
   const start = beginSegment(w, SEGMENT_KIND_DENIAL, layout.DENIAL_SIZE);
   put32(w, start + layout.SEGMENT_SIZE + layout.DENIAL_ENTRY_COUNT, keys.length);
   const list = skip(w, keys.length * layout.DENIAL_ENTRY_SIZE);
+
   for (const [i, octets] of keys.entries()) {
-    const at = list + i * layout.DENIAL_ENTRY_SIZE;
-    put16(w, at + layout.DENIAL_ENTRY_KEY_SIZE, octets.length);
-    put32(w, at + layout.DENIAL_ENTRY_PREFIX, keyPrefix(octets, 0, octets.length));
-    put32(w, at + layout.DENIAL_ENTRY_KEY, putOctets(w, octets));
+    const entry = list + i * layout.DENIAL_ENTRY_SIZE;
+    put16(w, entry + layout.DENIAL_ENTRY_KEY_SIZE, octets.length);
+    put32(w, entry + layout.DENIAL_ENTRY_PREFIX, keyPrefix(octets, 0, octets.length));
+    put32(w, entry + layout.DENIAL_ENTRY_KEY, putOctets(w, octets));
     align(w, 4);
-    putData?.(w, at, i);
+    putData?.(w, entry, i);
   }
+
   endSegment(w, start);
   return sealLeaf(w, digest);
 }
@@ -238,16 +253,19 @@ export function writeDenial(
 function putNsec3(job: Job, w: Writer, entry: number, owner: number): Fault | null {
   const { source, index, form } = job;
   const { zone } = source;
-  const records = chainRecords(zone, index, owner, form);
+  const records = listChainRecords(zone, index, owner, form);
   const [from, to] = signaturesOf(zone, index, owner, Type.NSEC3);
   const order = Uint32Array.from([...records, ...index.order.subarray(from, to)]);
-  const signed = records.length;
-  const rrset = putSigned(w, source, order, [0, signed], [signed, order.length]);
+  const signaturesStart = records.length;
+  const rrset = putSigned(w, source, order, [0, signaturesStart], [signaturesStart, order.length]);
+
   if (rrset < 0) {
     const name = nameToText(zone.octets, index.ownerAt[owner]!);
     return zoneFault("TABLE_RRSET_TOO_LARGE", zone, records[0]!, name);
   }
+
   put32(w, entry + layout.DENIAL_ENTRY_DATA, rrset);
-  if (signed < order.length) put16(w, entry + layout.DENIAL_ENTRY_FLAGS, RRSET_FLAG_SIGNED);
+  if (signaturesStart < order.length)
+    put16(w, entry + layout.DENIAL_ENTRY_FLAGS, RRSET_FLAG_SIGNED);
   return null;
 }

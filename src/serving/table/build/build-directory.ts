@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Builds the inner segments: zone headers, index shards and the directory. They refer to other
- * segments by their position in the arena. So the control side builds them, after their children
- * have been placed. They are small enough for that.
+ * Builds the inner segments of the table's tree: the directory (its root), the index shards (hash
+ * tables of zones) and the zone headers. They refer to other segments by their position in the
+ * arena. So the control thread builds them, after their children have been placed. They are small
+ * enough for that.
  *
  * Invariants
  *   I1  A digest covers the children's digests and not their refs (layout/table.ts T1), so two
@@ -56,7 +57,7 @@ import {
   writerOver,
 } from "./writer.ts";
 
-/** A segment that has its place. */
+/** A segment that has been written into the arena. */
 export interface PlacedSegment {
   readonly ref: Ref;
   readonly size: number;
@@ -75,17 +76,23 @@ export interface ZoneHeaderInput {
   readonly serial: number;
   readonly ownerCount: number;
   readonly shardBits: number;
-  /** Which counter its answers go to; 0 for that of all zones without one. */
+  /** The statistics counter of its answers; 0 is shared by all zones without their own. */
   readonly tally: number;
-  /** Absolute refs of the shards, in order, and their digests one behind the other. */
+  /** Absolute refs of the shards, in order, and their concatenated digests. */
   readonly shardRefs: ArrayLike<number>;
   readonly shardDigests: Uint8Array;
-  /** An RRset, its signatures behind it if `signed`; empty for a zone without data. */
+  /**
+   * The SOA RRset for negative answers, followed by its signatures if `signed`; empty for a zone
+   * without data.
+   */
   readonly negativeSoa: Uint8Array;
   readonly signed: boolean;
   /** Some RRset has hints (layout/table.ts T6). */
   readonly hinted: boolean;
-  /** ZONE_FLAG_NSEC, ZONE_FLAG_NSEC3 or 0; the segments as the shards, in the order of their keys. */
+  /**
+   * ZONE_FLAG_NSEC, ZONE_FLAG_NSEC3 or 0. The refs and digests of the denial segments follow, in
+   * the order of their keys.
+   */
   readonly denialFlag: number;
   readonly denialRefs: ArrayLike<number>;
   readonly denialDigests: Uint8Array;
@@ -109,24 +116,28 @@ export function buildZoneHeader(input: ZoneHeaderInput, digest: Digest): BuiltSe
   put32(w, head + layout.ZONE_OWNER_COUNT, input.ownerCount);
   put16(w, head + layout.ZONE_SHARD_BITS, input.shardBits);
   put16(w, head + layout.ZONE_TALLY, input.tally);
+
   const { signedFrom } = input;
-  const ofSource = signedFrom === undefined ? [] : [putSigning(w, signedFrom)];
+  const sourceRuns = signedFrom === undefined ? [] : [putSigning(w, signedFrom)];
   const shards = putWords(w, input.shardRefs);
   put32(w, head + layout.ZONE_SHARDS, shards);
   put32(w, head + layout.ZONE_POLICY_COUNT, input.policies.length);
   if (input.policies.length > 0) {
     put32(w, head + layout.ZONE_POLICIES, putWords(w, input.policies));
   }
+
   put8(w, head + layout.ZONE_APEX_SIZE, input.apex.length);
   put8(w, head + layout.ZONE_APEX_LABELS, labelCount(input.apex));
   put32(w, head + layout.ZONE_APEX, putOctets(w, input.apex));
   align(w, 4);
   putOctets(w, access);
   const privacy = access.length === 0 ? 0 : ZONE_FLAG_PRIVATE;
+
+  // The digest leaves out these words, which differ from process to process (I1).
   const masked: WordRun[] = [
     { at: shards, count: input.shardRefs.length, step: 4 },
     ZONE_TALLY_RUN,
-    ...ofSource,
+    ...sourceRuns,
   ];
   if (input.denialRefs.length > 0) masked.push(putDenial(w, head, input));
   if (input.negativeSoa.length > 0) {
@@ -139,20 +150,22 @@ export function buildZoneHeader(input: ZoneHeaderInput, digest: Digest): BuiltSe
     put16(w, head + layout.ZONE_FLAGS, ZONE_FLAG_EXPIRED | privacy);
   }
   endSegment(w, start);
+
   const children = [input.shardDigests, input.denialDigests];
   if (signedFrom !== undefined) children.push(signedFrom.source.digest);
   return sealInner(w, masked, joinDigests(children), digest);
 }
 
-/** Gives a header that was changed in place the digest that `buildZoneHeader` would. */
+/** Recomputes the digest of a header that was changed in place, as `buildZoneHeader` would. */
 export function resealZoneHeader(views: TableViews, zone: number, digest: Digest): void {
   const { u8, u32 } = views;
   const size = segmentLength(views, zone);
   const refs: number[] = [];
   forEachChild(views, zone, (word) => {
-    // The others are those of its source.
+    // Words outside this segment belong to the header of its source.
     if (word * 4 >= zone && word * 4 < zone + size) refs.push(word);
   });
+
   const input = scratchOctets(size + refs.length * DIGEST_SIZE);
   input.set(u8.subarray(zone, zone + size));
   input.fill(0, layout.SEGMENT_DIGEST, layout.SEGMENT_DIGEST + DIGEST_SIZE);
@@ -162,22 +175,23 @@ export function resealZoneHeader(views: TableViews, zone: number, digest: Digest
     const from = u32[word]! + layout.SEGMENT_DIGEST;
     for (let k = 0; k < DIGEST_SIZE; k += 1) input[size + i * DIGEST_SIZE + k] = u8[from + k]!;
   });
+
   const value = digest(input);
   for (let k = 0; k < DIGEST_SIZE; k += 1) u8[zone + layout.SEGMENT_DIGEST + k] = value[k]!;
 }
 
-/** Gives where its absolute ref stands. */
-function putSigning(w: Writer, from: NonNullable<ZoneHeaderInput["signedFrom"]>): WordRun {
-  const facts = encodeFacts(from.facts);
-  const at = skip(w, layout.SIGNING_SIZE);
-  put32(w, at + layout.SIGNING_SOURCE, from.source.ref);
-  put32(w, at + layout.SIGNING_FACTS_SIZE, facts.length);
+/** Writes the Signing part of a header. Returns the position of its absolute ref. */
+function putSigning(w: Writer, signedFrom: NonNullable<ZoneHeaderInput["signedFrom"]>): WordRun {
+  const facts = encodeFacts(signedFrom.facts);
+  const signing = skip(w, layout.SIGNING_SIZE);
+  put32(w, signing + layout.SIGNING_SOURCE, signedFrom.source.ref);
+  put32(w, signing + layout.SIGNING_FACTS_SIZE, facts.length);
   putOctets(w, facts);
   align(w, 4);
-  return { at: at + layout.SIGNING_SOURCE, count: 1, step: 4 };
+  return { at: signing + layout.SIGNING_SOURCE, count: 1, step: 4 };
 }
 
-/** The part of a header that is about denial; gives where its absolute refs stand. */
+/** Writes the denial fields of a header. Returns the position of their absolute refs. */
 function putDenial(w: Writer, head: number, input: ZoneHeaderInput): WordRun {
   const { denialRefs, nsec3 } = input;
   const list = putWords(w, denialRefs);
@@ -205,30 +219,35 @@ export function buildIndexShard(
   const count = headers.length;
   const mixed = new Uint32Array(hashes.map(mixHash));
   const { order, mixed: inOrder } = sortByHash(mixed, count);
+  // Equal hashes are ordered by apex, so that the result does not depend on the order of input.
   if (inOrder.some((hash, i) => hash === inOrder[i + 1])) {
     const apexOf = (i: number): Uint8Array => apexAt(views, headers[i]!);
     order.sort((a, b) => mixed[a]! - mixed[b]! || compareApexes(apexOf(a), apexOf(b)));
   }
+
   const placement = placeEntries(inOrder, 0, count);
   if (placement === null) return null;
   const { slotCount, probeMax, entries } = placement;
+
   const w = createWriter(64 + slotCount * layout.SLOT_SIZE);
   const start = beginSegment(w, SEGMENT_KIND_INDEX_SHARD, layout.INDEX_SHARD_SIZE);
   const head = start + layout.SEGMENT_SIZE;
   put32(w, head + layout.INDEX_SHARD_SLOT_COUNT, slotCount);
   put32(w, head + layout.INDEX_SHARD_PROBE_MAX, probeMax);
   const slots = skip(w, slotCount * layout.SLOT_SIZE);
+
   const children = new Uint32Array((count * DIGEST_SIZE) / 4);
   for (let slot = 0, word = 0; slot < slotCount; slot += 1) {
     if (entries[slot]! < 0) continue;
     const zone = order[entries[slot]!]!;
-    const at = slots + slot * layout.SLOT_SIZE;
-    put32(w, at + layout.SLOT_HASH, hashes[zone]!);
-    put32(w, at + layout.SLOT_TARGET, headers[zone]!);
+    const slotAt = slots + slot * layout.SLOT_SIZE;
+    put32(w, slotAt + layout.SLOT_HASH, hashes[zone]!);
+    put32(w, slotAt + layout.SLOT_TARGET, headers[zone]!);
     const from = (headers[zone]! + layout.SEGMENT_DIGEST) >> 2;
     for (let i = 0; i < DIGEST_SIZE / 4; i += 1) children[word++] = views.u32[from + i]!;
   }
   endSegment(w, start);
+
   const masked = [{ at: slots + layout.SLOT_TARGET, count: slotCount, step: layout.SLOT_SIZE }];
   return sealInner(w, masked, new Uint8Array(children.buffer), digest);
 }
@@ -269,20 +288,22 @@ export function buildDirectory(input: DirectoryInput, digest: Digest): BuiltSegm
     put32(w, head + layout.DIRECTORY_APEX_DEPTHS0 + i * 4, input.apexDepths[i]!);
   }
   put32(w, head + layout.DIRECTORY_INDEX_BITS, input.indexBits);
+
   const shardList = putWords(
     w,
-    indexShards.map((one) => one.ref),
+    indexShards.map((shard) => shard.ref),
   );
   put32(w, head + layout.DIRECTORY_INDEX_SHARDS, shardList);
   const masked: WordRun[] = [
     { at: head + layout.DIRECTORY_REVISION_LOW, count: 2, step: 4 },
     { at: shardList, count: indexShards.length, step: 4 },
   ];
+
   put32(w, head + layout.DIRECTORY_MAP_COUNT, maps.length);
   if (maps.length > 0) {
     const list = putWords(
       w,
-      Uint32Array.from(maps, (one) => one.ref),
+      Uint32Array.from(maps, (map) => map.ref),
     );
     put32(w, head + layout.DIRECTORY_MAPS, list);
     masked.push({ at: list, count: maps.length, step: 4 });
@@ -291,17 +312,23 @@ export function buildDirectory(input: DirectoryInput, digest: Digest): BuiltSegm
     put32(w, head + layout.DIRECTORY_STEERING, steering.ref);
     masked.push({ at: head + layout.DIRECTORY_STEERING, count: 1, step: 4 });
   }
+
   put32(w, head + layout.DIRECTORY_POLICY_COUNT, planRows.length);
   if (planRows.length > 0) {
     const list = putWords(w, planRows);
     put32(w, head + layout.DIRECTORY_PLAN_ROWS, list);
     masked.push({ at: list, count: planRows.length, step: 4 });
   }
+
   endSegment(w, start);
   const children = [...indexShards, ...maps, ...(steering === null ? [] : [steering])];
-  return sealInner(w, masked, joinDigests(children.map((one) => one.digest)), digest);
+  return sealInner(w, masked, joinDigests(children.map((child) => child.digest)), digest);
 }
 
+/**
+ * Finishes an inner segment: computes its digest without the `masked` words, and stores it in the
+ * segment.
+ */
 function sealInner(
   w: Writer,
   masked: readonly WordRun[],

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Folded map → Map segment: client address to region, read by one index and a short binary search.
+ * Builds the Map segment from a folded geographic map. The segment maps a client address to its
+ * region, with one index lookup and a short binary search.
  *
  * It is a partition with a direct index of the top 16 bits, and not a binary trie. Two loads find
  * the bucket, most buckets have few networks, and the search inside a bucket has a constant bound
@@ -10,8 +11,8 @@
  *   M1  buckets[b] = networks whose first address lies below b << 16; buckets[65,536] = all.
  *   M2  The network of an address in bucket b is the last with a first address ≤ it: at least
  *       buckets[b] − 1 (one that began before the bucket), at most buckets[b + 1] − 1.
- *   M3  Behind the name are two texts about the regions that kernels do not need. With them a start
- *       can make plans before any database is read (map-regions.ts).
+ *   M3  Two texts about the regions follow the name. Kernels do not need them, but they let a
+ *       starting server make plans before any database is read (map-regions.ts).
  */
 
 import { SEGMENT_KIND_MAP } from "../../../base/layout/gen/enums.ts";
@@ -34,11 +35,11 @@ import {
   type Writer,
 } from "./writer.ts";
 
-/** Buckets of an address family, and the one word behind them. */
+/** The number of buckets of an address family. The array has one more word, for the end. */
 export const MAP_BUCKETS = 65536;
-/** Stands for a latitude or longitude that nobody knows. */
+/** Marks an unknown latitude or longitude. */
 export const DEGREES_UNKNOWN = 0x7fffffff;
-/** Parts of a location down to the subdivision. */
+/** The number of parts in a location path down to the subdivision. */
 export const SUBDIVISION_DEPTH = 3;
 
 /** A map ready to be placed. */
@@ -47,7 +48,7 @@ export interface BuiltMap extends BuiltSegment {
   readonly regionCount: number;
 }
 
-/** Builds the segment of map `id`. The map comes from foldMap, which keeps its promises. */
+/** Builds the segment of map `id`. `map` comes from `foldMap` and is not checked again. */
 export function buildMap(id: string, map: FoldedMap, digest: Digest): BuiltMap {
   const v4Count = map.v4Starts.length;
   const v6Count = map.v6High.length;
@@ -55,20 +56,24 @@ export function buildMap(id: string, map: FoldedMap, digest: Digest): BuiltMap {
   const w = createWriter(room + 4096);
   const start = beginSegment(w, SEGMENT_KIND_MAP, layout.MAP_SIZE);
   const head = start + layout.SEGMENT_SIZE;
-  const v6Buckets = bucketsOf(map.v6High);
+
+  const v6Buckets = buildBuckets(map.v6High);
   putWords(w, buildSliceIndex(v6Buckets, map.v6High));
+
   put32(w, head + layout.MAP_V4_COUNT, v4Count);
-  put32(w, head + layout.MAP_V4_BUCKETS, putWords(w, bucketsOf(map.v4Starts)));
+  put32(w, head + layout.MAP_V4_BUCKETS, putWords(w, buildBuckets(map.v4Starts)));
   const keys = skip(w, v4Count * 2);
   for (let i = 0; i < v4Count; i += 1) put16(w, keys + i * 2, map.v4Starts[i]! & 0xffff);
   align(w, 4);
   put32(w, head + layout.MAP_V4_KEYS, keys);
   put32(w, head + layout.MAP_V4_LEAVES, putWords(w, map.v4Leaves));
+
   put32(w, head + layout.MAP_V6_COUNT, v6Count);
   put32(w, head + layout.MAP_V6_BUCKETS, putWords(w, v6Buckets));
   put32(w, head + layout.MAP_V6_HIGH, putWords(w, map.v6High));
   put32(w, head + layout.MAP_V6_LOW, putWords(w, map.v6Low));
   put32(w, head + layout.MAP_V6_LEAVES, putWords(w, map.v6Leaves));
+
   put32(w, head + layout.MAP_REGION_COUNT, map.regions.length);
   const regions = skip(w, map.regions.length * layout.REGION_ROW_SIZE);
   put32(w, head + layout.MAP_REGIONS, regions);
@@ -78,6 +83,7 @@ export function buildMap(id: string, map: FoldedMap, digest: Digest): BuiltMap {
     put32(w, row + layout.REGION_ROW_LONGITUDE, microdegrees(region.longitude));
     put32(w, row + layout.REGION_ROW_NAME, putText(w, region.name));
   });
+
   put32(w, head + layout.MAP_NAME, putText(w, id));
   putPlaces(w, map.regions);
   endSegment(w, start);
@@ -85,8 +91,9 @@ export function buildMap(id: string, map: FoldedMap, digest: Digest): BuiltMap {
 }
 
 /**
- * M3. A line for each region whose location is not its name; then one for each subdivision that has a
- * name beside its code. No name has a tab or a line end (cleanPart of src/steering/geo/location.ts).
+ * Writes the two texts about regions (M3). The first has a line for each region whose location is
+ * not its name, the second one for each subdivision that has a name beside its code. No name has a
+ * tab or a line end (cleanPart of src/steering/geo/location.ts).
  */
 function putPlaces(w: Writer, regions: readonly Region[]): void {
   const places = regions.filter(({ name, location }) => name !== location);
@@ -100,8 +107,8 @@ function putPlaces(w: Writer, regions: readonly Region[]): void {
   putText(w, Array.from(names, ([path, name]) => `${path}\t${name}\n`).join(""));
 }
 
-/** M1 for sorted first addresses, of which the top 16 bits choose the bucket. */
-function bucketsOf(starts: Uint32Array): Uint32Array {
+/** Builds the bucket array (M1) for sorted first addresses, whose top 16 bits choose the bucket. */
+function buildBuckets(starts: Uint32Array): Uint32Array {
   const buckets = new Uint32Array(MAP_BUCKETS + 1);
   for (let i = 0; i < starts.length; i += 1) buckets[(starts[i]! >>> 16) + 1]! += 1;
   for (let b = 0; b < MAP_BUCKETS; b += 1) buckets[b + 1]! += buckets[b]!;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes the shards of a zone: slots, nodes, RRsets, digest; range by range (zone-draft.ts).
+ * Writes the shards of a zone. A shard is a hash table with a share of the zone's names: slots,
+ * then the nodes with their RRsets. Consecutive shards form a "range", which is one thread's unit
+ * of work (zone-draft.ts).
  *
  * Every shard is verified as soon as it is written, against the data of its zone. At that moment it
  * is in the processor's cache, and several threads can share the work. The control thread would
@@ -72,7 +74,7 @@ import {
 } from "./zone-draft.ts";
 import { NO_POLICY, type SteeredType, type ZoneNodes } from "./zone-nodes.ts";
 
-/** The octets of some shards, one behind the other. */
+/** The concatenated octets of the shards of one range. */
 export interface ShardRange {
   readonly octets: Uint8Array;
   /** Where each ends in `octets`. */
@@ -82,23 +84,29 @@ export interface ShardRange {
   readonly hinted: boolean;
 }
 
-/** What the shards are made of beside their nodes. */
+/** The inputs of building shards, apart from their nodes. */
 export interface ShardInput {
   readonly zone: ZoneValue;
   readonly digest: Digest;
-  /** Digests of the shards in force; of a new shard that equals the known one no octets are given. */
+  /**
+   * Digests of the published shards. A new shard that equals the published one is returned without
+   * octets.
+   */
   readonly known?: Uint8Array;
 }
 
-/** Octets of a range that are copied out of the room they were written in: less than a full one has. */
+/** A range below this size is copied out of its oversized buffer. A full range is larger. */
 const COPY_SIZE_MAX = 64 * 1024;
 
-/** Octets that a zone's shards mostly take: more is made room for when it is needed. */
+/** Estimates the octets that shards need. The writer grows if that is too little. */
 export function roomFor(records: number, nodes: number): number {
   return records * 40 + nodes * 48 + 4096;
 }
 
-/** Writes the shards of one range, into `memory` (zeros) as far as it suffices, and verifies them. */
+/**
+ * Writes the shards of one range and verifies them. It uses `memory`, which must be zeroed, if that
+ * is large enough.
+ */
 export function buildRange(
   input: ShardInput,
   draft: ZoneDraft,
@@ -109,6 +117,7 @@ export function buildRange(
   const { digest, known } = input;
   const { apex } = input.zone;
   const nodes = gatherRange(input.zone, draft, pieces, range);
+
   const count = 2 ** (draft.bits - draft.rangeBits);
   const first = range * count;
   const ends = new Uint32Array(count);
@@ -116,6 +125,7 @@ export function buildRange(
   const room = roomFor(nodes.zone.recordCount, nodes.count);
   const w = writerOver(memory ?? scratchOctets(room));
   const job: Job = { w, nodes, source: createSource(nodes.zone), hinted: false };
+
   const context = {
     apexHash: nameHash(apex, 0, apex.length),
     apexSize: apex.length,
@@ -124,35 +134,39 @@ export function buildRange(
   };
   const knownSize = DIGEST_SIZE * 2 ** draft.bits;
   let views = viewsOf(w.octets);
+
   for (let shard = first, from = 0; shard < first + count; shard += 1) {
     const start = w.at;
     let to = from;
     while (to < nodes.count && shardOf(nodes.mixed[to]!, draft.bits) === shard) to += 1;
-    const wrong = putShard(job, from, to);
-    if (wrong !== null) return wrong;
+    const writeFault = putShard(job, from, to);
+    if (writeFault !== null) return writeFault;
+
     const octets = w.octets.subarray(start, w.at);
-    const value = leafDigest(octets, digest);
-    octets.set(value, layout.SEGMENT_DIGEST);
-    digests.set(value, (shard - first) * DIGEST_SIZE);
-    if (known?.length === knownSize && equalDigests(known, shard * DIGEST_SIZE, value, 0)) {
+    const shardDigest = leafDigest(octets, digest);
+    octets.set(shardDigest, layout.SEGMENT_DIGEST);
+    digests.set(shardDigest, (shard - first) * DIGEST_SIZE);
+    if (known?.length === knownSize && equalDigests(known, shard * DIGEST_SIZE, shardDigest, 0)) {
       octets.fill(0);
       w.at = start;
     } else {
       if (views.u8.buffer !== w.octets.buffer) views = viewsOf(w.octets);
       const part = { views, ref: start, length: w.at - start };
-      const found = checkShard(part, { ...context, shard });
-      if (found !== null) return found;
+      const checkFault = checkShard(part, { ...context, shard });
+      if (checkFault !== null) return checkFault;
     }
     ends[shard - first] = w.at;
     from = to;
   }
-  // Of a small zone the octets alone are kept, of a large one a copy would cost more than the room.
+
+  // A small result is copied, which frees the buffer. For a large one the copy would cost more than
+  // it saves.
   const written = w.octets.subarray(0, w.at);
   const octets = w.at < COPY_SIZE_MAX ? written.slice() : written;
   return { octets, ends, digests, hinted: job.hinted };
 }
 
-/** One shard by itself: that of all `nodes`. `input.zone` holds their records. */
+/** Builds a single shard that holds all the nodes of `whole`. `input.zone` holds their records. */
 export function buildShard(
   input: ShardInput & { readonly index: ZoneIndex },
   whole: ZoneNodes,
@@ -162,8 +176,8 @@ export function buildShard(
   const nodes = gatherRange(zone, draft, [dealNodes(zone, index, draft, 0, whole.count)], 0);
   const w = createWriter(roomFor(zone.recordCount, nodes.count));
   const job: Job = { w, nodes, source: createSource(nodes.zone), hinted: false };
-  const wrong = putShard(job, 0, nodes.count);
-  return wrong ?? sealLeaf(w, input.digest);
+  const fault = putShard(job, 0, nodes.count);
+  return fault ?? sealLeaf(w, input.digest);
 }
 
 /** A fault at the line of `record`, or at the zone as a whole if it is −1. */
@@ -173,7 +187,7 @@ export function zoneFault(key: FaultKey, zone: ZoneValue, record: number, detail
   return fault(key, place, detail);
 }
 
-/** A range that is written. */
+/** The state of writing one range. */
 interface Job {
   readonly w: Writer;
   readonly nodes: RangeNodes;
@@ -193,6 +207,7 @@ function putShard(job: Job, from: number, to: number): Fault | null {
     const { zone } = nodes;
     return zoneFault("TABLE_HASH_FLOOD", zone, -1, `in the zone ${nameToText(zone.apex)}`);
   }
+
   const { slotCount, probeMax, entries } = placement;
   const start = beginSegment(w, SEGMENT_KIND_ZONE_SHARD, layout.ZONE_SHARD_SIZE);
   const head = start + layout.SEGMENT_SIZE;
@@ -200,38 +215,48 @@ function putShard(job: Job, from: number, to: number): Fault | null {
   put32(w, head + layout.ZONE_SHARD_PROBE_MAX, probeMax);
   put32(w, head + layout.ZONE_SHARD_NODE_COUNT, to - from);
   const slots = skip(w, slotCount * layout.SLOT_SIZE);
-  // A slot knows its node; nodes are written in their own order, so each must know its slot.
+
+  // The placement maps slots to nodes. Nodes are written in their own order, so the reverse is
+  // needed.
   if (slotOf.length < to - from) slotOf = new Uint32Array((to - from) * 2);
   for (let slot = 0; slot < slotCount; slot += 1) {
     const i = entries[slot]!;
     if (i >= 0) slotOf[i - from] = slots + slot * layout.SLOT_SIZE;
   }
-  const beyond = putRecordsBeyond(job, from, to);
+
+  const overflow = putOverflowRecords(job, from, to);
   for (let node = from; node < to; node += 1) {
     const slot = slotOf[node - from]!;
     put32(w, slot + layout.SLOT_HASH, nodes.hash[node]!);
     put32(w, slot + layout.SLOT_TARGET, w.at - start);
-    const wrong = putNode(job, start, node, beyond);
-    if (wrong !== null) return wrong;
+    const fault = putNode(job, start, node, overflow);
+    if (fault !== null) return fault;
   }
   endSegment(w, start);
   return null;
 }
 
-/** Records of a shard that are in no template; null for none. */
-type Beyond = ReadonlySet<number> | null;
+/**
+ * The records of a shard that do not fit into an answer, and so are stored in its overflow; null
+ * for none.
+ */
+type OverflowRecords = ReadonlySet<number> | null;
 
-/** T9 of layout/table.ts, for nodes [from, to). */
-function putRecordsBeyond({ w, nodes }: Job, from: number, to: number): Beyond {
+/**
+ * Writes the overflow of nodes [from, to): the records of oversized RRsets that only transfers send
+ * (T9 of layout/table.ts).
+ */
+function putOverflowRecords({ w, nodes }: Job, from: number, to: number): OverflowRecords {
   const { zone, recordOrder } = nodes;
   const rrsets: RRset[] = [];
-  const all = new Set<number>();
+  const overflow = new Set<number>();
   for (let node = from; node < to; node += 1) {
     const end = nodes.end[node]!;
     let size = 0;
     for (let i = nodes.first[node]!; i < end; i += 1)
       size += RR_FIXED_SIZE + recordRdataSize(zone, i);
     if (size <= rrsetSizeMax(NAME_SIZE_MAX)) continue;
+
     const owner = zone.octets.subarray(nodes.at[node]!, nodes.at[node]! + nodes.size[node]!);
     for (let i = nodes.first[node]!, next = i; i < end; i = next) {
       const type = recordType(zone, i);
@@ -239,13 +264,14 @@ function putRecordsBeyond({ w, nodes }: Job, from: number, to: number): Beyond {
       const records = recordOrder.subarray(i, next);
       const beyond = type === Type.RRSIG ? [] : recordsBeyond(zone, records, owner.length);
       if (beyond.length === 0 || beyond.length === records.length) continue;
-      for (const record of beyond) all.add(record);
+      for (const record of beyond) overflow.add(record);
       const rdatas = beyond.map((record) => recordRdata(zone, record));
       rrsets.push({ owner, type, ttl: lowestTtl(zone, records), rdatas });
     }
   }
+
   putOverflow(w, zone.apex, rrsets);
-  return all.size === 0 ? null : all;
+  return overflow.size === 0 ? null : overflow;
 }
 
 function lowestTtl(zone: ZoneValue, records: Uint32Array): number {
@@ -253,14 +279,14 @@ function lowestTtl(zone: ZoneValue, records: Uint32Array): number {
 }
 
 /** As putSigned, without the records that are in the overflow. */
-function putWithout(
+function putWithoutOverflow(
   { w, nodes: { zone, recordOrder }, source }: Job,
-  beyond: ReadonlySet<number>,
+  overflow: ReadonlySet<number>,
   run: readonly [number, number],
   signatures: readonly [number, number],
 ): number {
   const records = recordOrder.subarray(...run);
-  const kept = records.filter((record) => !beyond.has(record));
+  const kept = records.filter((record) => !overflow.has(record));
   const order = Uint32Array.from([...kept, ...recordOrder.subarray(...signatures)]);
   const ttl = lowestTtl(zone, records);
   return putSigned(w, source, order, [0, kept.length], [kept.length, order.length], ttl);
@@ -269,7 +295,7 @@ function putWithout(
 const NONE: readonly SteeredType[] = [];
 
 /** Writes a node, its refs and its own labels; then its RRsets and blocks of variants. */
-function putNode(job: Job, start: number, node: number, beyond: Beyond): Fault | null {
+function putNode(job: Job, start: number, node: number, overflow: OverflowRecords): Fault | null {
   const { w, nodes, source } = job;
   const { zone, recordOrder: order } = nodes;
   const tailored = nodes.steered?.[node] ?? NONE;
@@ -277,35 +303,45 @@ function putNode(job: Job, start: number, node: number, beyond: Beyond): Fault |
   const steered = hasBlocks ? tailored.filter(({ policy }) => policy !== NO_POLICY) : tailored;
   const first = nodes.first[node]!;
   const end = nodes.end[node]!;
+
+  // Count the types. RRSIGs get no ref: they are stored behind the RRset that they cover.
   let count = steered.length;
-  let signed = end;
+  let signaturesStart = end;
   for (let i = first, last = -1; i < end; i += 1) {
     const type = recordType(zone, i);
     if (type !== last && type !== Type.RRSIG) count += 1;
-    else if (type !== last) signed = i;
+    else if (type !== last) signaturesStart = i;
     last = type;
   }
   if (count > NODE_TYPES_MAX)
     return zoneFault("TABLE_NODE_TOO_FULL", zone, first, `${count} RR types`);
+
   const ownerSize = nodes.size[node]! - zone.apex.length;
-  const here = skip(w, layout.NODE_SIZE + count * layout.RRSET_REF_SIZE + ownerSize);
+  const nodeAt = skip(w, layout.NODE_SIZE + count * layout.RRSET_REF_SIZE + ownerSize);
   align(w, 4);
-  const list = hasBlocks ? skip(w, count * 4) : 0;
-  put16(w, here + layout.NODE_FLAGS, nodes.flags[node]!);
-  put8(w, here + layout.NODE_RRSET_COUNT, count);
-  put8(w, here + layout.NODE_OWNER_SIZE, ownerSize);
-  const refs = here + layout.NODE_SIZE;
+  const blockList = hasBlocks ? skip(w, count * 4) : 0;
+  put16(w, nodeAt + layout.NODE_FLAGS, nodes.flags[node]!);
+  put8(w, nodeAt + layout.NODE_RRSET_COUNT, count);
+  put8(w, nodeAt + layout.NODE_OWNER_SIZE, ownerSize);
+  const refs = nodeAt + layout.NODE_SIZE;
   const owner = refs + count * layout.RRSET_REF_SIZE;
   const { octets } = zone;
   const nameAt = nodes.at[node]!;
   for (let i = 0; i < ownerSize; i += 1) w.octets[owner + i] = octets[nameAt + i]!;
 
+  // Write one ref for each type in ascending order, merging the steered types with the static ones.
   let ref = refs;
-  let next = 0;
+  let nextSteered = 0;
   for (let i = first; i < end; ) {
     const type = recordType(zone, i);
-    for (; next < steered.length && steered[next]!.type < type; next += 1) {
-      ref = putRef(w, ref, steered[next]!.type, RRSET_FLAG_STEERED, steered[next]!.policy);
+    for (; nextSteered < steered.length && steered[nextSteered]!.type < type; nextSteered += 1) {
+      ref = putRef(
+        w,
+        ref,
+        steered[nextSteered]!.type,
+        RRSET_FLAG_STEERED,
+        steered[nextSteered]!.policy,
+      );
     }
     let to = i + 1;
     while (to < end && recordType(zone, to) === type) to += 1;
@@ -313,34 +349,45 @@ function putNode(job: Job, start: number, node: number, beyond: Beyond): Fault |
       i = to;
       continue;
     }
-    const [from, signedTo] = signaturesFrom(zone, order, signed, end, type);
+
+    const [rrsigFrom, rrsigTo] = signaturesFrom(zone, order, signaturesStart, end, type);
     const rrset =
-      beyond === null
-        ? putSigned(w, source, order, [i, to], [from, signedTo])
-        : putWithout(job, beyond, [i, to], [from, signedTo]);
+      overflow === null
+        ? putSigned(w, source, order, [i, to], [rrsigFrom, rrsigTo])
+        : putWithoutOverflow(job, overflow, [i, to], [rrsigFrom, rrsigTo]);
     if (rrset < 0) {
       return zoneFault("TABLE_RRSET_TOO_LARGE", zone, i, nameToText(octets, nameAt));
     }
     const hints = hintsFlagOf(source, i, to);
     if (hints !== 0) job.hinted = true;
-    const flags = rrsetFlagsOf(source, i) | hints | (from < signedTo ? RRSET_FLAG_SIGNED : 0);
+    const flags = rrsetFlagsOf(source, i) | hints | (rrsigFrom < rrsigTo ? RRSET_FLAG_SIGNED : 0);
     ref = putRef(w, ref, type, flags, rrset - start);
-    signed = signedTo;
+    signaturesStart = rrsigTo;
     i = to;
   }
-  for (; next < steered.length; next += 1) {
-    ref = putRef(w, ref, steered[next]!.type, RRSET_FLAG_STEERED, steered[next]!.policy);
+
+  for (; nextSteered < steered.length; nextSteered += 1) {
+    ref = putRef(
+      w,
+      ref,
+      steered[nextSteered]!.type,
+      RRSET_FLAG_STEERED,
+      steered[nextSteered]!.policy,
+    );
   }
-  if (hasBlocks) putBlocks(w, here, list, tailored);
+  if (hasBlocks) putBlocks(w, nodeAt, blockList, tailored);
   return null;
 }
 
-/** T10 of layout/table.ts, for the node at `node`, whose RRsets are written. */
+/**
+ * Appends the blocks of variant signatures to a node whose RRsets are written (T10 of
+ * layout/table.ts).
+ */
 function putBlocks(w: Writer, node: number, list: number, tailored: readonly SteeredType[]): void {
   for (let i = 0; i < w.octets[node + layout.NODE_RRSET_COUNT]!; i += 1) {
     const ref = node + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
     const type = w.view.getUint16(ref + layout.RRSET_REF_TYPE, true);
-    const block = tailored.find((one) => one.type === type)?.signed;
+    const block = tailored.find((entry) => entry.type === type)?.signed;
     if (block === undefined) continue;
     const flags = w.view.getUint16(ref + layout.RRSET_REF_FLAGS, true);
     put16(w, ref + layout.RRSET_REF_FLAGS, flags | RRSET_FLAG_VARIANTS);

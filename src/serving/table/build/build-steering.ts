@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Desired state → Steering segment: policies, endpoints and POPs, to which plans and answers refer
- * by number.
+ * Builds the Steering segment from the desired state: policies, endpoints and POPs, to which plans
+ * and answers refer by number.
  *
  * All of it is in one segment, because it changes only with pools or
  * policies. Values that change with health and load are in plan memory.
@@ -57,7 +57,7 @@ import {
   type Writer,
 } from "./writer.ts";
 
-/** A steering segment ready to be placed, with the numbers that it gave out. */
+/** A steering segment ready to be placed, with the numbers that it has assigned. */
 export interface BuiltSteering extends BuiltSegment {
   /** Policy id → index into Steering.policies. */
   readonly policyIndex: ReadonlyMap<string, number>;
@@ -67,15 +67,15 @@ export interface BuiltSteering extends BuiltSegment {
   readonly popIndex: ReadonlyMap<string, number>;
   /** `hashSeed` of each endpoint, by index. */
   readonly endpointSeeds: readonly number[];
-  /** Per policy, in the order of policyIndex: its plan rows. */
+  /** The number of plan rows of each policy, in the order of policyIndex. */
   readonly policyRows: readonly number[];
   readonly written: WrittenPolicies;
 }
 
 /**
- * Builds the segment. `maps` are those of the directory; policies name them by their place in the
- * order of ids. Faults: TABLE_REFERENCE if something names what is not there, TABLE_TOO_MANY.
- * Unchanged policies are copied from the segment `before`.
+ * Builds the segment. `maps` are those of the directory; policies refer to them by their index in
+ * the order of ids. Faults: TABLE_REFERENCE for a reference to something missing, and
+ * TABLE_TOO_MANY. Unchanged policies are copied from the segment `before`.
  */
 export function buildSteering(
   state: Pick<DesiredState, "pops" | "pools" | "policies">,
@@ -84,21 +84,22 @@ export function buildSteering(
   before?: BuiltSteering,
 ): Result<BuiltSteering> {
   const policies = withBranches(state.policies);
-  const pops = byId(state.pops, (one) => one.id);
-  const endpoints = byId(
+  const pops = sortById(state.pops, (pop) => pop.id);
+  const endpoints = sortById(
     state.pools.flatMap((pool) =>
       pool.endpoints.map((endpoint) => ({ id: `${pool.id}/${endpoint.id}`, endpoint })),
     ),
-    (one) => one.id,
+    (named) => named.id,
   );
-  const sortedMaps = byId(maps, (one) => one.id);
-  const mapIndex = indexOf(sortedMaps);
-  const popIndex = indexOf(pops);
-  const faults = findFaults(policies, endpoints, mapIndex, popIndex);
+  const sortedMaps = sortById(maps, (map) => map.id);
+  const mapIndex = indexById(sortedMaps);
+  const popIndex = indexById(pops);
+
+  const faults = findReferenceFaults(policies, endpoints, mapIndex, popIndex);
   const rows = countPolicyRows(policies, (policy) =>
     countRegions(policy, sortedMaps[mapIndex.get(policy.map) ?? -1]),
   );
-  faults.push(...sizeFaults(rows, endpoints.length, pops.length));
+  faults.push(...findSizeFaults(rows, endpoints.length, pops.length));
   if (faults.length > 0) return bad(faults);
 
   const w = createWriter(4096 + endpoints.length * 96 + policies.length * 64);
@@ -110,24 +111,27 @@ export function buildSteering(
   put32(w, head + layout.STEERING_ENDPOINTS, skip(w, endpoints.length * layout.ENDPOINT_SIZE));
   put32(w, head + layout.STEERING_POP_COUNT, pops.length);
   put32(w, head + layout.STEERING_POPS, skip(w, pops.length * layout.POP_SIZE));
+
   const listAt = (field: number): number => w.view.getUint32(head + field, true);
   const records: RecordWriter = { w, known: new Map() };
   const input = { state, maps: sortedMaps, digest, before };
   const written = putPolicies(w, listAt(layout.STEERING_POLICIES), input);
-  const weightOf = ownWeights(endpoints);
-  endpoints.forEach((one, i) => {
+
+  const weightOf = createWeightLookup(endpoints);
+  endpoints.forEach((named, i) => {
     const at = listAt(layout.STEERING_ENDPOINTS) + i * layout.ENDPOINT_SIZE;
-    putEndpoint(records, at, one.id, one.endpoint, popIndex.get(one.endpoint.pop)!, digest);
-    put16(w, at + layout.ENDPOINT_WEIGHT, weightOf(one));
+    putEndpoint(records, at, named.id, named.endpoint, popIndex.get(named.endpoint.pop)!, digest);
+    put16(w, at + layout.ENDPOINT_WEIGHT, weightOf(named));
   });
-  pops.forEach((one, i) => {
-    putPop(w, listAt(layout.STEERING_POPS) + i * layout.POP_SIZE, one);
+  pops.forEach((pop, i) => {
+    putPop(w, listAt(layout.STEERING_POPS) + i * layout.POP_SIZE, pop);
   });
+
   endSegment(w, start);
   return good({
     ...sealLeaf(w, digest),
-    policyIndex: indexOf(written.policies),
-    endpointIndex: indexOf(endpoints),
+    policyIndex: indexById(written.policies),
+    endpointIndex: indexById(endpoints),
     endpointSeeds: endpoints.map((_, i) =>
       w.view.getUint32(
         listAt(layout.STEERING_ENDPOINTS) + i * layout.ENDPOINT_SIZE + layout.ENDPOINT_HASH_SEED,
@@ -140,11 +144,11 @@ export function buildSteering(
   });
 }
 
-function byId<T>(list: readonly T[], idOf: (one: T) => string): readonly T[] {
+function sortById<T>(list: readonly T[], idOf: (resource: T) => string): readonly T[] {
   return [...list].sort((a, b) => (idOf(a) < idOf(b) ? -1 : idOf(a) > idOf(b) ? 1 : 0));
 }
 
-function indexOf(list: readonly { readonly id: string }[]): Map<string, number> {
+function indexById(list: readonly { readonly id: string }[]): Map<string, number> {
   const index = new Map<string, number>();
   for (let i = 0; i < list.length; i += 1) index.set(list[i]!.id, i);
   return index;
@@ -154,56 +158,61 @@ function tableFault(key: FaultKey, detail: string): Fault {
   return fault(key, { file: "", line: 0, column: 0 }, detail);
 }
 
-function sizeFaults(rows: number, endpoints: number, pops: number): Fault[] {
-  const found: Fault[] = [];
+function findSizeFaults(rows: number, endpoints: number, pops: number): Fault[] {
+  const faults: Fault[] = [];
   if (rows > POLICY_REGIONS_MAX) {
-    found.push(tableFault("TABLE_TOO_MANY", `${rows} plan rows: policies times regions`));
+    faults.push(tableFault("TABLE_TOO_MANY", `${rows} plan rows: policies times regions`));
   }
   if (endpoints > ENDPOINTS_MAX || pops > ENDPOINTS_MAX) {
-    found.push(tableFault("TABLE_TOO_MANY", `${endpoints} endpoints, ${pops} POPs`));
+    faults.push(tableFault("TABLE_TOO_MANY", `${endpoints} endpoints, ${pops} POPs`));
   }
-  return found;
+  return faults;
 }
 
-function findFaults(
+function findReferenceFaults(
   policies: readonly Policy[],
   endpoints: readonly { readonly id: string; readonly endpoint: Endpoint }[],
   mapIndex: ReadonlyMap<string, number>,
   popIndex: ReadonlyMap<string, number>,
 ): Fault[] {
-  const found: Fault[] = [];
-  const missing = (detail: string): void => {
-    found.push(tableFault("TABLE_REFERENCE", detail));
+  const faults: Fault[] = [];
+  const report = (detail: string): void => {
+    faults.push(tableFault("TABLE_REFERENCE", detail));
   };
+
   const lacksMap = listPolicyKinds(policies).some(({ sample }) => !mapIndex.has(sample.map));
-  for (const one of lacksMap ? byId(policies, ({ id }) => id) : []) {
-    if (!mapIndex.has(one.map)) missing(`the policy ${one.id} names the map ${one.map}`);
+  for (const policy of lacksMap ? sortById(policies, ({ id }) => id) : []) {
+    if (!mapIndex.has(policy.map)) report(`the policy ${policy.id} names the map ${policy.map}`);
   }
+
   for (const { id, endpoint } of endpoints) {
-    if (!popIndex.has(endpoint.pop)) missing(`the endpoint ${id} names the POP ${endpoint.pop}`);
+    if (!popIndex.has(endpoint.pop)) report(`the endpoint ${id} names the POP ${endpoint.pop}`);
     if (endpoint.v4 !== null && addressFromText(endpoint.v4)?.length !== 4) {
-      missing(`the endpoint ${id} has the IPv4 address ${endpoint.v4}`);
+      report(`the endpoint ${id} has the IPv4 address ${endpoint.v4}`);
     }
     if (endpoint.v6 !== null && addressFromText(endpoint.v6)?.length !== 16) {
-      missing(`the endpoint ${id} has the IPv6 address ${endpoint.v6}`);
+      report(`the endpoint ${id} has the IPv6 address ${endpoint.v6}`);
     }
     if (endpoint.target !== null && nameFromText(endpoint.target) === null) {
-      missing(`the endpoint ${id} has the target ${endpoint.target}`);
+      report(`the endpoint ${id} has the target ${endpoint.target}`);
     }
-    for (const one of endpoint.records ?? []) {
-      if (rdatasFromText(typeNumber(one.type), one.data) !== null) continue;
-      missing(`the endpoint ${id} has the ${one.type} ${one.data.join(", ")}`);
+    for (const rrset of endpoint.records ?? []) {
+      if (rdatasFromText(typeNumber(rrset.type), rrset.data) !== null) continue;
+      report(`the endpoint ${id} has the ${rrset.type} ${rrset.data.join(", ")}`);
     }
   }
-  return found;
+  return faults;
 }
 
 const seeds = new WeakMap<Endpoint, { readonly id: string; readonly seed: number }>();
 
-/** Discovery has the segment built every second, with mostly the same endpoints. */
-function endpointSeed(id: string, endpoint: Endpoint, digest: Digest): number {
-  const known = seeds.get(endpoint);
-  if (known?.id === id) return known.seed;
+/**
+ * The seed is cached, because discovery rebuilds the segment every second, with mostly the same
+ * endpoints.
+ */
+function getEndpointSeed(id: string, endpoint: Endpoint, digest: Digest): number {
+  const cached = seeds.get(endpoint);
+  if (cached?.id === id) return cached.seed;
   const seed = hashSeed(plainId(seedName(id, endpoint)), digest);
   seeds.set(endpoint, { id, seed });
   return seed;
@@ -213,16 +222,18 @@ function putEndpoint(
   records: RecordWriter,
   at: number,
   id: string,
-  one: Endpoint,
+  endpoint: Endpoint,
   pop: number,
   digest: Digest,
 ): void {
-  const v4 = one.v4 === null ? null : addressFromText(one.v4);
-  const v6 = one.v6 === null ? null : addressFromText(one.v6);
-  // The format has no endpoint without data. No group answers with one, so the root stands in.
-  const isBare = (one.v4 ?? one.v6 ?? one.records) === undefined;
-  const name = one.target ?? (isBare ? "." : null);
+  const v4 = endpoint.v4 === null ? null : addressFromText(endpoint.v4);
+  const v6 = endpoint.v6 === null ? null : addressFromText(endpoint.v6);
+  // The format has no endpoint without data, so such a one gets the root as its target. It is never
+  // in an answer.
+  const isBare = (endpoint.v4 ?? endpoint.v6 ?? endpoint.records) === undefined;
+  const name = endpoint.target ?? (isBare ? "." : null);
   const target = name === null ? null : nameFromText(name);
+
   const { w } = records;
   let flags = 0;
   if (v4 !== null) {
@@ -233,7 +244,8 @@ function putEndpoint(
     flags |= ENDPOINT_FLAG_V6;
     w.octets.set(v6, at + layout.ENDPOINT_V6);
   }
-  const refs = (one.records ?? []).map((row) => putRecords(records, row));
+
+  const refs = (endpoint.records ?? []).map((row) => putRecords(records, row));
   if (target !== null || refs.length > 0) {
     flags |= ENDPOINT_FLAG_OTHER;
     put32(w, at + layout.ENDPOINT_TARGET, target === null ? w.at : putOctets(w, lowerName(target)));
@@ -244,42 +256,47 @@ function putEndpoint(
     flags |= ENDPOINT_FLAG_RECORDS;
     putRecordNode(w, refs);
   }
+
   put16(w, at + layout.ENDPOINT_POP, pop);
   put16(w, at + layout.ENDPOINT_FLAGS, flags);
-  put32(w, at + layout.ENDPOINT_HASH_SEED, endpointSeed(id, one, digest));
+  put32(w, at + layout.ENDPOINT_HASH_SEED, getEndpointSeed(id, endpoint, digest));
   put32(w, at + layout.ENDPOINT_NAME, putText(w, id));
 }
 
-interface Named {
+interface NamedEndpoint {
   readonly id: string;
   readonly endpoint: Endpoint;
 }
 
 /**
- * A member of a host endpoint has its part of the weight. With the whole of it, the picker `name` would take
- * the member for one that starts slowly.
+ * Returns a function that gives the stored weight of an endpoint. An endpoint with a host name has
+ * a member for each address, and those of one family share its weight. If each had the whole
+ * weight, the picker `name` would mistake it for an endpoint in slow start.
  */
-function ownWeights(endpoints: readonly Named[]): (one: Named) => number {
-  const familyOf = ({ id, endpoint: { from, v4 } }: Named): string | null =>
+function createWeightLookup(endpoints: readonly NamedEndpoint[]): (named: NamedEndpoint) => number {
+  const familyOf = ({ id, endpoint: { from, v4 } }: NamedEndpoint): string | null =>
     from !== undefined && "seat" in from
       ? `${v4 === null} ${id.slice(0, id.lastIndexOf("@"))}`
       : null;
   const families = Map.groupBy(endpoints, familyOf);
-  return (one) => {
-    const [family, { weight }] = [familyOf(one), one.endpoint];
+  return (named) => {
+    const [family, { weight }] = [familyOf(named), named.endpoint];
     return family === null ? weight : Math.floor(weight / families.get(family)!.length);
   };
 }
 
-/** The first member of a host endpoint has the clients that the endpoint would have with one address. */
+/**
+ * The name that the seed is hashed from. The first member of a host endpoint uses the endpoint's
+ * own id, and so gets the clients that a single address would.
+ */
 function seedName(id: string, { from }: Endpoint): string {
   if (from === undefined || !("seat" in from)) return id;
-  const written = id.slice(0, id.lastIndexOf("@"));
-  return from.seat === 0 ? written : `${written}@${from.seat}`;
+  const configuredId = id.slice(0, id.lastIndexOf("@"));
+  return from.seat === 0 ? configuredId : `${configuredId}@${from.seat}`;
 }
 
-function putPop(w: Writer, at: number, one: Pop): void {
-  put32(w, at + layout.POP_LATITUDE, microdegrees(one.latitude));
-  put32(w, at + layout.POP_LONGITUDE, microdegrees(one.longitude));
-  put32(w, at + layout.POP_NAME, putText(w, one.id));
+function putPop(w: Writer, at: number, pop: Pop): void {
+  put32(w, at + layout.POP_LATITUDE, microdegrees(pop.latitude));
+  put32(w, at + layout.POP_LONGITUDE, microdegrees(pop.longitude));
+  put32(w, at + layout.POP_NAME, putText(w, pop.id));
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Zone value → shards and the parts of a header. Runs in the compiler threads. The result can be
- * passed to the control thread, which places it (patch.ts).
+ * Compiles a parsed zone into its shards and the fields of its header. It runs in the compiler
+ * threads. The result can be passed to the control thread, which places it in the table (patch.ts).
+ * The steps:
  *
  *   prepareZone   nodes                                            once
  *   dealNodes     pieces of the zone by range (zone-draft.ts)      by any threads, in any order
@@ -58,14 +59,22 @@ import {
 import { dealNodes, draftOf, type MakeWords, ownWords, type ZoneDraft } from "./zone-draft.ts";
 import { gatherNodes } from "./zone-nodes.ts";
 
-/** 2^shardBits segments, one behind the other in equally many parts of equally many shards. */
+/**
+ * The 2^shardBits shard segments, concatenated in `parts`. Each part has the same number of shards.
+ */
 export interface BuiltShards {
   readonly parts: readonly Uint8Array[];
-  /** Shard i takes [at[i], at[i + 1]) of all parts; nothing if it equals the known one. */
+  /**
+   * Shard i takes [at[i], at[i + 1]) of the concatenated parts. It is empty if it equals the
+   * published shard.
+   */
   readonly at: Uint32Array;
-  /** DIGEST_SIZE octets per shard, of those that were left out too. */
+  /** DIGEST_SIZE octets per shard, including the shards that were left out. */
   readonly digests: Uint8Array;
-  /** The builder has had them verified (open-zone.ts); what is read from a disk is never so. */
+  /**
+   * The builder has verified the shards (open-zone.ts). Never true of shards that were read from
+   * disk.
+   */
   readonly verified: boolean;
 }
 
@@ -114,7 +123,10 @@ export interface ZoneInput {
   readonly index: ZoneIndex;
   readonly steered: Steered;
   readonly digest: Digest;
-  /** Digests of the shards in force; of a new shard that equals the known one no octets are given. */
+  /**
+   * Digests of the published shards. A new shard that equals the published one is returned without
+   * octets.
+   */
   readonly known?: Uint8Array;
 }
 
@@ -123,6 +135,7 @@ export function buildZone(input: ZoneInput): Result<BuiltZone> {
   const served = { ...input, ...servedPart(input.zone, input.index) };
   const draft = prepareZone(served);
   if ("key" in draft) return bad([draft]);
+
   const pieces = [dealNodes(served.zone, served.index, draft, 0, draft.nodes.count)];
   const ranges: ShardRange[] = [];
   for (let i = 0; i < 2 ** draft.rangeBits; i += 1) {
@@ -130,12 +143,13 @@ export function buildZone(input: ZoneInput): Result<BuiltZone> {
     if ("key" in range) return bad([range]);
     ranges.push(range);
   }
+
   const denial = buildDenial(input.zone, input.index, input.digest);
   if ("key" in denial) return bad([denial]);
   return good(joinRanges(served, draft, ranges, denial));
 }
 
-/** What has nodes: all of a zone but its NSEC3 chain. */
+/** The part of a zone that becomes nodes: everything but its NSEC3 chain. */
 export function servedPart(
   zone: ZoneValue,
   index: ZoneIndex,
@@ -157,7 +171,7 @@ export function prepareZone(
   return draftOf(gatherNodes(zone, index, input.steered, makeWords));
 }
 
-/** The zone of all its ranges, which are of one size and in order. */
+/** Assembles the zone from all its ranges, which have equally many shards and are in order. */
 export function joinRanges(
   { zone, index }: Pick<ZoneInput, "zone" | "index">,
   draft: ZoneDraft,
@@ -167,6 +181,7 @@ export function joinRanges(
   const count = 2 ** draft.bits;
   const at = new Uint32Array(count + 1);
   const digests = new Uint8Array(count * DIGEST_SIZE);
+
   let shard = 0;
   for (const range of ranges) {
     const from = at[shard]!;
@@ -176,6 +191,7 @@ export function joinRanges(
       at[shard] = from + end;
     }
   }
+
   const apex = index.find(zone.apex, 0, zone.apex.length);
   return {
     apex: zone.apex.slice(),
@@ -184,14 +200,14 @@ export function joinRanges(
     denial,
     ownerCount: draft.nodes.count,
     shardBits: draft.bits,
-    shards: { parts: ranges.map((one) => one.octets), at, digests, verified: true },
+    shards: { parts: ranges.map((range) => range.octets), at, digests, verified: true },
     policies: draft.nodes.policies,
   };
 }
 
 /**
  * The placeholder of a zone that is configured and has no data: one empty shard, no SOA. Its header
- * says EXPIRED, so that nothing is answered for its names from a zone around it.
+ * has the flag EXPIRED, so that its names are not answered from an enclosing zone.
  */
 export function buildEmptyZone(apex: Uint8Array, digest: Digest): BuiltZone {
   const w = createWriter(64);
@@ -200,6 +216,7 @@ export function buildEmptyZone(apex: Uint8Array, digest: Digest): BuiltZone {
   skip(w, layout.SLOT_SIZE);
   endSegment(w, start);
   const shard = sealLeaf(w, digest);
+
   return {
     apex: apex.slice(),
     serial: 0,
@@ -227,7 +244,7 @@ export function soaFields(apex: Uint8Array, soa: readonly RRset[]): SoaFields {
   return describeSoa(zone, indexZone(zone), 0);
 }
 
-/** The same of a whole zone, whose SOA stands at the owner `apex`. */
+/** Like `soaFields`, for a whole zone. `apex` is the index of the SOA's owner. */
 function describeSoa(zone: ZoneValue, index: ZoneIndex, apex: number): SoaFields {
   const soa = findRRset(zone, index, apex, Type.SOA);
   const negative = writerOver(scratchOctets(512));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Records of endpoints in the Steering segment: RRsets as in a zone, but with uncompressed names,
- * since the owner differs from answer to answer (layout/table.ts T8).
+ * Writes the records of endpoints into the Steering segment. They are RRsets as in a zone, but with
+ * uncompressed names, since the owner differs from answer to answer (layout/table.ts T8).
  *
  * Equal RRsets are written once: those of a POP belong to all of its endpoints.
  */
@@ -24,25 +24,27 @@ export interface RecordsRef {
 
 export interface RecordWriter {
   readonly w: Writer;
-  /** What was written, by type and data. */
+  /** The RRsets written so far, by the JSON of their type and data. */
   readonly known: Map<string, RecordsRef>;
 }
 
-/** Appends the RRset of `records`, unless an equal one stands there. */
+/** Appends the RRset of `records`, unless an equal one was written before. */
 export function putRecords({ w, known }: RecordWriter, records: EndpointRecords): RecordsRef {
   const key = JSON.stringify(records);
-  const before = known.get(key);
-  if (before !== undefined) return before;
+  const existing = known.get(key);
+  if (existing !== undefined) return existing;
+
   const type = typeNumber(records.type);
   const rdatas = rdatasFromText(type, records.data);
   assert(rdatas !== null && rdatas.length > 0, `${key} was checked before`);
   const target = rdataTarget(type, rdatas[0]!);
   const canonical = rdatas.map((rdata) => canonicalRdata(type, rdata));
-  const at = putWholeRRset(w, type, 0, canonical);
-  put16(w, at + layout.RRSET_TARGET_AT, target?.at ?? 0);
-  const made = { type, flags: target === null ? 0 : RRSET_FLAG_ADDITIONAL, data: at };
-  known.set(key, made);
-  return made;
+
+  const rrset = putWholeRRset(w, type, 0, canonical);
+  put16(w, rrset + layout.RRSET_TARGET_AT, target?.at ?? 0);
+  const ref = { type, flags: target === null ? 0 : RRSET_FLAG_ADDITIONAL, data: rrset };
+  known.set(key, ref);
+  return ref;
 }
 
 /** Appends the Node that names the RRsets of an endpoint. */

@@ -1,28 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How names in a template end: complete, or with a pointer to octets that every answer contains
- * anyway.
+ * Name compression for the RRsets of the table, which are stored in wire form as "templates" of an
+ * answer. A name in a template is either complete, or ends with a pointer to octets that every
+ * answer contains anyway.
  *
- * In the template such a pointer has a value of its own kind (T4c): PLACE_APEX, PLACE_OWNER, or the
- * distance from the first RR to the rest of the name, in an earlier RDATA. The kernels convert it
- * to a position in the message.
+ * Such a pointer holds a "place" instead of a message offset (layout/table.ts T4c): PLACE_APEX,
+ * PLACE_OWNER, or the distance from the first RR to the rest of the name, in an earlier RDATA. The
+ * kernels convert it to a position in the message.
  *
  * Names of several records are compared here, once, when the table is built. So answers are as
  * short as if the server had searched for common endings, without a search per answer.
  */
 import { PLACE_APEX, PLACE_MAX, PLACE_OWNER } from "../../../base/layout/limits.ts";
 
-/** Endings that are remembered of one RRset. Sets with more names than that have few to share. */
+/**
+ * The most name suffixes remembered for one RRset. Sets with more names than that have few to
+ * share.
+ */
 const ENDS_MAX = 256;
 
-/** Endings of the names that an RRset has so far. */
+/** The suffixes of the names that were written so far in an RRset. */
 export interface NameEnds {
   count: number;
-  /** Where each stands in the octets of its zone, its size there, and its place in the template. */
+  /**
+   * For each suffix: its offset and size in the octets of the zone, and its place in the template.
+   */
   readonly at: Uint32Array;
   readonly sizes: Uint8Array;
   readonly places: Uint16Array;
-  /** How much of it is the apex or the owner. */
+  /** How many of its last octets are the apex or the owner. */
   readonly tails: Uint8Array;
 }
 
@@ -54,8 +60,8 @@ export function rememberEnd(
 }
 
 /**
- * The place of an equal name, or −1. Equal letter for letter, so that an answer keeps the case that the
- * zone has; but for the `tail`, whose case comes from the question anyway.
+ * The place of an equal suffix, or −1. The comparison is case-sensitive, so that an answer keeps
+ * the case that the zone has. It skips the `tail`, whose case comes from the question anyway.
  */
 export function placeOfEnd(
   ends: NameEnds,
@@ -74,15 +80,15 @@ export function placeOfEnd(
   return -1;
 }
 
-/** What stands at a pointer of a template. */
+/** The place that the pointer at `at` of a template holds. */
 export function placeAt(octets: Uint8Array, at: number): number {
   return ((octets[at]! & 0x3f) << 8) | octets[at + 1]!;
 }
 
 /**
- * Writes how the name goes on at the pointer `at`, of the template whose first RR stands at `first`.
- * `labels` are those of its owner in front of the apex, `apex` is what is written for the apex. Gives
- * where the name ends in `into`.
+ * Expands the pointer at `at` into `into`, from `to` on, and returns the end of the name there.
+ * `first` is the offset of the template's first RR. `labels` are those of its owner in front of the
+ * apex, and `apex` is written for the apex.
  */
 export function copyEnd(
   octets: Uint8Array,
@@ -94,23 +100,24 @@ export function copyEnd(
   to: number,
 ): number {
   let pointer = at;
-  let here = to;
+  let writeAt = to;
   for (;;) {
     const place = placeAt(octets, pointer);
     if (place === PLACE_OWNER) {
-      into.set(labels, here);
-      here += labels.length;
+      into.set(labels, writeAt);
+      writeAt += labels.length;
     }
     if (place === PLACE_OWNER || place === PLACE_APEX) {
-      into.set(apex, here);
-      return here + apex.length;
+      into.set(apex, writeAt);
+      return writeAt + apex.length;
     }
+
     pointer = first + place;
     while (octets[pointer]! < 0xc0) {
       const size = octets[pointer]!;
-      for (let i = 0; i <= size; i += 1) into[here + i] = octets[pointer + i]!;
-      here += size + 1;
-      if (size === 0) return here;
+      for (let i = 0; i <= size; i += 1) into[writeAt + i] = octets[pointer + i]!;
+      writeAt += size + 1;
+      if (size === 0) return writeAt;
       pointer += size + 1;
     }
   }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The policies of the Steering segment: a list of entries, and further back the id of each.
+ * Writes the policies of the Steering segment: a list of fixed-size entries, and further back the
+ * id of each.
  *
  * Most segments differ from the one before in a few policies. The octets of the others are copied, and only the refs
  * to their ids are moved.
@@ -42,13 +43,16 @@ export type MapSize = Readonly<{ id: string; regionCount: number }>;
 export interface WrittenPolicies {
   /** With their branches, sorted by id. */
   readonly policies: readonly Policy[];
-  /** The number of regions of each. */
+  /** The number of regions of each policy, which is its number of plan rows. */
   readonly rows: readonly number[];
-  /** All that an entry depends on, beside its policy and those that this names. */
+  /**
+   * Everything that an entry depends on, apart from its policy and the policies that this refers
+   * to. If it changes, no entry is copied.
+   */
   readonly basis: unknown;
   /** Offset of the list of entries. */
   readonly listAt: number;
-  /** Offset of what each policy has behind the list, and the end of the last. */
+  /** The offset of each policy's variable-size data behind the list, and the end of the last. */
   readonly tails: Uint32Array;
 }
 
@@ -67,22 +71,24 @@ export function putPolicies(w: Writer, listAt: number, input: PolicyInput): Writ
   const { state, maps, before } = input;
   const old = before?.written.policies ?? [];
   const policies = arrayWithChanges(old, changesOf(old, withBranches(state.policies), idOf), idOf);
-  // Earlier versions refuse the flag of the target, so it is set only where it can matter.
+  // Earlier versions refuse POLICY_FLAG_TARGET_HASH, so it is set only where it can matter.
   const picksByName = listPolicyKinds(state.policies).some(
     ({ sample }) => sample.picker === "name",
   );
   const sizes = maps.map(({ id, regionCount }) => [id, regionCount]);
   const basis = [picksByName, sizes, mayBundle(state.policies) && state.pools];
 
-  const places = alignRows(sameValue(basis, before?.written.basis) ? old : [], policies, idOf);
+  // For each policy its index in the earlier segment, or −1 if it must be written anew.
+  const oldIndices = alignRows(sameValue(basis, before?.written.basis) ? old : [], policies, idOf);
   // The flags of a chain also depend on the policies that it names.
-  for (const { id } of listOuterPolicies(state.policies)) places[placeOf(policies, id, idOf)] = -1;
+  for (const { id } of listOuterPolicies(state.policies))
+    oldIndices[placeOf(policies, id, idOf)] = -1;
 
   const rows: number[] = [];
   const written = { policies, rows, basis, listAt, tails: new Uint32Array(policies.length + 1) };
   const putPolicy = createPolicyWriter(w, input, picksByName);
   for (let i = 0; i < policies.length; i = rows.length) {
-    const from = places[i]!;
+    const from = oldIndices[i]!;
     if (from < 0) {
       written.tails[i] = w.at;
       rows.push(putPolicy(listAt + i * layout.POLICY_SIZE, policies[i]!));
@@ -90,14 +96,14 @@ export function putPolicies(w: Writer, listAt: number, input: PolicyInput): Writ
     }
 
     let count = 1;
-    while (places[i + count] === from + count) count += 1;
+    while (oldIndices[i + count] === from + count) count += 1;
     copyPolicies(w, written, before!, from, count);
   }
   written.tails[policies.length] = w.at;
   return written;
 }
 
-/** Appends `count` neighbours of the earlier segment. */
+/** Copies `count` consecutive policies of the earlier segment, beginning at its index `from`. */
 function copyPolicies(
   w: Writer,
   { rows, listAt, tails }: WrittenPolicies & { readonly rows: number[] },
@@ -122,7 +128,7 @@ function copyPolicies(
 
 const CLIENT_FLAGS = { ecs: 0, resolver: POLICY_FLAG_IGNORE_ECS, site: POLICY_FLAG_SITE } as const;
 
-/** The writer returns the number of regions of its policy. */
+/** Returns a function that writes one policy at an offset and returns its number of regions. */
 function createPolicyWriter(w: Writer, { state, maps, digest }: PolicyInput, picksByName: boolean) {
   const mapIndex = new Map(maps.map(({ id }, i) => [id, i]));
   const bundledOf = bundledFamilies(state);
@@ -147,14 +153,20 @@ function createPolicyWriter(w: Writer, { state, maps, digest }: PolicyInput, pic
   };
 }
 
-/** Those of its map, and one for the site of the server. */
+/**
+ * The regions of a policy: those of its map, and with `client: site` one more for the site of the
+ * server.
+ */
 export function countRegions({ client }: Pick<Policy, "client">, map: MapSize | undefined): number {
   return (map?.regionCount ?? 0) + (client === "site" ? 1 : 0);
 }
 
 const seeds = new WeakMap<Policy, number>();
 
-/** After a change of pools or maps all policies may be written again, and thousands of them may belong to ALIAS records. */
+/**
+ * The seed is cached: a change of pools or maps may rewrite all policies, and ALIAS records may
+ * have thousands.
+ */
 function findSeed(policy: Policy, digest: Digest): number {
   return getOrCompute(seeds, policy, () => hashSeed(plainId(policy.copyOf ?? policy.id), digest));
 }

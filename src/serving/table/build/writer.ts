@@ -28,7 +28,10 @@ export function createWriter(room = 4096): Writer {
   return { octets, view: new DataView(octets.buffer), at: 0 };
 }
 
-/** A writer that begins in `octets`, which are zeros; what does not fit moves to own memory. */
+/**
+ * A writer that begins in `octets`, which must be zeros. When they are full, it moves to memory of
+ * its own.
+ */
 export function writerOver(octets: Uint8Array): Writer {
   return { octets, view: new DataView(octets.buffer, octets.byteOffset, octets.length), at: 0 };
 }
@@ -44,15 +47,15 @@ export function reserve(w: Writer, size: number): void {
   w.view = new DataView(grown.buffer);
 }
 
-/** Leaves `size` octets as zeros and gives the offset of the first. */
+/** Leaves `size` octets as zeros and returns the offset of the first. */
 export function skip(w: Writer, size: number): number {
   reserve(w, size);
-  const here = w.at;
+  const offset = w.at;
   w.at += size;
-  return here;
+  return offset;
 }
 
-/** Goes on at a multiple of `width`. */
+/** Pads with zeros up to a multiple of `width`. */
 export function align(w: Writer, width: number): void {
   skip(w, (width - (w.at % width)) % width);
 }
@@ -71,52 +74,52 @@ export function put32(w: Writer, offset: number, value: number): void {
 
 /** Appends octets as they are and gives the offset of the first. */
 export function putOctets(w: Writer, octets: Uint8Array): number {
-  const here = skip(w, octets.length);
-  w.octets.set(octets, here);
-  return here;
+  const offset = skip(w, octets.length);
+  w.octets.set(octets, offset);
+  return offset;
 }
 
 /** Appends a list of u32 and gives the offset of the first. */
 export function putWords(w: Writer, words: ArrayLike<number>): number {
-  const here = skip(w, words.length * 4);
-  for (let i = 0; i < words.length; i += 1) w.view.setUint32(here + i * 4, words[i]!, true);
-  return here;
+  const offset = skip(w, words.length * 4);
+  for (let i = 0; i < words.length; i += 1) w.view.setUint32(offset + i * 4, words[i]!, true);
+  return offset;
 }
 
 /** Appends a Text and gives its offset. */
 export function putText(w: Writer, text: string): number {
-  const here = skip(w, at.TEXT_SIZE);
+  const offset = skip(w, at.TEXT_SIZE);
   // Nearly all texts are ids, which are ASCII. The encoder takes a microsecond for each.
   if (/^[ -~]*$/.test(text)) {
     const first = skip(w, text.length);
     for (let i = 0; i < text.length; i += 1) w.octets[first + i] = text.charCodeAt(i);
   } else putOctets(w, new TextEncoder().encode(text));
 
-  put32(w, here + at.TEXT_LENGTH, w.at - here - at.TEXT_SIZE);
+  put32(w, offset + at.TEXT_LENGTH, w.at - offset - at.TEXT_SIZE);
   align(w, 4);
-  return here;
+  return offset;
 }
 
 /** Begins a segment of `kind` whose own struct has `size` octets; gives the segment's offset. */
 export function beginSegment(w: Writer, kind: number, size: number): number {
-  const here = skip(w, at.SEGMENT_SIZE + size);
-  put32(w, here + at.SEGMENT_KIND, kind);
-  return here;
+  const offset = skip(w, at.SEGMENT_SIZE + size);
+  put32(w, offset + at.SEGMENT_KIND, kind);
+  return offset;
 }
 
-/** Ends the segment that began at `from`: its length is known now. */
+/** Ends the segment that began at `from`, and stores its length. */
 export function endSegment(w: Writer, from: number): void {
   align(w, 4);
   put32(w, from + at.SEGMENT_LENGTH, w.at - from);
 }
 
-/** A segment that stands by itself, with its digest in place. */
+/** A finished segment that is not yet placed in the arena. Its octets include its digest. */
 export interface BuiltSegment {
   readonly octets: Uint8Array;
   readonly digest: Uint8Array;
 }
 
-/** Cuts a finished leaf segment out of its writer and seals it with its digest. */
+/** Takes a finished leaf segment out of its writer, and stores its digest in it. */
 export function sealLeaf(w: Writer, digest: Digest): BuiltSegment {
   // A copy of a map would take many megabytes for a moment, to save a few kilobytes.
   const isNearlyFull = w.at > 0.99 * w.octets.length;

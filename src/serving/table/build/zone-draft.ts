@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Distributes the nodes of a zone to ranges of neighbouring shards, and collects the nodes of a
- * range.
+ * Sorts the nodes of a zone into ranges of consecutive shards, in two steps. `dealNodes` copies a
+ * "piece" of the zone (a run of its nodes) and groups it by range, like dealing cards.
+ * `gatherRange` then joins one range from all pieces and sorts it.
  *
  * Shards are chosen by hash, so the nodes of one shard are scattered over a large zone. Writing a
  * shard directly from there would take several reads of main memory per node, which is more than
@@ -30,10 +31,13 @@ import { shardOf, sortByHash } from "../slots.ts";
 import { bitsFor } from "./writer.ts";
 import { poolOf, type SteeredType, type ZoneNodes } from "./zone-nodes.ts";
 
-/** Nodes of a range: with names, records and their shards they fit the inner caches of one processor. */
+/**
+ * The mean number of nodes in a range. With names, records and their shards they fit the inner
+ * caches of one processor.
+ */
 const RANGE_NODES_MEAN = 4 * 1024;
 
-/** What the writing wants of the nodes. */
+/** The fields of the nodes that writing the shards needs. */
 export type DraftNodes = Omit<ZoneNodes, "apex" | "parent">;
 
 /** The nodes of a zone, and how many shards and ranges they make. */
@@ -44,7 +48,10 @@ export interface ZoneDraft {
   readonly rangeBits: number;
 }
 
-/** Words of a dealt node: hash, offset of its name, size (low octet) and flags, records, steering. */
+/**
+ * The words of a dealt node: hash, offset of its name, size (low octet) and flags, number of
+ * records, index into `steeredKinds`.
+ */
 const DEALT_WORDS = 5;
 const DEALT_HASH = 0;
 const DEALT_AT = 1;
@@ -52,7 +59,7 @@ const DEALT_SIZE_FLAGS = 2;
 const DEALT_RECORDS = 3;
 const DEALT_STEERED = 4;
 
-/** Some nodes of a zone by range. Range i has [starts[i], starts[i + 1]) of each memory. */
+/** One piece of a zone, grouped by range. Range i has [starts[i], starts[i + 1]) of each array. */
 export interface DealtNodes {
   /** DEALT_WORDS per node. */
   readonly words: Uint32Array;
@@ -65,12 +72,15 @@ export interface DealtNodes {
   readonly recordStarts: Uint32Array;
 }
 
-/** Makes memory for so many words, of zeros. */
+/** Allocates `length` zeroed words. */
 export type MakeWords = (length: number) => Uint32Array;
 
 export const ownWords: MakeWords = scratchMemory;
 
-/** Decides on shards and ranges; `rangeNodes`: mean of the nodes of a range at most. */
+/**
+ * Decides the number of shards and ranges. `rangeNodes` is the highest mean number of nodes in a
+ * range.
+ */
 export function draftOf(whole: ZoneNodes, rangeNodes: number = RANGE_NODES_MEAN): ZoneDraft {
   const { apex: _apex, parent: _parent, ...nodes } = whole;
   const bits = bitsFor(nodes.count, SHARD_OWNERS_MAX);
@@ -78,7 +88,10 @@ export function draftOf(whole: ZoneNodes, rangeNodes: number = RANGE_NODES_MEAN)
   return { nodes, bits, rangeBits };
 }
 
-/** Deals out the nodes [from, to). */
+/**
+ * Copies the nodes [from, to), with their names and records, into one piece that is grouped by
+ * range.
+ */
 export function dealNodes(
   zone: ZoneValue,
   index: Pick<ZoneIndex, "start" | "order">,
@@ -94,6 +107,8 @@ export function dealNodes(
   const nodeStarts = new Uint32Array(ranges + 1);
   const octetStarts = new Uint32Array(ranges + 1);
   const recordStarts = new Uint32Array(ranges + 1);
+
+  // Count the nodes, octets and records of each range.
   for (let node = from; node < to; node += 1) {
     const next = shardOf(nodes.mixed[node]!, rangeBits) + 1;
     nodeStarts[next]! += 1;
@@ -105,12 +120,15 @@ export function dealNodes(
       octetStarts[next]! += rdataSizeOf(zone.records, order[k]!);
     }
   }
+
+  // Turn the counts into start offsets.
   for (let i = 0; i < ranges; i += 1) {
     nodeStarts[i + 1]! += nodeStarts[i]!;
     // The engine copies shared memory octet by octet unless both sides are aligned alike.
     octetStarts[i + 1] = (octetStarts[i + 1]! + octetStarts[i]! + 7) & ~7;
     recordStarts[i + 1]! += recordStarts[i]!;
   }
+
   const size = octetStarts[ranges]!;
   const out: DealtNodes = {
     words: makeWords(nodeStarts[ranges]! * DEALT_WORDS),
@@ -124,7 +142,7 @@ export function dealNodes(
   return out;
 }
 
-/** The first octets of some words. */
+/** A view of the first `size` octets of an array of words. */
 export function octetsIn({ buffer, byteOffset }: Uint32Array, size: number): Uint8Array {
   return new Uint8Array(buffer, byteOffset, size);
 }
@@ -133,7 +151,7 @@ function rdataSizeOf(records: Uint32Array, record: number): number {
   return records[record * RECORD_WORDS + RECORD_FILE_RDATA_SIZE]! & 0xffff;
 }
 
-/** Copies nodes to where `out` has room for them. */
+/** Copies the nodes into `out`, whose start offsets are already computed. */
 function copyNodes(
   zone: ZoneValue,
   { start, order }: Pick<ZoneIndex, "start" | "order">,
@@ -149,14 +167,16 @@ function copyNodes(
   const octetNext = out.octetStarts.slice();
   const recordNext = out.recordStarts.slice();
   const { octets, records, words } = out;
+
   for (let node = from; node < to; node += 1) {
     const range = shardOf(nodes.mixed[node]!, rangeBits);
     const base = out.octetStarts[range]!;
-    const name = octetNext[range]!;
+    const nameAt = octetNext[range]!;
     const size = nodes.size[node]!;
     const pool = node < owners ? zone.octets : poolOf(nodes, node);
-    copyOctets(octets, name, pool, nodes.at[node]!, size);
-    let at = name + size;
+    copyOctets(octets, nameAt, pool, nodes.at[node]!, size);
+
+    let writeAt = nameAt + size;
     let count = 0;
     if (node < owners) {
       let word = recordNext[range]! * RECORD_WORDS;
@@ -166,19 +186,20 @@ function copyNodes(
         for (let w = 0; w < RECORD_WORDS; w += 1) records[word + w] = zone.records[old + w]!;
         const rdata = records[word + RECORD_RDATA]!;
         const rdataSize = records[word + RECORD_FILE_RDATA_SIZE]! & 0xffff;
-        copyOctets(octets, at, zone.octets, rdata, rdataSize);
-        records[word + RECORD_OWNER] = name - base;
-        records[word + RECORD_RDATA] = at - base;
-        at += rdataSize;
+        copyOctets(octets, writeAt, zone.octets, rdata, rdataSize);
+        records[word + RECORD_OWNER] = nameAt - base;
+        records[word + RECORD_RDATA] = writeAt - base;
+        writeAt += rdataSize;
       }
       count = end - start[node]!;
       recordNext[range] = recordNext[range]! + count;
     }
-    octetNext[range] = at;
+
+    octetNext[range] = writeAt;
     const word = nodeNext[range]! * DEALT_WORDS;
     nodeNext[range] = nodeNext[range]! + 1;
     words[word + DEALT_HASH] = nodes.hash[node]!;
-    words[word + DEALT_AT] = name - base;
+    words[word + DEALT_AT] = nameAt - base;
     words[word + DEALT_SIZE_FLAGS] = (nodes.flags[node]! << 8) | size;
     words[word + DEALT_RECORDS] = count;
     words[word + DEALT_STEERED] = node < nodes.steered.length ? nodes.steered[node]! : 0;
@@ -186,12 +207,12 @@ function copyNodes(
 }
 
 /**
- * The nodes of one range, in the order of the table, with their names and records beside them. Valid
- * up to the next gatherRange of this thread.
+ * The nodes of one range, in the order of the table, with their names and records. They are valid
+ * until the next `gatherRange` on this thread.
  */
 export interface RangeNodes {
   readonly count: number;
-  /** Names and RDATA of this range alone; the records of a node stand in their order. */
+  /** The names and RDATA of this range alone. The records of a node keep their order. */
   readonly zone: ZoneValue;
   /** 0, 1, 2 …: the records are in order already. */
   readonly recordOrder: Uint32Array;
@@ -204,40 +225,41 @@ export interface RangeNodes {
   /** Node i has the records [first[i], end[i]). */
   readonly first: Uint32Array;
   readonly end: Uint32Array;
-  /** Steered types by place; null if no node of the zone has any. */
+  /** The steered types of each node; null if no node of the zone has any. */
   readonly steered: readonly (readonly SteeredType[])[] | null;
 }
 
 /** Nodes of a range before they are sorted. */
-interface LooseNodes {
+interface UnsortedNodes {
   readonly zone: ZoneValue;
   readonly words: Uint32Array;
   /** Where the records of each node begin, and the last ends. */
   readonly first: Uint32Array;
 }
 
-/** Brings a range together out of all pieces, and sorts it. */
+/** Joins one range from all pieces, and sorts its nodes by hash. */
 export function gatherRange(
   zone: ZoneValue,
   draft: ZoneDraft,
   pieces: readonly DealtNodes[],
   range: number,
 ): RangeNodes {
-  const loose = joinPieces(zone, pieces, range);
-  const { words, first } = loose;
+  const unsorted = joinPieces(zone, pieces, range);
+  const { words, first } = unsorted;
   const count = first.length - 1;
   const keys = new Uint32Array(count);
   for (let i = 0; i < count; i += 1) keys[i] = mixHash(words[i * DEALT_WORDS + DEALT_HASH]!);
   const { order, mixed } = sortByHash(keys, count);
-  orderCollisions(loose, order, mixed);
+  orderCollisions(unsorted, order, mixed);
+
   const { steered, steeredKinds } = draft.nodes;
-  const recordOrder = scratchWords(3, loose.zone.recordCount);
+  const recordOrder = scratchWords(3, unsorted.zone.recordCount);
   for (let i = 0; i < recordOrder.length; i += 1) recordOrder[i] = i;
   const out = {
     count,
     mixed,
     recordOrder,
-    zone: loose.zone,
+    zone: unsorted.zone,
     hash: new Int32Array(count),
     at: new Uint32Array(count),
     size: new Uint8Array(count),
@@ -246,6 +268,7 @@ export function gatherRange(
     end: new Uint32Array(count),
     steered: steered.length === 0 ? null : new Array<readonly SteeredType[]>(count),
   };
+
   for (let i = 0; i < count; i += 1) {
     const node = order[i]!;
     const word = node * DEALT_WORDS;
@@ -262,8 +285,8 @@ export function gatherRange(
 }
 
 /**
- * Memory that is used again for each range: fresh memory costs as much as what is done with it.
- * What stands in it is not zero.
+ * Buffers that are reused for each range, because allocating fresh memory costs as much as the work
+ * on it. They are not zeroed.
  */
 const scratch = [new Uint32Array(0), new Uint32Array(0), new Uint32Array(0), new Uint32Array(0)];
 let octetScratch = new Uint8Array(0);
@@ -278,19 +301,20 @@ function scratchOctets(length: number): Uint8Array {
   return octetScratch.subarray(0, length);
 }
 
-/** One range of all pieces, one behind the other. */
-function joinPieces(zone: ZoneValue, pieces: readonly DealtNodes[], range: number): LooseNodes {
+/** Concatenates one range of all pieces, and adjusts the offsets in it. */
+function joinPieces(zone: ZoneValue, pieces: readonly DealtNodes[], range: number): UnsortedNodes {
   const sum = (starts: (piece: DealtNodes) => Uint32Array): number =>
-    pieces.reduce((all, one) => all + starts(one)[range + 1]! - starts(one)[range]!, 0);
-  const count = sum((one) => one.nodeStarts);
-  const recordCount = sum((one) => one.recordStarts);
+    pieces.reduce((total, piece) => total + starts(piece)[range + 1]! - starts(piece)[range]!, 0);
+  const count = sum((piece) => piece.nodeStarts);
+  const recordCount = sum((piece) => piece.recordStarts);
   const words = scratchWords(0, count * DEALT_WORDS);
   const records = scratchWords(1, recordCount * RECORD_WORDS);
   const first = scratchWords(2, count + 1);
   first[0] = 0;
-  const octets = scratchOctets(sum((one) => one.octetStarts));
+  const octets = scratchOctets(sum((piece) => piece.octetStarts));
+
   let node = 0;
-  let at = 0;
+  let octetBase = 0;
   let record = 0;
   for (const piece of pieces) {
     const { nodeStarts, octetStarts, recordStarts } = piece;
@@ -301,26 +325,27 @@ function joinPieces(zone: ZoneValue, pieces: readonly DealtNodes[], range: numbe
     const [wordsFrom, wordsTo] = part(nodeStarts, DEALT_WORDS);
     for (let from = wordsFrom, to = node * DEALT_WORDS; from < wordsTo; )
       words[to++] = piece.words[from++]!;
-    octets.set(piece.octets.subarray(...part(octetStarts, 1)), at);
+    octets.set(piece.octets.subarray(...part(octetStarts, 1)), octetBase);
     const recordWords = piece.records.subarray(...part(recordStarts, RECORD_WORDS));
     records.set(recordWords, record * RECORD_WORDS);
+
     const nodeEnd = node + nodeStarts[range + 1]! - nodeStarts[range]!;
     for (let next = record; node < nodeEnd; node += 1) {
-      words[node * DEALT_WORDS + DEALT_AT]! += at;
+      words[node * DEALT_WORDS + DEALT_AT]! += octetBase;
       next += words[node * DEALT_WORDS + DEALT_RECORDS]!;
       first[node + 1] = next;
     }
     const recordEnd = record + recordStarts[range + 1]! - recordStarts[range]!;
     for (; record < recordEnd; record += 1) {
-      records[record * RECORD_WORDS + RECORD_OWNER]! += at;
-      records[record * RECORD_WORDS + RECORD_RDATA]! += at;
+      records[record * RECORD_WORDS + RECORD_OWNER]! += octetBase;
+      records[record * RECORD_WORDS + RECORD_RDATA]! += octetBase;
     }
-    at += octetStarts[range + 1]! - octetStarts[range]!;
+    octetBase += octetStarts[range + 1]! - octetStarts[range]!;
   }
   return { zone: { ...zone, octets, records, recordCount }, words, first };
 }
 
-/** A loop up to the size of most names, beyond which a call is quicker. */
+/** A loop is faster for short runs, such as most names; `set` for longer ones. */
 function copyOctets(
   to: Uint8Array,
   toAt: number,
@@ -332,17 +357,17 @@ function copyOctets(
   else for (let i = 0; i < size; i += 1) to[toAt + i] = from[fromAt + i]!;
 }
 
-/** Brings nodes of equal hash into the order of their octets (B1 of build-zone.ts). */
-function orderCollisions(loose: LooseNodes, order: Uint32Array, mixed: Uint32Array): void {
+/** Sorts nodes of equal hash by their names (B1 of build-zone.ts). */
+function orderCollisions(unsorted: UnsortedNodes, order: Uint32Array, mixed: Uint32Array): void {
   for (let i = 0; i < order.length; ) {
     let end = i + 1;
     while (end < order.length && mixed[end] === mixed[i]) end += 1;
-    if (end - i > 1) order.subarray(i, end).sort((a, b) => compareOwners(loose, a, b));
+    if (end - i > 1) order.subarray(i, end).sort((a, b) => compareOwners(unsorted, a, b));
     i = end;
   }
 }
 
-function compareOwners({ zone, words }: LooseNodes, a: number, b: number): number {
+function compareOwners({ zone, words }: UnsortedNodes, a: number, b: number): number {
   const aAt = words[a * DEALT_WORDS + DEALT_AT]!;
   const bAt = words[b * DEALT_WORDS + DEALT_AT]!;
   const aSize = words[a * DEALT_WORDS + DEALT_SIZE_FLAGS]! & 0xff;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The nodes of a zone: every owner, every empty non-terminal above one, every steered owner, with
- * the flags that a lookup needs on its way down.
+ * Lists the nodes of a zone for the table builder: every owner, every empty non-terminal above one,
+ * and every steered owner, with the flags that a lookup needs on its way down.
  *
  * Nodes are numbers and not objects: a node is an index into flat arrays, since making a million
  * objects would take longer than building the whole table. Owners keep the numbers of the
@@ -45,7 +45,7 @@ export interface SteeredType {
   readonly signed?: Uint8Array;
 }
 
-/** `SteeredType.policy` of an entry that only brings the block of a static RRset with hints. */
+/** `SteeredType.policy` of an entry that only carries the variants of a static RRset with hints. */
 export const NO_POLICY = -1;
 
 /** All nodes of one zone; arrays are longer than `count`. */
@@ -63,9 +63,12 @@ export interface ZoneNodes {
   /** Number of the parent; −1 for the apex. */
   parent: Int32Array;
   flags: Uint8Array;
-  /** Octets in which names lie; those of the owners in the first, which is that of the zone. */
+  /**
+   * The buffers that hold the names. The first is that of the zone, and has the names of the
+   * owners.
+   */
   readonly pools: Uint8Array[];
-  /** Which pool the name of node `owners + i` lies in. */
+  /** The index in `pools` of the name of node `owners + i`. */
   poolNumber: Uint32Array;
   /** For each node an index into `steeredKinds`. Nodes beyond its end are not steered. */
   readonly steered: Uint32Array;
@@ -75,7 +78,7 @@ export interface ZoneNodes {
   readonly policies: readonly string[];
 }
 
-/** The octets in which the name of `node` lies. */
+/** The buffer that holds the name of `node`. */
 export function poolOf(
   nodes: { owners: number; pools: readonly Uint8Array[]; poolNumber: Uint32Array },
   node: number,
@@ -83,7 +86,10 @@ export function poolOf(
   return nodes.pools[node < nodes.owners ? 0 : nodes.poolNumber[node - nodes.owners]!]!;
 }
 
-/** Gathers the nodes of a zone. The apex owns records; steered owners lie at or below it. */
+/**
+ * Gathers the nodes of a zone. The apex must own records, and steered owners must be at or below
+ * it.
+ */
 export function gatherNodes(
   zone: ZoneValue,
   index: ZoneIndex,
@@ -95,20 +101,25 @@ export function gatherNodes(
   const steered = indexSteered(owners);
   const nodes = createNodes(zone, index, apex, steered, makeWords);
   const extras = createExtras(steered.count);
+
   const { starts, kindOf } = steered;
   for (let owner = 0; owner < steered.count; owner += 1) {
     const kind = kindOf[owner]! + 1;
     if (nodes.steeredKinds[kind]!.length === 0) continue;
-    const at = starts[owner]!;
-    nodes.steered[ensureNode(nodes, index, extras, 1, at, starts[owner + 1]! - at)] = kind;
+    const nameAt = starts[owner]!;
+    nodes.steered[ensureNode(nodes, index, extras, 1, nameAt, starts[owner + 1]! - nameAt)] = kind;
   }
+
   linkParents(nodes, index, extras, zone.apex.length);
   markTypes(nodes, zone, index);
   markOccluded(nodes);
   return nodes;
 }
 
-/** `policyOf` gives the index of a policy in those of the zone. */
+/**
+ * Lists the types of a kind of steered owner, sorted. `policyOf` gives a policy's index in the
+ * zone's list.
+ */
 export function steeredTypes(kind: SteeredKind, policyOf: (id: string) => number): SteeredType[] {
   return kind
     .flatMap(({ types, policy }) => types.map((type) => ({ type, policy: policyOf(policy) })))
@@ -123,26 +134,27 @@ function createNodes(
   makeWords: (length: number) => Uint32Array,
 ): ZoneNodes {
   const owners = index.ownerCount;
-  const room = owners + steered.count + 64;
+  const capacity = owners + steered.count + 64;
   const policies = [...new Set(steered.kinds.flat().map(({ policy }) => policy))].sort();
   const numbers = new Map(policies.map((id, i) => [id, i]));
-  const octetsOf = (length: number): Uint8Array => {
+  const makeOctets = (length: number): Uint8Array => {
     const { buffer, byteOffset } = makeWords(Math.ceil(length / 4));
     return new Uint8Array(buffer, byteOffset, length);
   };
-  const hashes = makeWords(room);
+
+  const hashes = makeWords(capacity);
   const nodes: ZoneNodes = {
     count: owners,
     owners,
     apex,
-    at: makeWords(room),
-    size: octetsOf(room),
-    hash: new Int32Array(hashes.buffer, hashes.byteOffset, room),
-    mixed: makeWords(room),
-    parent: new Int32Array(room),
-    flags: octetsOf(room),
+    at: makeWords(capacity),
+    size: makeOctets(capacity),
+    hash: new Int32Array(hashes.buffer, hashes.byteOffset, capacity),
+    mixed: makeWords(capacity),
+    parent: new Int32Array(capacity),
+    flags: makeOctets(capacity),
     pools: steered.count === 0 ? [zone.octets] : [zone.octets, steered.octets],
-    poolNumber: makeWords(room - owners),
+    poolNumber: makeWords(capacity - owners),
     steered: makeWords(steered.count === 0 ? 0 : owners + steered.count),
     steeredKinds: [
       [],
@@ -150,6 +162,7 @@ function createNodes(
     ],
     policies,
   };
+
   for (let i = 0; i < owners; i += 1) {
     nodes.at[i] = index.ownerAt[i]!;
     nodes.size[i] = index.ownerSize[i]!;
@@ -159,7 +172,10 @@ function createNodes(
   return nodes;
 }
 
-/** A hash of the nodes that the ZoneIndex does not know. */
+/**
+ * A hash table of the nodes that the ZoneIndex lacks: empty non-terminals and owners that are only
+ * steered.
+ */
 interface Extras {
   slots: Int32Array;
 }
@@ -168,7 +184,7 @@ function createExtras(expected: number): Extras {
   return { slots: new Int32Array(2 ** Math.ceil(Math.log2(2 * expected + 16))).fill(-1) };
 }
 
-/** The node of a name, which is made if it is not there. */
+/** Returns the node of a name, and creates it if it is missing. */
 function ensureNode(
   nodes: ZoneNodes,
   index: ZoneIndex,
@@ -181,12 +197,14 @@ function ensureNode(
   const hash = nameHash(octets, at, size);
   const owner = index.findHashed(hash, octets, at, size);
   if (owner >= 0) return owner;
+
   const mask = extras.slots.length - 1;
   let slot = mixHash(hash) & mask;
   for (; extras.slots[slot]! >= 0; slot = (slot + 1) & mask) {
     const node = extras.slots[slot]!;
     if (nodes.hash[node] === hash && hasName(nodes, node, octets, at, size)) return node;
   }
+
   const node = nodes.count;
   if (node === nodes.at.length) growNodes(nodes);
   nodes.at[node] = at;
@@ -242,30 +260,33 @@ function growExtras(nodes: ZoneNodes, extras: Extras): void {
 }
 
 /**
- * Finds or makes the parent of every node. New nodes join the end and are met by the same loop, so
- * it ends when all chains reach the apex. Neighbours in a file mostly have one parent: the last one
- * is tried first.
+ * Finds or creates the parent of every node. New nodes are appended and reached by the same loop,
+ * so it ends when all paths reach the apex. Neighbours in a file mostly share a parent, so the last
+ * one is tried first.
  */
 function linkParents(nodes: ZoneNodes, index: ZoneIndex, extras: Extras, apexSize: number): void {
-  let last = nodes.apex;
+  let lastParent = nodes.apex;
   for (let node = 0; node < nodes.count; node += 1) {
     if (node === nodes.apex) {
       nodes.parent[node] = -1;
       continue;
     }
-    const number = node < nodes.owners ? 0 : nodes.poolNumber[node - nodes.owners]!;
-    const pool = nodes.pools[number]!;
+
+    const poolIndex = node < nodes.owners ? 0 : nodes.poolNumber[node - nodes.owners]!;
+    const pool = nodes.pools[poolIndex]!;
     const at = nodes.at[node]!;
-    const label = pool[at]!;
-    const size = nodes.size[node]! - label - 1;
-    assert(size >= apexSize, "owners lie at or below the apex");
-    if (size === apexSize) last = nodes.apex;
-    else if (!hasName(nodes, last, pool, at + label + 1, size)) {
-      last = ensureNode(nodes, index, extras, number, at + label + 1, size);
+    const labelSize = pool[at]!;
+    const parentSize = nodes.size[node]! - labelSize - 1;
+    assert(parentSize >= apexSize, "owners lie at or below the apex");
+
+    if (parentSize === apexSize) lastParent = nodes.apex;
+    else if (!hasName(nodes, lastParent, pool, at + labelSize + 1, parentSize)) {
+      lastParent = ensureNode(nodes, index, extras, poolIndex, at + labelSize + 1, parentSize);
     }
-    nodes.parent[node] = last;
+    nodes.parent[node] = lastParent;
     // A lone `*` as the leftmost label makes the parent a source of synthesis (RFC 4592 §2.1.1).
-    if (label === 1 && pool[at + 1] === 0x2a) nodes.flags[last]! |= NODE_FLAG_WILDCARD_CHILD;
+    if (labelSize === 1 && pool[at + 1] === 0x2a)
+      nodes.flags[lastParent]! |= NODE_FLAG_WILDCARD_CHILD;
   }
 }
 
@@ -281,33 +302,38 @@ function markTypes(nodes: ZoneNodes, zone: ZoneValue, index: ZoneIndex): void {
     }
     nodes.flags[owner]! |= flags;
   }
+
   const isAlias = nodes.steeredKinds.map((types) => types.some(({ type }) => type === Type.CNAME));
   for (let node = 0; node < nodes.steered.length; node += 1) {
     if (isAlias[nodes.steered[node]!]) nodes.flags[node]! |= NODE_FLAG_ALIAS;
   }
 }
 
-/** What lies below a cut or a DNAME is never an answer. Each chain is walked up to what is known. */
+/**
+ * Flags the nodes below a cut or a DNAME, which are never an answer. From each node it walks up to
+ * one that is already decided.
+ */
 function markOccluded(nodes: ZoneNodes): void {
-  let closed = 0;
-  for (let node = 0; node < nodes.count; node += 1) closed |= nodes.flags[node]!;
-  if ((closed & (NODE_FLAG_CUT | NODE_FLAG_DNAME)) === 0) return;
-  const known = new Uint8Array(nodes.count);
-  known[nodes.apex] = 1;
-  const chain: number[] = [];
+  let allFlags = 0;
+  for (let node = 0; node < nodes.count; node += 1) allFlags |= nodes.flags[node]!;
+  if ((allFlags & (NODE_FLAG_CUT | NODE_FLAG_DNAME)) === 0) return;
+
+  const isDecided = new Uint8Array(nodes.count);
+  isDecided[nodes.apex] = 1;
+  const undecided: number[] = [];
   for (let node = 0; node < nodes.count; node += 1) {
-    let up = node;
-    while (known[up] === 0) {
-      chain.push(up);
-      up = nodes.parent[up]!;
+    let ancestor = node;
+    while (isDecided[ancestor] === 0) {
+      undecided.push(ancestor);
+      ancestor = nodes.parent[ancestor]!;
     }
-    while (chain.length > 0) {
-      const below = chain.pop()!;
-      const above = nodes.flags[nodes.parent[below]!]!;
-      if ((above & (NODE_FLAG_CUT | NODE_FLAG_DNAME | NODE_FLAG_OCCLUDED)) !== 0) {
-        nodes.flags[below]! |= NODE_FLAG_OCCLUDED;
+    while (undecided.length > 0) {
+      const child = undecided.pop()!;
+      const parentFlags = nodes.flags[nodes.parent[child]!]!;
+      if ((parentFlags & (NODE_FLAG_CUT | NODE_FLAG_DNAME | NODE_FLAG_OCCLUDED)) !== 0) {
+        nodes.flags[child]! |= NODE_FLAG_OCCLUDED;
       }
-      known[below] = 1;
+      isDecided[child] = 1;
     }
   }
 }

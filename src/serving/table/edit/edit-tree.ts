@@ -4,7 +4,7 @@
  * them.
  *
  * A shard has its own owners, but not the names below them. The number of a node's children decides
- * whether the node may be removed, or may hide the names below it. Children are counted once per
+ * whether the node may be removed, or may become a cut or a DNAME. Children are counted once per
  * zone, from names alone, and the counts are updated with each edit. So the work of an edit does
  * not grow with the zone.
  *
@@ -31,10 +31,12 @@ import type { TableViews } from "../reader.ts";
 import { readNames, type ShardNode } from "../shard-nodes.ts";
 import { apexKey, type ZoneHeader } from "../table-image.ts";
 
-/** How many nodes lie directly below each, by apexKey; those without any are left out. */
+/**
+ * The number of nodes directly below each node, by apexKey. Nodes without children are left out.
+ */
 export type ChildCounts = Map<string, number>;
 
-/** What is known of the children in a zone; null until an edit has asked for it. */
+/** The child counts of a zone; null until an edit first needs them. */
 export interface Children {
   counts: ChildCounts | null;
 }
@@ -43,19 +45,19 @@ export interface Children {
 export interface NodeTree {
   readonly apex: Uint8Array;
   get(owner: Uint8Array): ShardNode | undefined;
-  /** Null takes the node out. */
+  /** A null `node` removes it. */
   set(owner: Uint8Array, node: ShardNode | null): void;
-  /** Nodes directly below `owner`. */
+  /** The number of nodes directly below `owner`. */
   children(owner: Uint8Array): number;
 }
 
-const CLOSED = NODE_FLAG_CUT | NODE_FLAG_DNAME;
-const BY_TYPE = CLOSED | NODE_FLAG_ALIAS;
+const OCCLUDING_FLAGS = NODE_FLAG_CUT | NODE_FLAG_DNAME;
+const FLAGS_FROM_TYPES = OCCLUDING_FLAGS | NODE_FLAG_ALIAS;
 
 /** Counts the children of all nodes of a zone. */
 export function countChildren(views: TableViews, { shardRefs, apex }: ZoneHeader): ChildCounts {
   const counts: ChildCounts = new Map();
-  const top = apexKey(apex);
+  const apexSuffix = apexKey(apex);
   let belowApex = 0;
   for (const ref of shardRefs) {
     for (const labels of readNames(views, ref)) {
@@ -65,11 +67,11 @@ export function countChildren(views: TableViews, { shardRefs, apex }: ZoneHeader
         belowApex += 1;
         continue;
       }
-      const key = apexKey(parent) + top;
+      const key = apexKey(parent) + apexSuffix;
       counts.set(key, (counts.get(key) ?? 0) + 1);
     }
   }
-  return counts.set(top, belowApex);
+  return counts.set(apexSuffix, belowApex);
 }
 
 /** The static records of one owner. */
@@ -77,26 +79,32 @@ export type OwnerRecords = Pick<ShardNode, "rrsets" | "signatures">;
 
 const NO_RECORDS: OwnerRecords = { rrsets: new Map(), signatures: [] };
 
-/** Gives an owner these records instead of those it had; false if that needs the whole zone. */
+/** Replaces the records of an owner. Returns false if the whole zone must be rebuilt instead. */
 export function putOwner(tree: NodeTree, owner: Uint8Array, records: OwnerRecords): boolean {
   const { rrsets } = records;
   for (const rrset of rrsets.values()) if (hasHints(rrset)) return false;
+
   const node = tree.get(owner);
-  const flags = flagsOf(rrsets, owner.length === tree.apex.length);
+  const flags = flagsFromTypes(rrsets, owner.length === tree.apex.length);
   if (node === undefined) {
     if (rrsets.size > 0) addNode(tree, owner, flags, records);
     return true;
   }
-  // W2
-  if (((flags ^ node.flags) & CLOSED) !== 0 && tree.children(owner) > 0) return false;
-  // A steered CNAME sets a flag that no record here stands for.
+
+  // Adding or removing a cut or a DNAME would change the flags of the nodes below (W2).
+  if (((flags ^ node.flags) & OCCLUDING_FLAGS) !== 0 && tree.children(owner) > 0) return false;
+  // A steered CNAME sets NODE_FLAG_ALIAS, which the static records cannot reproduce.
   if (node.steered.some(({ type }) => type === Type.CNAME)) return false;
-  tree.set(owner, { ...node, ...records, flags: (node.flags & ~BY_TYPE) | flags });
-  prune(tree, owner);
+
+  tree.set(owner, { ...node, ...records, flags: (node.flags & ~FLAGS_FROM_TYPES) | flags });
+  pruneEmptyNodes(tree, owner);
   return true;
 }
 
-/** Gives an owner these steered types instead of those it had; false if they may not fit the zone. */
+/**
+ * Replaces the steered types of an owner. Returns false if they may conflict with the zone's other
+ * data.
+ */
 export function steerOwner(
   tree: NodeTree,
   owner: Uint8Array,
@@ -104,17 +112,19 @@ export function steerOwner(
 ): boolean {
   let nearest = owner;
   while (tree.get(nearest) === undefined) nearest = nearest.subarray(1 + nearest[0]!);
-  if ((tree.get(nearest)!.flags & (CLOSED | NODE_FLAG_OCCLUDED)) !== 0) return false;
+  if ((tree.get(nearest)!.flags & (OCCLUDING_FLAGS | NODE_FLAG_OCCLUDED)) !== 0) return false;
+
   if (nearest !== owner) addNode(tree, owner, 0, NO_RECORDS);
   const node = tree.get(owner)!;
   const types = [...node.rrsets.keys(), ...steered.map(({ type }) => type)];
-  const isAlias = types.includes(Type.CNAME);
-  if (new Set(types).size < types.length || types.length > (isAlias ? 1 : NODE_TYPES_MAX)) {
+  const hasCname = types.includes(Type.CNAME);
+  if (new Set(types).size < types.length || types.length > (hasCname ? 1 : NODE_TYPES_MAX)) {
     return false;
   }
-  const flags = (node.flags & ~NODE_FLAG_ALIAS) | (isAlias ? NODE_FLAG_ALIAS : 0);
+
+  const flags = (node.flags & ~NODE_FLAG_ALIAS) | (hasCname ? NODE_FLAG_ALIAS : 0);
   tree.set(owner, { ...node, flags, steered });
-  prune(tree, owner);
+  pruneEmptyNodes(tree, owner);
   return true;
 }
 
@@ -123,8 +133,8 @@ function hasHints({ type, rdatas }: RRset): boolean {
   return (type === Type.SVCB || type === Type.HTTPS) && rdatas.some(hasAutoHint);
 }
 
-/** As zone-nodes.ts marks them. */
-function flagsOf(rrsets: ReadonlyMap<number, RRset>, isApex: boolean): number {
+/** The flags that follow from a node's types, as zone-nodes.ts sets them. */
+function flagsFromTypes(rrsets: ReadonlyMap<number, RRset>, isApex: boolean): number {
   return (
     (rrsets.has(Type.CNAME) ? NODE_FLAG_ALIAS : 0) |
     (rrsets.has(Type.DNAME) ? NODE_FLAG_DNAME : 0) |
@@ -132,37 +142,39 @@ function flagsOf(rrsets: ReadonlyMap<number, RRset>, isApex: boolean): number {
   );
 }
 
-/** A new node, with those above it that are not there yet. */
+/** Adds a node, and any missing empty non-terminals above it. */
 function addNode(tree: NodeTree, owner: Uint8Array, flags: number, records: OwnerRecords): void {
   const parent = owner.subarray(1 + owner[0]!);
   if (tree.get(parent) === undefined) addNode(tree, parent, 0, NO_RECORDS);
-  const above = tree.get(parent)!;
-  const hidden = (above.flags & (CLOSED | NODE_FLAG_OCCLUDED)) !== 0 ? NODE_FLAG_OCCLUDED : 0;
-  tree.set(owner, { name: owner, flags: flags | hidden, ...records, steered: [] });
+  const parentNode = tree.get(parent)!;
+  const occluded =
+    (parentNode.flags & (OCCLUDING_FLAGS | NODE_FLAG_OCCLUDED)) !== 0 ? NODE_FLAG_OCCLUDED : 0;
+  tree.set(owner, { name: owner, flags: flags | occluded, ...records, steered: [] });
   if (isWildcard(owner)) {
-    tree.set(parent, { ...above, flags: above.flags | NODE_FLAG_WILDCARD_CHILD });
+    tree.set(parent, { ...parentNode, flags: parentNode.flags | NODE_FLAG_WILDCARD_CHILD });
   }
 }
 
-/** W1: takes a node out that has nothing any more, and then perhaps the one above it. */
-function prune(tree: NodeTree, owner: Uint8Array): void {
+/** Removes a node that has no data and no children, and then tries its parent (W1). */
+function pruneEmptyNodes(tree: NodeTree, owner: Uint8Array): void {
   const node = tree.get(owner)!;
   const isEmpty = node.rrsets.size + node.steered.length + node.signatures.length === 0;
   if (!isEmpty || tree.children(owner) > 0) return;
+
   tree.set(owner, null);
   const parent = owner.subarray(1 + owner[0]!);
   if (isWildcard(owner)) {
-    const above = tree.get(parent)!;
-    tree.set(parent, { ...above, flags: above.flags & ~NODE_FLAG_WILDCARD_CHILD });
+    const parentNode = tree.get(parent)!;
+    tree.set(parent, { ...parentNode, flags: parentNode.flags & ~NODE_FLAG_WILDCARD_CHILD });
   }
-  prune(tree, parent);
+  pruneEmptyNodes(tree, parent);
 }
 
-/** Brings what is known of the children up to an edit. */
-export function moveChildren({ counts }: Children, moved: ReadonlyMap<string, number>): void {
+/** Applies an edit's changes to the child counts. */
+export function moveChildren({ counts }: Children, deltas: ReadonlyMap<string, number>): void {
   if (counts === null) return;
-  for (const [key, by] of moved) {
-    const count = (counts.get(key) ?? 0) + by;
+  for (const [key, delta] of deltas) {
+    const count = (counts.get(key) ?? 0) + delta;
     if (count === 0) counts.delete(key);
     else counts.set(key, count);
   }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A zone in the table and an edit → the zone as buildZone would build it, but only the affected
- * shards are rebuilt.
+ * Applies an edit (removed and added records) to a zone in the table. The result equals what
+ * `buildZone` would build, but only the affected shards are rebuilt.
  *
  * The edit is applied to the table itself. A shard contains all records of its owners, so a
  * compiler needs no copy of a million records to change one of them. An affected owner is read back
@@ -15,7 +15,7 @@
  * Invariants
  *   X1  If the result is not null, its digests are those of buildZone of the edited zone.
  *   X2  If the zone passed its checks without a finding, so does the edited zone. Only the warning
- *       about a target that was steered, and is gone, waits for the next whole build.
+ *       about a steered target that was removed waits for the next whole build.
  *   X3  With `children`, any owner and type may change (edit-tree.ts), and the caller must ensure
  *       X2. A signed zone may change too, as long as it stays signed and keeps its form of denial.
  */
@@ -60,25 +60,28 @@ import { editShard, type NodeEdit } from "./write-nodes.ts";
 
 export interface ZoneEditInput {
   readonly views: TableViews;
-  /** Of the zone in force, whose records `removed` and `added` speak of. */
+  /** The header of the published zone, which `removed` and `added` refer to. */
   readonly header: ZoneHeader;
   /** Ids of the zone's policies, in its own order. */
   readonly policies: readonly string[];
   /** Records of plain types (zone/edit.ts), by owner and type. */
   readonly removed: readonly RRset[];
   readonly added: readonly RRset[];
-  /** Keys (apexKey) of owners that an edit must leave alone: the servers of the zone. */
+  /** The apexKeys of owners that an edit must not touch: the name servers of the zone. */
   readonly fixed: ReadonlySet<string>;
-  /** For an edit that was checked already (X3); brought up to the edited zone if there is a result. */
+  /**
+   * Given only for an edit that was already checked, which may then change anything (X3). It is
+   * updated if the edit succeeds.
+   */
   readonly children?: Children;
-  /** Owners that are steered differently after the records were edited. */
+  /** Changes of steered types, which are applied after those of the records. */
   readonly steering?: { readonly edits: readonly SteeringEdit[]; readonly children: Children };
   readonly digest: Digest;
 }
 
 export interface SteeringEdit {
   readonly owner: Uint8Array;
-  /** They fit each other. Empty if it is no longer steered. */
+  /** They do not conflict with each other. Empty if the owner is no longer steered. */
   readonly types: readonly SteeredType[];
 }
 
@@ -88,14 +91,14 @@ const isOfNsec3 = (rrset: RRset): boolean => coveredBy(rrset) === Type.NSEC3;
 interface Draft extends ZoneEditInput {
   /** By shard and apexKey. */
   readonly edits: Map<number, Map<string, NodeEdit>>;
-  /** By how much the number of children of a node has changed. */
+  /** The change in the number of each node's children, by apexKey. */
   readonly moved: Map<string, number>;
   ownerCount: number;
-  /** With its signatures. */
+  /** The new SOA with its signatures; null if the apex was not edited. */
   soa: readonly RRset[] | null;
 }
 
-/** What is to be done at one owner. */
+/** The changes at one owner. */
 interface OwnerEdit {
   readonly owner: Uint8Array;
   readonly removed: RRset[];
@@ -110,16 +113,17 @@ const SIGNING_TYPES: ReadonlySet<number> = new Set([
   Type.NSEC3PARAM,
 ]);
 
-const HIDING = NODE_FLAG_CUT | NODE_FLAG_DNAME | NODE_FLAG_OCCLUDED;
+const OCCLUSION_FLAGS = NODE_FLAG_CUT | NODE_FLAG_DNAME | NODE_FLAG_OCCLUDED;
 
 /** The edited zone, with the octets of the touched shards; null if it must be built as a whole. */
 export function editZone(input: ZoneEditInput): BuiltZone | null {
   const { header } = input;
-  // A placeholder is no state that records could be told from.
+  // A placeholder has no records to edit.
   if (header.negativeSoa.length === 0) return null;
   if (!keepsSigning(input)) return null;
   // Hints make one owner depend on another, which only the check of the whole zone sees.
   if (header.hinted) return null;
+
   const draft: Draft = {
     ...input,
     edits: new Map(),
@@ -127,12 +131,15 @@ export function editZone(input: ZoneEditInput): BuiltZone | null {
     ownerCount: header.ownerCount,
     soa: null,
   };
-  const ofNodes = byOwner(input, (rrset) => !isOfNsec3(rrset));
-  for (const edit of ofNodes) if (!editOwner(draft, edit)) return null;
+
+  const ownerEdits = groupByOwner(input, (rrset) => !isOfNsec3(rrset));
+  for (const edit of ownerEdits) if (!editOwner(draft, edit)) return null;
   for (const { owner, types } of input.steering?.edits ?? []) {
-    if (input.fixed.has(apexKey(owner)) || !steerOwner(treeOf(draft), owner, types)) return null;
+    if (input.fixed.has(apexKey(owner)) || !steerOwner(createNodeTree(draft), owner, types))
+      return null;
   }
   if (bitsFor(draft.ownerCount, SHARD_OWNERS_MAX) !== header.shardBits) return null;
+
   const written = new Map<number, BuiltSegment>();
   for (const [shard, edits] of draft.edits) {
     const target = { apex: header.apex, policies: input.policies, digest: input.digest };
@@ -140,10 +147,12 @@ export function editZone(input: ZoneEditInput): BuiltZone | null {
     if ("key" in built) return null;
     written.set(shard, built);
   }
+
   const soa = draft.soa === null ? null : soaFields(header.apex, draft.soa);
   if (soa !== null && soa.signed !== header.signed) return null;
   const denial = header.signed ? editChain(draft) : NO_DENIAL;
   if (denial === null) return null;
+
   const children = input.children ?? input.steering?.children;
   if (children !== undefined) moveChildren(children, draft.moved);
   return {
@@ -171,18 +180,20 @@ export function withVerifiedShards(built: BuiltZone): BuiltZone {
   return { ...built, shards: { ...shards, verified: shards.at.subarray(1).every(isSound) } };
 }
 
-/** Whether the edit leaves alone if the zone is signed, and which kind of chain it has (X3). */
+/** Whether the edit keeps the zone signed or unsigned, and keeps its form of denial (X3). */
 function keepsSigning({ header, removed, added, children }: ZoneEditInput): boolean {
   const changed = [...removed, ...added];
   if (!header.signed) {
     return header.denialFlag === 0 && !changed.some(({ type }) => SIGNING_TYPES.has(type));
   }
+
   if (children === undefined || header.denialFlag === 0) return false;
   if (changed.some(({ type }) => type === Type.NSEC3PARAM)) return false;
   if (header.denialFlag === ZONE_FLAG_NSEC3) return true;
-  const isFirstLink = ({ owner, type }: RRset): boolean =>
+
+  const isApexNsec = ({ owner, type }: RRset): boolean =>
     type === Type.NSEC && owner.length === header.apex.length;
-  return !changed.some(isOfNsec3) && (added.some(isFirstLink) || !removed.some(isFirstLink));
+  return !changed.some(isOfNsec3) && (added.some(isApexNsec) || !removed.some(isApexNsec));
 }
 
 /** The denial segments after the edit; null if they must be built as a whole. */
@@ -191,184 +202,202 @@ function editChain(draft: Draft): BuiltDenial | null {
   const before: RRset[] = [];
   const after: RRset[] = [];
   const isNsec = header.denialFlag === ZONE_FLAG_NSEC;
-  for (const edit of byOwner(draft, isNsec ? ({ type }) => type === Type.NSEC : isOfNsec3)) {
+  for (const edit of groupByOwner(draft, isNsec ? ({ type }) => type === Type.NSEC : isOfNsec3)) {
     const old = isNsec
       ? ownerRRsets(views, header, edit.owner).filter(({ type }) => type === Type.NSEC)
       : nsec3At(views, header, edit.owner);
-    const now = editRecords(old, edit);
-    if (now === null) return null;
+    const edited = editRecords(old, edit);
+    if (edited === null) return null;
     // The segments of NSEC have only the owners.
-    if (isNsec && old.length === now.rrsets.size) continue;
+    if (isNsec && old.length === edited.rrsets.size) continue;
     before.push(...old);
-    after.push(...now.rrsets.values(), ...now.signatures);
+    after.push(...edited.rrsets.values(), ...edited.signatures);
   }
   return editDenial({ views, header, before, after, digest: draft.digest });
 }
 
 /**
- * The edits by owner; parents come before what lies below them. Owners that only lose records are the
- * other way round, and first: a cut can go when the glue below it is gone.
+ * Groups the changes by owner, parents before their descendants. In a checked edit, owners that
+ * only lose records come first, and in reverse order: a cut can be removed once the glue below it
+ * is gone.
  */
-function byOwner(
+function groupByOwner(
   { removed, added, children }: ZoneEditInput,
   isWanted: (rrset: RRset) => boolean,
 ): OwnerEdit[] {
   const edits = new Map<string, OwnerEdit>();
-  const of = (owner: Uint8Array): OwnerEdit => {
+  const ensureEdit = (owner: Uint8Array): OwnerEdit => {
     const key = apexKey(owner);
     const edit = edits.get(key) ?? { owner: owner.slice(), removed: [], added: [] };
     edits.set(key, edit);
     return edit;
   };
-  for (const rrset of removed.filter(isWanted)) of(rrset.owner).removed.push(rrset);
-  for (const rrset of added.filter(isWanted)) of(rrset.owner).added.push(rrset);
+
+  for (const rrset of removed.filter(isWanted)) ensureEdit(rrset.owner).removed.push(rrset);
+  for (const rrset of added.filter(isWanted)) ensureEdit(rrset.owner).added.push(rrset);
+
   const sorted = [...edits.values()].sort((a, b) => compareNames(a.owner, b.owner));
   if (children === undefined) return sorted;
   const losing = sorted.filter((edit) => edit.added.length === 0);
   return [...losing.reverse(), ...sorted.filter((edit) => edit.added.length > 0)];
 }
 
-function nodeOf(draft: Draft, owner: Uint8Array): ShardNode | undefined {
-  const edit = draft.edits.get(shardFor(draft, owner))?.get(apexKey(owner));
+function findDraftNode(draft: Draft, owner: Uint8Array): ShardNode | undefined {
+  const edit = draft.edits.get(shardOfOwner(draft, owner))?.get(apexKey(owner));
   return (
     (edit === undefined ? wholeNode(draft.views, draft.header, owner) : edit.node) ?? undefined
   );
 }
 
 function setNode(draft: Draft, name: Uint8Array, node: ShardNode | null): void {
-  const shard = shardFor(draft, name);
+  const shard = shardOfOwner(draft, name);
   const edits = draft.edits.get(shard) ?? new Map<string, NodeEdit>();
   draft.edits.set(shard, edits.set(apexKey(name), { name, node }));
 }
 
-function shardFor(draft: Draft, owner: Uint8Array): number {
+function shardOfOwner(draft: Draft, owner: Uint8Array): number {
   return shardOf(mixHash(nameHash(owner, 0, owner.length)), draft.header.shardBits);
 }
 
-/** Carries out the edit of one owner; false if it is not a plain one. */
+/** Applies the edit of one owner. Returns false if the whole zone must be rebuilt instead. */
 function editOwner(draft: Draft, edit: OwnerEdit): boolean {
   const { owner } = edit;
   if (draft.fixed.has(apexKey(owner))) return false;
-  const isFree = draft.children !== undefined;
-  const node = nodeOf(draft, owner) ?? (isFree ? null : newNode(draft, owner));
-  if (!isFree && (node === null || !isPlainNode(node))) return false;
+
+  const isChecked = draft.children !== undefined;
+  const node = findDraftNode(draft, owner) ?? (isChecked ? null : createLeafNode(draft, owner));
+  if (!isChecked && (node === null || !isPlainNode(node))) return false;
+
   const records = editRecords(node ? [...node.rrsets.values(), ...node.signatures] : [], edit);
   if (records === null) return false;
   const { rrsets, signatures } = records;
+
   const isApex = owner.length === draft.header.apex.length;
   const soa = rrsets.get(Type.SOA);
   if (isApex !== (soa !== undefined) || (soa !== undefined && soa.rdatas.length !== 1)) {
     return false;
   }
-  if (isApex) draft.soa = [soa!, ...signatures.filter((one) => coveredBy(one) === Type.SOA)];
-  if (isFree) return putOwner(treeOf(draft), owner, records);
-  // Without records it would end, or become an empty non-terminal: its children are not known here.
+  if (isApex) draft.soa = [soa!, ...signatures.filter((rrsigs) => coveredBy(rrsigs) === Type.SOA)];
+
+  if (isChecked) return putOwner(createNodeTree(draft), owner, records);
+  // Without records the node is removed or becomes an empty non-terminal. That depends on its
+  // children, which are not known here.
   if (rrsets.size === 0) return false;
   setNode(draft, owner, { ...node!, rrsets });
   return true;
 }
 
 function isPlainNode({ flags, steered }: ShardNode): boolean {
-  return (flags & (HIDING | NODE_FLAG_ALIAS)) === 0 && steered.length === 0;
+  return (flags & (OCCLUSION_FLAGS | NODE_FLAG_ALIAS)) === 0 && steered.length === 0;
 }
 
-/** The records of an owner after its edit; null if that does not fit them. */
+/** The records of an owner after its edit; null if the edit does not match them. */
 function editRecords(before: readonly RRset[], edit: OwnerEdit): OwnerRecords | null {
   const rrsets = new Map<number, RRset>();
   const signatures = new Map<number, RRset>();
   const placeOf = (rrset: RRset) =>
     [rrset.type === Type.RRSIG ? signatures : rrsets, coveredBy(rrset)] as const;
+
   for (const rrset of before) {
     const [sets, type] = placeOf(rrset);
     sets.set(type, rrset);
   }
-  for (const gone of edit.removed) {
-    const [sets, type] = placeOf(gone);
-    const left = without(sets.get(type), gone);
-    if (left === null) return null;
-    if (left.rdatas.length === 0) sets.delete(type);
-    else sets.set(type, left);
+
+  for (const removed of edit.removed) {
+    const [sets, type] = placeOf(removed);
+    const remaining = removeRecords(sets.get(type), removed);
+    if (remaining === null) return null;
+    if (remaining.rdatas.length === 0) sets.delete(type);
+    else sets.set(type, remaining);
   }
-  for (const more of edit.added) {
-    const [sets, type] = placeOf(more);
-    const joined = joinedWith(sets.get(type), more);
+
+  for (const added of edit.added) {
+    const [sets, type] = placeOf(added);
+    const joined = addRecords(sets.get(type), added);
     if (joined === null) return null;
     sets.set(type, joined);
   }
+
   // The table has no place for a signature that covers nothing.
   for (const type of signatures.keys()) if (!rrsets.has(type)) return null;
   return { rrsets, signatures: [...signatures.values()] };
 }
 
-/** All nodes of the draft, whichever shard they lie in. */
-function treeOf(draft: Draft): NodeTree {
+/** A view of the draft as a tree of nodes, across all shards. */
+function createNodeTree(draft: Draft): NodeTree {
   const countOf = (key: string): number => {
     const { views, header } = draft;
-    const known = draft.children ?? draft.steering!.children;
-    known.counts ??= countChildren(views, header);
-    return (known.counts.get(key) ?? 0) + (draft.moved.get(key) ?? 0);
+    const children = draft.children ?? draft.steering!.children;
+    children.counts ??= countChildren(views, header);
+    return (children.counts.get(key) ?? 0) + (draft.moved.get(key) ?? 0);
   };
   return {
     apex: draft.header.apex,
-    get: (owner) => nodeOf(draft, owner),
+    get: (owner) => findDraftNode(draft, owner),
     children: (owner) => countOf(apexKey(owner)),
     set(owner, node) {
-      const delta = (node === null ? 0 : 1) - (nodeOf(draft, owner) === undefined ? 0 : 1);
+      const delta = (node === null ? 0 : 1) - (findDraftNode(draft, owner) === undefined ? 0 : 1);
       setNode(draft, owner, node);
       if (delta !== 0) countNode(draft, owner, delta);
     },
   };
 }
 
-/** A node has come or gone. */
+/** Counts a node that was added (+1) or removed (−1). */
 function countNode(draft: Draft, owner: Uint8Array, delta: number): void {
   draft.ownerCount += delta;
   const parent = apexKey(owner.subarray(1 + owner[0]!));
   draft.moved.set(parent, (draft.moved.get(parent) ?? 0) + delta);
 }
 
-/** A node for an owner that is not there yet; null if that is more than a leaf below a node. */
-function newNode(draft: Draft, owner: Uint8Array): ShardNode | null {
-  // A source of synthesis marks its parent.
+/**
+ * Creates the node of a new owner. Null unless it is a plain leaf directly below an existing node.
+ */
+function createLeafNode(draft: Draft, owner: Uint8Array): ShardNode | null {
+  // A wildcard would change the flags of its parent.
   if (owner[0] === 1 && owner[1] === 0x2a) return null;
   const parent = owner.subarray(1 + owner[0]!);
-  const above = nodeOf(draft, parent);
-  if (above === undefined || (above.flags & HIDING) !== 0) return null;
+  const parentNode = findDraftNode(draft, parent);
+  if (parentNode === undefined || (parentNode.flags & OCCLUSION_FLAGS) !== 0) return null;
   countNode(draft, owner, 1);
   return { name: owner, flags: 0, rrsets: new Map(), signatures: [], steered: [] };
 }
 
 /** An RRset less some of its records; null if one of them is not there. */
-function without(rrset: RRset | undefined, gone: RRset): RRset | null {
-  if (rrset === undefined || rrset.ttl !== gone.ttl) return null;
+function removeRecords(rrset: RRset | undefined, removed: RRset): RRset | null {
+  if (rrset === undefined || rrset.ttl !== removed.ttl) return null;
   const { type } = rrset;
   const rdatas = [...rrset.rdatas];
-  for (const rdata of gone.rdatas) {
-    const at = rdatas.findIndex((one) => equalRdata(type, one, rdata));
-    if (at < 0) return null;
-    rdatas.splice(at, 1);
+  for (const rdata of removed.rdatas) {
+    const index = rdatas.findIndex((existing) => equalRdata(type, existing, rdata));
+    if (index < 0) return null;
+    rdatas.splice(index, 1);
   }
   return { ...rrset, rdatas };
 }
 
-/** An RRset and more records; null if the whole would not pass the checks. */
-function joinedWith(rrset: RRset | undefined, more: RRset): RRset | null {
-  const sizeMax = rrsetSizeMax(more.owner.length);
-  if (rrset === undefined) return sizeOf(more) > sizeMax ? null : more;
-  if (rrset.ttl !== more.ttl) return null;
+/**
+ * Adds records to an RRset. Null if the result would fail the checks: another TTL, a duplicate, or
+ * too large.
+ */
+function addRecords(rrset: RRset | undefined, added: RRset): RRset | null {
+  const sizeMax = rrsetSizeMax(added.owner.length);
+  if (rrset === undefined) return sumRecordSizes(added) > sizeMax ? null : added;
+  if (rrset.ttl !== added.ttl) return null;
+
   const { type } = rrset;
-  const twice = more.rdatas.some((rdata) =>
-    rrset.rdatas.some((one) => equalRdata(type, one, rdata)),
+  const hasDuplicate = added.rdatas.some((rdata) =>
+    rrset.rdatas.some((existing) => equalRdata(type, existing, rdata)),
   );
-  const joined = { ...rrset, rdatas: [...rrset.rdatas, ...more.rdatas] };
-  return twice || sizeOf(joined) > sizeMax ? null : joined;
+  const joined = { ...rrset, rdatas: [...rrset.rdatas, ...added.rdatas] };
+  return hasDuplicate || sumRecordSizes(joined) > sizeMax ? null : joined;
 }
 
-function sizeOf({ rdatas }: RRset): number {
+function sumRecordSizes({ rdatas }: RRset): number {
   return rdatas.reduce((sum, rdata) => sum + RR_FIXED_SIZE + rdata.length, 0);
 }
 
-/** The list of all shards, with octets of those that are not what they were. */
+/** Lists all shards. Only those that changed have octets. */
 function joinShards(
   header: ZoneHeader,
   written: ReadonlyMap<number, BuiltSegment>,
@@ -387,6 +416,7 @@ function joinShards(
     }
     at[shard + 1] = at[shard]! + (changed ? built.octets.length : 0);
   }
+
   const octets = new Uint8Array(at[count]!);
   let next = 0;
   for (const part of parts) {

@@ -29,12 +29,12 @@ import { placeEntries } from "../slots.ts";
 
 export interface SpliceInput {
   readonly views: TableViews;
-  /** Of the shard in force. */
+  /** The ref of the published shard. */
   readonly ref: number;
   readonly apex: Uint8Array;
-  /** The names whose nodes go, if it has them. */
+  /** The names whose nodes are removed, if the shard has them. */
   readonly dropped: readonly Uint8Array[];
-  /** A shard of the nodes that come; each is among `dropped`. */
+  /** A shard with the new nodes. Each of their names is also in `dropped`. */
   readonly added: Uint8Array;
   readonly digest: Digest;
 }
@@ -42,9 +42,9 @@ export interface SpliceInput {
 /** A node with its RRsets. */
 interface Piece {
   readonly views: TableViews;
-  /** Of its shard. */
+  /** The ref of its shard. */
   readonly ref: number;
-  /** From the start of its shard. */
+  /** Its offset in the shard. */
   readonly from: number;
   readonly size: number;
   readonly hash: number;
@@ -56,17 +56,22 @@ export function spliceShard(input: SpliceInput): BuiltSegment | null {
   const { views, ref, apex } = input;
   const added = viewsOf(input.added);
   if (readOverflow(views, ref, apex).length + readOverflow(added, 0, apex).length > 0) return null;
-  const gone = new Set(input.dropped.map((name) => findNode(views, ref, apex, name) - ref));
-  const kept = piecesOf(views, ref).filter(({ from }) => !gone.has(from));
-  const pieces = [...kept, ...piecesOf(added, 0)].sort((a, b) => a.mixed - b.mixed);
+
+  const droppedOffsets = new Set(
+    input.dropped.map((name) => findNode(views, ref, apex, name) - ref),
+  );
+  const kept = listPieces(views, ref).filter(({ from }) => !droppedOffsets.has(from));
+  const pieces = [...kept, ...listPieces(added, 0)].sort((a, b) => a.mixed - b.mixed);
   const mixed = new Uint32Array(pieces.length);
   for (const [i, piece] of pieces.entries()) {
     if (i > 0 && mixed[i - 1] === piece.mixed && pieces[i - 1]!.views !== piece.views) return null;
     mixed[i] = piece.mixed;
   }
+
   const placement = placeEntries(mixed, 0, pieces.length);
   if (placement === null) return null;
   const { slotCount, probeMax, entries } = placement;
+
   const w = createWriter(segmentLength(views, ref) + input.added.length);
   const head =
     beginSegment(w, SEGMENT_KIND_ZONE_SHARD, layout.ZONE_SHARD_SIZE) + layout.SEGMENT_SIZE;
@@ -75,6 +80,7 @@ export function spliceShard(input: SpliceInput): BuiltSegment | null {
   put32(w, head + layout.ZONE_SHARD_NODE_COUNT, pieces.length);
   const slots = skip(w, slotCount * layout.SLOT_SIZE);
   const targets = pieces.map((piece) => putPiece(w, piece));
+
   for (let slot = 0; slot < slotCount; slot += 1) {
     const i = entries[slot]!;
     if (i < 0) continue;
@@ -85,40 +91,43 @@ export function spliceShard(input: SpliceInput): BuiltSegment | null {
   return sealLeaf(w, input.digest);
 }
 
-/** Where those nodes of the shard at `ref` lie that the one at `other` lacks, or has in another form. */
+/**
+ * The offsets of the nodes of the shard at `ref` that the shard at `other` lacks, or has in another
+ * form.
+ */
 export function nodesNotIn(views: TableViews, ref: number, other: number): number[] {
-  const [own, others] = [nodeBounds(views, ref), nodeBounds(views, other)];
-  const found: number[] = [];
-  // Both have their nodes in the same order, so the next equal one is mostly the next one.
-  for (let i = 0, next = 0; i + 1 < own.length; i += 1) {
-    const size = own[i + 1]! - own[i]!;
+  const [bounds, otherBounds] = [listNodeBounds(views, ref), listNodeBounds(views, other)];
+  const differing: number[] = [];
+  // Both shards have their nodes in the same order, so the match is usually the next candidate.
+  for (let i = 0, next = 0; i + 1 < bounds.length; i += 1) {
+    const size = bounds[i + 1]! - bounds[i]!;
     let k = next;
-    for (; k + 1 < others.length; k += 1) {
-      if (others[k + 1]! - others[k]! !== size) continue;
-      if (isSameNode(views, ref + own[i]!, other + others[k]!, size)) break;
+    for (; k + 1 < otherBounds.length; k += 1) {
+      if (otherBounds[k + 1]! - otherBounds[k]! !== size) continue;
+      if (isSameNode(views, ref + bounds[i]!, other + otherBounds[k]!, size)) break;
     }
-    if (k + 1 < others.length) next = k + 1;
-    else found.push(ref + own[i]!);
+    if (k + 1 < otherBounds.length) next = k + 1;
+    else differing.push(ref + bounds[i]!);
   }
-  return found;
+  return differing;
 }
 
 /** Equal, but for the offsets of their RRsets in their shards. */
 function isSameNode({ u8, u16, u32 }: TableViews, a: number, b: number, size: number): boolean {
   const refsEnd = layout.NODE_SIZE + u8[a + layout.NODE_RRSET_COUNT]! * layout.RRSET_REF_SIZE;
-  for (let at = 0; at < size; at += 4) {
-    if (u32[(a + at) >> 2] === u32[(b + at) >> 2]) continue;
-    const field = (at - layout.NODE_SIZE) % layout.RRSET_REF_SIZE;
-    if (at >= refsEnd || field !== layout.RRSET_REF_DATA) return false;
-    // There it is the number of a policy.
-    const flags = u16[(a + at - field + layout.RRSET_REF_FLAGS) >> 1]!;
+  for (let offset = 0; offset < size; offset += 4) {
+    if (u32[(a + offset) >> 2] === u32[(b + offset) >> 2]) continue;
+    const field = (offset - layout.NODE_SIZE) % layout.RRSET_REF_SIZE;
+    if (offset >= refsEnd || field !== layout.RRSET_REF_DATA) return false;
+    // For a steered type this word is no offset but the number of a policy, and must be equal.
+    const flags = u16[(a + offset - field + layout.RRSET_REF_FLAGS) >> 1]!;
     if ((flags & RRSET_FLAG_STEERED) !== 0) return false;
   }
   return true;
 }
 
 /** Where each node of a shard begins, ascending, and where the last one ends. */
-function nodeBounds(views: TableViews, ref: number): Uint32Array {
+function listNodeBounds(views: TableViews, ref: number): Uint32Array {
   const { u32 } = views;
   const head = ref + layout.SEGMENT_SIZE;
   const count = u32[(head + layout.ZONE_SHARD_NODE_COUNT) >> 2]!;
@@ -131,19 +140,21 @@ function nodeBounds(views: TableViews, ref: number): Uint32Array {
   return bounds.sort();
 }
 
-/** In the order in which they were written. */
-function piecesOf(views: TableViews, ref: number): Piece[] {
+/** The nodes of a shard, in the order in which they were written. */
+function listPieces(views: TableViews, ref: number): Piece[] {
   const { u32 } = views;
   const head = ref + layout.SEGMENT_SIZE;
   const slotCount = u32[(head + layout.ZONE_SHARD_SLOT_COUNT) >> 2]!;
   const wordOf = (slot: number, field: number): number =>
     u32[(head + layout.ZONE_SHARD_SIZE + slot * layout.SLOT_SIZE + field) >> 2]!;
-  // Target and slot in one number, since numbers are sorted without a call for each comparison.
+  // Target and slot are packed into one number, because a typed array sorts without a call for each
+  // comparison.
   const keys = new Float64Array(u32[(head + layout.ZONE_SHARD_NODE_COUNT) >> 2]!);
   for (let slot = 0, count = 0; slot < slotCount; slot += 1) {
     const target = wordOf(slot, layout.SLOT_TARGET);
     if (target !== 0) keys[count++] = target * slotCount + slot;
   }
+
   const pieces: Piece[] = [];
   let end = segmentLength(views, ref);
   for (const key of keys.sort().reverse()) {
@@ -155,18 +166,20 @@ function piecesOf(views: TableViews, ref: number): Piece[] {
   return pieces.reverse();
 }
 
-/** Gives its new offset. */
+/** Copies a node, adjusts the offsets of its RRsets, and returns its new offset. */
 function putPiece(w: Writer, { views: { u8, u16, u32 }, ref, from, size }: Piece): number {
   const node = ref + from;
-  const here = skip(w, size);
+  const newOffset = skip(w, size);
   // Unsigned nodes are so short that a call of `set` would cost more.
-  if (size > 128) w.octets.set(u8.subarray(node, node + size), here);
-  else for (let i = 0; i < size; i += 4) put32(w, here + i, u32[(node + i) >> 2]!);
+  if (size > 128) w.octets.set(u8.subarray(node, node + size), newOffset);
+  else for (let i = 0; i < size; i += 4) put32(w, newOffset + i, u32[(node + i) >> 2]!);
+
   for (let i = 0; i < u8[node + layout.NODE_RRSET_COUNT]!; i += 1) {
-    const at = layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
-    if ((u16[(node + at + layout.RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_STEERED) !== 0) continue;
-    const data = at + layout.RRSET_REF_DATA;
-    put32(w, here + data, u32[(node + data) >> 2]! - from + here);
+    const rrsetRef = layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
+    if ((u16[(node + rrsetRef + layout.RRSET_REF_FLAGS) >> 1]! & RRSET_FLAG_STEERED) !== 0)
+      continue;
+    const data = rrsetRef + layout.RRSET_REF_DATA;
+    put32(w, newOffset + data, u32[(node + data) >> 2]! - from + newOffset);
   }
-  return here;
+  return newOffset;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes a zone shard from nodes as values, the inverse of shard-nodes.ts: for edits, and for signing.
+ * Writes a zone shard from decoded nodes, for edits and for signing. It is the inverse of
+ * shard-nodes.ts.
  */
 import type { Fault } from "../../../base/common/faults.ts";
 import { mixHash, nameHash } from "../../../base/common/hash.ts";
@@ -22,13 +23,16 @@ export interface ShardTarget {
   readonly digest: Digest;
 }
 
-/** What an edit has made of a name; null if its node goes. */
+/** The new node of a name; null if it is removed. */
 export interface NodeEdit {
   readonly name: Uint8Array;
   readonly node: ShardNode | null;
 }
 
-/** The shard at `ref` with its edits, one for each name. */
+/**
+ * Applies edits, at most one for each name, to the shard at `ref`. It splices if it can, and else
+ * rebuilds the shard.
+ */
 export function editShard(
   target: ShardTarget,
   views: TableViews,
@@ -39,9 +43,11 @@ export function editShard(
   const nodes = edits.flatMap(({ node }) => node ?? []);
   const added = writeShard(target, nodes);
   if ("key" in added) return added;
+
   const dropped = edits.map(({ name }) => name);
   const spliced = spliceShard({ views, ref, apex, dropped, added: added.octets, digest });
   if (spliced !== null) return spliced;
+
   const others = readShard(views, ref, apex);
   for (const name of dropped) others.delete(apexKey(name));
   return writeShard(target, [...others.values(), ...nodes]);
@@ -56,9 +62,11 @@ export function writeShard(
     for (const rrset of node.rrsets.values()) rrsets.push(rrset);
     for (const rrset of node.signatures) rrsets.push(rrset);
   }
+
   const zone = zoneOfRRsets(apex, rrsets);
   const index = indexZone(zone);
   const owners = index.ownerCount;
+
   const steeredKinds: (readonly SteeredType[])[] = [[]];
   const nodes: ZoneNodes = {
     count: list.length,
@@ -76,9 +84,11 @@ export function writeShard(
     steeredKinds,
     policies,
   };
+
   for (const { name, flags, steered, hinted } of list) {
     const hash = nameHash(name, 0, name.length);
     const owner = index.findHashed(hash, name, 0, name.length);
+    // A node without records is numbered after the owners, and its name is a pool of its own.
     const node = owner >= 0 ? owner : owners + nodes.pools.push(name) - 2;
     if (owner < 0) nodes.poolNumber[node - owners] = node - owners + 1;
     nodes.at[node] = owner >= 0 ? index.ownerAt[owner]! : 0;

@@ -15,7 +15,7 @@ import { shardOf } from "../slots.ts";
 import { hashOwner } from "./open-zone.ts";
 import { field, found, half, octet, type Part, word } from "./part.ts";
 
-const CLOSED = enums.NODE_FLAG_CUT | enums.NODE_FLAG_DNAME | enums.NODE_FLAG_OCCLUDED;
+const OCCLUSION_FLAGS = enums.NODE_FLAG_CUT | enums.NODE_FLAG_DNAME | enums.NODE_FLAG_OCCLUDED;
 
 /** Shards that checkShard has passed, and the zone they belong to. */
 interface Zone {
@@ -42,8 +42,9 @@ export function checkChains(
   if (findFlags(zone, { part: header, at: 0, size: 0 }) < 0) {
     return found("TABLE_ZONE", header, 0, "the apex is not among the nodes");
   }
+
   let wildcards = 0;
-  let sources = 0;
+  let wildcardParents = 0;
   for (const part of shards) {
     const slotCount = field(part, layout.ZONE_SHARD_SLOT_COUNT);
     const slots = layout.SEGMENT_SIZE + layout.ZONE_SHARD_SIZE;
@@ -51,28 +52,30 @@ export function checkChains(
       const node = word(part, slots + i * layout.SLOT_SIZE + layout.SLOT_TARGET);
       if (node === 0) continue;
       const flags = half(part, node + layout.NODE_FLAGS);
-      if ((flags & enums.NODE_FLAG_WILDCARD_CHILD) !== 0) sources += 1;
+      if ((flags & enums.NODE_FLAG_WILDCARD_CHILD) !== 0) wildcardParents += 1;
       const labels = labelsOf(part, node);
       if (labels.size === 0) continue;
-      const first = octet(part, labels.at);
-      const parent = findFlags(zone, {
+
+      const firstLabelSize = octet(part, labels.at);
+      const parentFlags = findFlags(zone, {
         part,
-        at: labels.at + 1 + first,
-        size: labels.size - 1 - first,
+        at: labels.at + 1 + firstLabelSize,
+        size: labels.size - 1 - firstLabelSize,
       });
-      if (parent < 0) return found("TABLE_NODE", part, node, "the parent is missing");
-      if (((parent & CLOSED) !== 0) !== ((flags & enums.NODE_FLAG_OCCLUDED) !== 0)) {
+      if (parentFlags < 0) return found("TABLE_NODE", part, node, "the parent is missing");
+      if (((parentFlags & OCCLUSION_FLAGS) !== 0) !== ((flags & enums.NODE_FLAG_OCCLUDED) !== 0)) {
         return found("TABLE_NODE", part, node, "occluded is what lies below a cut or a DNAME");
       }
-      if (first !== 1 || octet(part, labels.at + 1) !== 0x2a) continue;
+
+      if (firstLabelSize !== 1 || octet(part, labels.at + 1) !== 0x2a) continue;
       wildcards += 1;
-      if ((parent & enums.NODE_FLAG_WILDCARD_CHILD) === 0) {
+      if ((parentFlags & enums.NODE_FLAG_WILDCARD_CHILD) === 0) {
         return found("TABLE_NODE", part, node, "the parent does not know its wildcard");
       }
     }
   }
   // Each wildcard has its own parent, so equal counts leave no parent without one.
-  return wildcards === sources
+  return wildcards === wildcardParents
     ? null
     : found("TABLE_ZONE", header, 0, "a node knows of a wildcard that is not there");
 }

@@ -19,7 +19,7 @@ import { field, found, half, holds, type Part, word } from "./part.ts";
 
 const ENTRIES = layout.SEGMENT_SIZE + layout.DENIAL_SIZE;
 
-/** What the zone around the segment knows; without it the segment is verified as far as it goes alone. */
+/** What the zone's header provides. Without it, only what the segment alone shows is verified. */
 export interface DenialContext {
   /** NSEC3 and not NSEC. */
   readonly hashed: boolean;
@@ -34,38 +34,42 @@ export function checkDenial(part: Part, zone: DenialContext | null): Fault | nul
   if (!holds(part, ENTRIES, count, layout.DENIAL_ENTRY_SIZE)) {
     return bad(layout.SEGMENT_SIZE, "the entries are cut off");
   }
+
   const hashed = zone?.hashed ?? word(part, ENTRIES + layout.DENIAL_ENTRY_DATA) !== 0;
   for (let i = 0; i < count; i += 1) {
-    const at = ENTRIES + i * layout.DENIAL_ENTRY_SIZE;
-    const size = half(part, at + layout.DENIAL_ENTRY_KEY_SIZE);
-    const flags = half(part, at + layout.DENIAL_ENTRY_FLAGS);
-    const data = word(part, at + layout.DENIAL_ENTRY_DATA);
-    if (size > DENIAL_KEY_SIZE_MAX) return bad(at, "a key is too long");
-    if (!holds(part, word(part, at + layout.DENIAL_ENTRY_KEY), size, 1)) {
-      return bad(at, "a key is cut off");
+    const entry = ENTRIES + i * layout.DENIAL_ENTRY_SIZE;
+    const size = half(part, entry + layout.DENIAL_ENTRY_KEY_SIZE);
+    const flags = half(part, entry + layout.DENIAL_ENTRY_FLAGS);
+    const data = word(part, entry + layout.DENIAL_ENTRY_DATA);
+    if (size > DENIAL_KEY_SIZE_MAX) return bad(entry, "a key is too long");
+    if (!holds(part, word(part, entry + layout.DENIAL_ENTRY_KEY), size, 1)) {
+      return bad(entry, "a key is cut off");
     }
-    const key = part.ref + word(part, at + layout.DENIAL_ENTRY_KEY);
-    if (keyPrefix(part.views.u8, key, size) !== word(part, at + layout.DENIAL_ENTRY_PREFIX)) {
-      return bad(at, "the prefix is of another key");
+
+    const key = part.ref + word(part, entry + layout.DENIAL_ENTRY_KEY);
+    if (keyPrefix(part.views.u8, key, size) !== word(part, entry + layout.DENIAL_ENTRY_PREFIX)) {
+      return bad(entry, "the prefix is of another key");
     }
-    if (i > 0 && compareEntries(part, i - 1, part, i) >= 0) return bad(at, "the keys ascend");
+    if (i > 0 && compareEntries(part, i - 1, part, i) >= 0) return bad(entry, "the keys ascend");
+
     if (!hashed) {
-      if (flags !== 0 || data !== 0) return bad(at, "an NSEC stands at its node");
+      if (flags !== 0 || data !== 0) return bad(entry, "an NSEC stands at its node");
       continue;
     }
     if (size !== NSEC3_HASH_SIZE || (flags & ~RRSET_FLAG_SIGNED) !== 0) {
-      return bad(at, "an NSEC3 has a hash and at most signatures");
+      return bad(entry, "an NSEC3 has a hash and at most signatures");
     }
+
     const apexSize = zone?.apexSize ?? 1;
-    const wrong = checkRRset(part, data, Type.NSEC3, false, apexSize);
-    if (wrong !== null) return wrong;
-    const unsigned = flags === 0 ? null : checkSignatures(part, data, apexSize);
-    if (unsigned !== null) return unsigned;
+    const rrsetFault = checkRRset(part, data, Type.NSEC3, false, apexSize);
+    if (rrsetFault !== null) return rrsetFault;
+    const signatureFault = flags === 0 ? null : checkSignatures(part, data, apexSize);
+    if (signatureFault !== null) return signatureFault;
   }
   return null;
 }
 
-/** Does the last key of one sound segment stand before the first of the next? */
+/** Whether the last key of the verified segment `before` sorts before the first key of `part`. */
 export function denialBefore(before: Part, part: Part): boolean {
   return compareEntries(before, field(before, layout.DENIAL_ENTRY_COUNT) - 1, part, 0) < 0;
 }

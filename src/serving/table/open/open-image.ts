@@ -12,8 +12,9 @@ import { openTable } from "./open.ts";
 import { openPlans } from "./open-plans.ts";
 
 /**
- * Opens what lies in both memories as a table (image.ts F2). No faults mean that pictures of it may be
- * restored (restoreImage, createPlans with liveRows). `header` must fit (imageFits).
+ * Verifies the structure of the table and of the plans in both memories (image.ts F2). If there are
+ * no faults, the control thread's records of them may be restored (`restoreImage`, and
+ * `createPlans` with `liveRows`). `header` must have passed `imageFits`.
  */
 export function verifyImage(
   header: ImageHeader,
@@ -26,8 +27,9 @@ export function verifyImage(
     u32: views.u32.subarray(0, header.used / 4),
     i32: views.i32.subarray(0, header.used / 4),
   };
+
   const faults = openTable(used, header.root, { planRowCount: header.planRows });
   if (faults.length > 0) return faults;
-  const wrong = openPlans(used, header.root, plans);
-  return wrong === null ? [] : [wrong];
+  const planFault = openPlans(used, header.root, plans);
+  return planFault === null ? [] : [planFault];
 }

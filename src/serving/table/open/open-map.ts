@@ -20,6 +20,7 @@ export function checkMap(part: Part): Fault | null {
   const regions = field(part, layout.MAP_REGIONS);
   if (regionCount === 0 || regionCount > REGIONS_MAX) return bad(`${regionCount} regions`);
   if (!holds(part, regions, regionCount, layout.REGION_ROW_SIZE)) return bad("regions are cut off");
+
   for (let i = 0; i < regionCount; i += 1) {
     const row = regions + i * layout.REGION_ROW_SIZE;
     if (!holdsText(part, word(part, row + layout.REGION_ROW_NAME))) return bad("a region's name");
@@ -27,25 +28,26 @@ export function checkMap(part: Part): Fault | null {
     const longitude = word(part, row + layout.REGION_ROW_LONGITUDE);
     if (!isDegrees(latitude, 90) || !isDegrees(longitude, 180)) return bad("a region's place");
   }
+
   if (!holdsText(part, field(part, layout.MAP_NAME))) return bad("the name is cut off");
   return checkV4(part, regionCount) ?? checkV6(part, regionCount);
 }
 
-/** True if a word is at most `most` degrees off zero, or unknown. */
-export function isDegrees(value: number, most: number): boolean {
-  return value === DEGREES_UNKNOWN || Math.abs(value | 0) <= most * 1e6;
+/** Whether a word holds at most `limit` degrees in either direction, or the mark for unknown. */
+export function isDegrees(value: number, limit: number): boolean {
+  return value === DEGREES_UNKNOWN || Math.abs(value | 0) <= limit * 1e6;
 }
 
 /** Buckets begin at 0, do not fall, and end at `count` (build-map.ts M1). */
 function checkBuckets(part: Part, at: number, count: number): boolean {
   if (!holds(part, at, MAP_BUCKETS + 1, 4) || word(part, at) !== 0) return false;
-  let before = 0;
+  let previous = 0;
   for (let b = 1; b <= MAP_BUCKETS; b += 1) {
-    const here = word(part, at + b * 4);
-    if (here < before) return false;
-    before = here;
+    const current = word(part, at + b * 4);
+    if (current < previous) return false;
+    previous = current;
   }
-  return before === count;
+  return previous === count;
 }
 
 function isLeaf(leaf: number, regionCount: number, lengthMax: number): boolean {
@@ -64,6 +66,7 @@ function checkV4(part: Part, regionCount: number): Fault | null {
   const leaves = field(part, layout.MAP_V4_LEAVES);
   if (!holds(part, keys, count, 2) || !holds(part, leaves, count, 4)) return bad("cut off");
   if (!checkBuckets(part, buckets, count)) return bad("the buckets do not count the networks");
+
   let end = 0;
   for (let bucket = 0; bucket < MAP_BUCKETS; bucket += 1) {
     const to = word(part, buckets + bucket * 4 + 4);
@@ -79,7 +82,10 @@ function checkV4(part: Part, regionCount: number): Fault | null {
   return end === 2 ** 32 ? null : bad("the space is not covered");
 }
 
-/** As checkV4 over the upper 64 bits; `end` is kept in two words, since 2^64 is beyond a number. */
+/**
+ * Like `checkV4`, for the upper 64 bits. The end of a network is kept in two words, since a number
+ * cannot hold 64 bits.
+ */
 function checkV6(part: Part, regionCount: number): Fault | null {
   const bad = (detail: string): Fault => found("TABLE_MAP", part, 0, `IPv6: ${detail}`);
   const count = field(part, layout.MAP_V6_COUNT);
@@ -91,6 +97,7 @@ function checkV6(part: Part, regionCount: number): Fault | null {
     if (!holds(part, list, count, 4)) return bad("cut off");
   }
   if (!checkBuckets(part, buckets, count)) return bad("the buckets do not count the networks");
+
   let endHigh = 0;
   let endLow = 0;
   for (let i = 0; i < count; i += 1) {
@@ -101,6 +108,7 @@ function checkV6(part: Part, regionCount: number): Fault | null {
     if (i < word(part, bucket) || i >= word(part, bucket + 4)) return bad(`network ${i}: bucket`);
     if (!isLeaf(leaf, regionCount, 64)) return bad(`network ${i} has no leaf`);
     if (high !== endHigh || low !== endLow) return bad(`network ${i} leaves a gap`);
+
     const length = (leaf >>> 16) & 0xff;
     if (length <= 32) {
       const size = 2 ** (32 - length);
@@ -116,11 +124,15 @@ function checkV6(part: Part, regionCount: number): Fault | null {
       }
     }
   }
+
   if (endHigh !== 2 ** 32) return bad("the space is not covered");
   return checkSliceIndex(part) ? null : bad("the slices do not count the networks");
 }
 
-/** A map has no index of slices, or a whole one (map-slices.ts). Its buckets are verified before. */
+/**
+ * A map has either no index of slices or a complete one (map-slices.ts). Its buckets must be
+ * verified first.
+ */
 function checkSliceIndex(part: Part): boolean {
   if (field(part, layout.MAP_V4_BUCKETS) <= SLICE_INDEX_AT) return true;
   const words = countSliceWords(field(part, layout.MAP_V6_COUNT));

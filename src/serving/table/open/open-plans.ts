@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Verifies the plan rows that a directory names, and the groups that these rows name: a kernel uses
- * their numbers without a check.
+ * Verifies the plan rows that a directory refers to, and the groups of endpoints that these rows
+ * refer to. A kernel uses their numbers without a check.
  *
  * This is for plan memory that was loaded from a file. Rows written by plans.ts and groups.ts need
  * no second check, since both assert the same of their arguments.
@@ -26,24 +26,28 @@ import { hasBranches, PLAN_ROW_WORDS } from "../plans.ts";
 import type { TableViews } from "../reader.ts";
 import { findRow } from "../shared-rows.ts";
 
-/** What rows and groups are compared with. */
-interface Known {
+/** The data that rows and groups are checked against. */
+interface PlanContext {
   readonly words: Int32Array;
   /** endpointFlags by index. */
   readonly endpoints: readonly number[];
-  /** First rows of the groups that were found sound: each is looked at once. */
+  /** The first rows of the groups that have passed, so that each is checked only once. */
   readonly groups: Set<number>;
   /** By policy: the number of its rows. */
   readonly regions: readonly number[];
 }
 
-/** The first thing that is wrong with the rows of a table that openTable has passed; null if nothing. */
+/**
+ * Returns the first fault in the plan rows of a table that has passed `openTable`; null if there is
+ * none.
+ */
 export function openPlans(views: TableViews, root: number, words: Int32Array): Fault | null {
   const head = root + layout.SEGMENT_SIZE;
-  const word = (at: number): number => views.u32[at >> 2]!;
+  const word = (offset: number): number => views.u32[offset >> 2]!;
   const steering = word(head + layout.DIRECTORY_STEERING);
   const policyCount = word(head + layout.DIRECTORY_POLICY_COUNT);
   if (steering === 0) return null;
+
   const policies = steering + word(steering + layout.SEGMENT_SIZE + layout.STEERING_POLICIES);
   const first = steering + word(steering + layout.SEGMENT_SIZE + layout.STEERING_ENDPOINTS);
   const count = word(steering + layout.SEGMENT_SIZE + layout.STEERING_ENDPOINT_COUNT);
@@ -53,7 +57,8 @@ export function openPlans(views: TableViews, root: number, words: Int32Array): F
   const regions = Array.from({ length: policyCount }, (_, policy) =>
     word(policies + policy * layout.POLICY_SIZE + layout.POLICY_REGION_COUNT),
   );
-  const known: Known = { words, endpoints, groups: new Set(), regions };
+
+  const context: PlanContext = { words, endpoints, groups: new Set(), regions };
   /** By row: the number of regions that it was checked for. */
   const checked = new Uint32Array(Math.floor(words.length / PLAN_ROW_WORDS));
   for (let policy = 0; policy < policyCount; policy += 1) {
@@ -64,9 +69,9 @@ export function openPlans(views: TableViews, root: number, words: Int32Array): F
       if (checked[row] === rows) continue;
       checked[row] = rows;
 
-      const wrong = rowError(known, row * PLAN_ROW_WORDS, rows);
-      if (wrong !== null) {
-        const detail = `plan row ${row} of policy ${policy}: ${wrong}`;
+      const problem = findRowError(context, row * PLAN_ROW_WORDS, rows);
+      if (problem !== null) {
+        const detail = `plan row ${row} of policy ${policy}: ${problem}`;
         return fault("TABLE_STEERING", { file: "", line: 0, column: 0 }, detail);
       }
     }
@@ -74,9 +79,10 @@ export function openPlans(views: TableViews, root: number, words: Int32Array): F
   return null;
 }
 
-function rowError(known: Known, base: number, rows: number): string | null {
-  const { words, regions } = known;
+function findRowError(context: PlanContext, base: number, rows: number): string | null {
+  const { words, regions } = context;
   if (base + PLAN_ROW_WORDS > words.length) return "it lies outside of plan memory";
+
   const settings = words[base + (plan.PLAN_SETTINGS >> 2)]!;
   if ((settings & 0xff) > PICKER_SHARES_RANDOM) return "unknown picker";
   if (((settings >>> 16) & 0xf) > ALL_DOWN_SERVFAIL) return "unknown all-down rule";
@@ -84,6 +90,7 @@ function rowError(known: Known, base: number, rows: number): string | null {
   const state = words[base + (plan.PLAN_STATE >> 2)]!;
   if ((state & 0xff) > PLAN_STATE_RECOVERING) return "unknown state";
   if (state >>> 16 >= regions.length) return "its stage refers to no policy";
+
   for (let i = 0; i < PLAN_ENTRIES_MAX; i += 1) {
     const entry = words[base + (plan.PLAN_SIZE >> 2) + i]!;
     if (entry === 0) continue;
@@ -91,16 +98,17 @@ function rowError(known: Known, base: number, rows: number): string | null {
       if (regions[entry >>> BRANCH_POLICY_SHIFT] === rows) continue;
       return "a branch is no policy with the same regions";
     }
+
     const group = entry & (2 ** PLAN_ROW_BITS - 1);
-    if (known.groups.has(group)) continue;
-    const wrong = groupError(known, group * PLAN_ROW_WORDS);
-    if (wrong !== null) return `group at row ${group}: ${wrong}`;
-    known.groups.add(group);
+    if (context.groups.has(group)) continue;
+    const problem = findGroupError(context, group * PLAN_ROW_WORDS);
+    if (problem !== null) return `group at row ${group}: ${problem}`;
+    context.groups.add(group);
   }
   return null;
 }
 
-function groupError({ words, endpoints }: Known, base: number): string | null {
+function findGroupError({ words, endpoints }: PlanContext, base: number): string | null {
   if (base >= words.length) return "it lies outside of plan memory";
   const size = words[base]!;
   const members = size & 0xffff;
@@ -109,6 +117,7 @@ function groupError({ words, endpoints }: Known, base: number): string | null {
   if (slotBits > GROUP_SLOT_BITS_MAX) return `${slotBits} bits of slots`;
   if (base + groupSize(size) > words.length) return "it is cut off";
   if (slotBits === 0 ? members > GROUP_SCAN_MAX : slotBits < 2) return `${slotBits} bits of slots`;
+
   const first = base + (plan.GROUP_SIZE >> 2);
   for (let i = 0; i < members; i += 1) {
     const member = first + i * (plan.GROUP_MEMBER_SIZE >> 2);
@@ -116,9 +125,10 @@ function groupError({ words, endpoints }: Known, base: number): string | null {
     const flags = endpoints[endpoint];
     if (flags === undefined) return `member ${i} is no endpoint`;
     const share = words[member + (plan.GROUP_MEMBER_SHARE >> 2)]!;
-    const named = ((share >>> 21) & 7) | (share >>> 24);
-    if ((named & ~flags) !== 0) return `member ${i} has no such address`;
+    const families = ((share >>> 21) & 7) | (share >>> 24);
+    if ((families & ~flags) !== 0) return `member ${i} has no such address`;
   }
+
   const slots = first + members * (plan.GROUP_MEMBER_SIZE >> 2);
   for (let i = 0; slotBits !== 0 && i < 2 ** slotBits / 2; i += 1) {
     const pair = words[slots + i]!;

@@ -39,6 +39,7 @@ export function checkSteering(part: Part, regionCounts: readonly number[] | null
   const policies = field(part, layout.STEERING_POLICIES);
   const endpoints = field(part, layout.STEERING_ENDPOINTS);
   const pops = field(part, layout.STEERING_POPS);
+
   if (endpointCount > ENDPOINTS_MAX) return bad(`${endpointCount} endpoints`);
   if (
     !holds(part, policies, policyCount, layout.POLICY_SIZE) ||
@@ -47,21 +48,24 @@ export function checkSteering(part: Part, regionCounts: readonly number[] | null
   ) {
     return bad("a list is cut off");
   }
-  let before = 0;
+
+  let previousName = 0;
   for (let i = 0; i < policyCount; i += 1) {
     const policy = policies + i * layout.POLICY_SIZE;
     if (!isPolicy(part, policy, regionCounts)) return bad(`policy ${i} is malformed`);
     const name = part.ref + word(part, policy + layout.POLICY_NAME);
-    if (before !== 0 && !textBefore(part.views, before, name)) {
+    if (previousName !== 0 && !textBefore(part.views, previousName, name)) {
       return bad("policies are sorted by id");
     }
-    before = name;
+    previousName = name;
   }
+
   for (let i = 0; i < endpointCount; i += 1) {
     if (!isEndpoint(part, endpoints + i * layout.ENDPOINT_SIZE, popCount)) {
       return bad(`endpoint ${i} is malformed`);
     }
   }
+
   for (let i = 0; i < popCount; i += 1) {
     const pop = pops + i * layout.POP_SIZE;
     const latitude = word(part, pop + layout.POP_LATITUDE);
@@ -74,12 +78,14 @@ export function checkSteering(part: Part, regionCounts: readonly number[] | null
 
 function isPolicy(part: Part, at: number, regionCounts: readonly number[] | null): boolean {
   if (!holdsText(part, word(part, at + layout.POLICY_NAME))) return false;
-  // The word before the Text may be read.
+  // With POLICY_FLAG_TARGET_HASH a kernel reads the word before the name, which must be in the
+  // segment.
   if (word(part, at + layout.POLICY_NAME) < layout.SEGMENT_SIZE) return false;
   const flags = half(part, at + layout.POLICY_FLAGS) & ~POLICY_FLAGS_FREE;
   if (flags > enums.POLICY_FLAG_SITE) return false;
   if (octet(part, at + layout.POLICY_STICKY_V4_BITS) > ECS_V4_BITS_MAX) return false;
   if (octet(part, at + layout.POLICY_STICKY_V6_BITS) > ECS_V6_BITS_MAX) return false;
+
   if (regionCounts === null) return true;
   const regions = regionCounts[half(part, at + layout.POLICY_MAP)];
   if (regions === undefined) return false;
@@ -92,32 +98,37 @@ function isEndpoint(part: Part, at: number, popCount: number): boolean {
   if (flags === 0 || (flags & ~ENDPOINT_FLAGS_ALL) !== 0) return false;
   if (!holdsText(part, word(part, at + layout.ENDPOINT_NAME))) return false;
   if (half(part, at + layout.ENDPOINT_POP) >= popCount) return false;
+
   const target = word(part, at + layout.ENDPOINT_TARGET);
   const size = half(part, at + layout.ENDPOINT_TARGET_SIZE);
   const hasRecords = (flags & enums.ENDPOINT_FLAG_RECORDS) !== 0;
   if ((flags & enums.ENDPOINT_FLAG_OTHER) === 0) return target === 0 && size === 0 && !hasRecords;
-  // Records may stand alone.
+  // An endpoint with records needs no target.
   if ((size !== 0 || !hasRecords) && !holdsName(part, target, size)) return false;
   return !hasRecords || holdsRecords(part, target + Math.ceil(size / 4) * 4);
 }
 
-/** A Node whose RRsets a kernel can write for any owner (layout/table.ts T8). */
+/**
+ * Whether `node` is a valid Node whose RRsets a kernel can write for any owner (layout/table.ts
+ * T8).
+ */
 function holdsRecords(part: Part, node: number): boolean {
   if (!holds(part, node, 1, layout.NODE_SIZE)) return false;
   const count = octet(part, node + layout.NODE_RRSET_COUNT);
   const refs = node + layout.NODE_SIZE;
   if (!holds(part, refs, count, layout.RRSET_REF_SIZE)) return false;
-  let last = 0;
+
+  let lastType = 0;
   for (let ref = refs; ref < refs + count * layout.RRSET_REF_SIZE; ref += layout.RRSET_REF_SIZE) {
     const type = half(part, ref + layout.RRSET_REF_TYPE);
     const flags = half(part, ref + layout.RRSET_REF_FLAGS);
     const data = word(part, ref + layout.RRSET_REF_DATA);
-    if (type <= last || (flags & ~enums.RRSET_FLAG_ADDITIONAL) !== 0) return false;
+    if (type <= lastType || (flags & ~enums.RRSET_FLAG_ADDITIONAL) !== 0) return false;
     if (checkRRset(part, data, type, flags !== 0, 1) !== null) return false;
     if (half(part, data + layout.RRSET_FIXUP_COUNT) !== 0) return false;
     if (half(part, data + layout.RRSET_COUNT) > ENDPOINT_RECORDS_MAX) return false;
     if (half(part, data + layout.RRSET_LENGTH) > ENDPOINT_RECORDS_SIZE_MAX) return false;
-    last = type;
+    lastType = type;
   }
   return count > 0;
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Verifies a block of variants (layout/table.ts T10): all of it lies in the shard, and each variant
- * is where a lookup goes. Its NODATA record is verified like other RRsets, in open-zone.ts.
+ * Verifies a block of variants, the signatures of all answers of a steered or hinted RRset
+ * (layout/table.ts T10). All of it must be inside the shard, and each variant must be where the
+ * block's perfect hash puts it (variant-key.ts). Its NODATA record is verified like other RRsets,
+ * in open-zone.ts.
  *
  * Twin: native/src/image/image_variants.cc.
  */
@@ -13,7 +15,10 @@ import { variantListAt, variantsAt } from "../reader.ts";
 import { entriesAt, pilotsAt, placeOf } from "../variant-key.ts";
 import { found, half, holds, octet, type Part, word } from "./part.ts";
 
-/** Verifies the block of the RRsetRef at `ref`. Refs and owner of the node lie in the part. */
+/**
+ * Verifies the block of the RRsetRef at `ref`. The node's refs and owner are already known to be in
+ * the part.
+ */
 export function checkVariants(part: Part, node: number, ref: number): Fault | null {
   const { views, ref: base } = part;
   const flags = half(part, ref + layout.RRSET_REF_FLAGS);
@@ -24,33 +29,42 @@ export function checkVariants(part: Part, node: number, ref: number): Fault | nu
   if (!holds(part, list, octet(part, node + layout.NODE_RRSET_COUNT), 4)) {
     return found("TABLE_NODE", part, ref, "the list of variants is cut off");
   }
+
   const block = variantsAt(views, base + node, base + ref) - base;
   const bad = (detail: string): Fault => found("TABLE_RRSET", part, ref, detail);
   if (!holds(part, block, 1, layout.VARIANTS_SIZE)) return bad("the variants are cut off");
   const length = word(part, block + layout.VARIANTS_LENGTH);
   if (length % 4 !== 0 || !holds(part, block, length, 1)) return bad("the variants are cut off");
+
   const keyCount = half(part, block + layout.VARIANTS_KEY_COUNT);
   if (keyCount === 0 || keyCount > VARIANT_KEYS_MAX) return bad(`variants of ${keyCount} keys`);
   const mask = word(part, block + layout.VARIANTS_BUCKET_MASK);
   if ((mask & (mask + 1)) !== 0) return bad("the pilots are no power of two");
+
   const count = word(part, block + layout.VARIANTS_COUNT);
   const stride = half(part, block + layout.VARIANTS_STRIDE);
   const end = entriesAt(views, base + block) - base - block + count * stride;
   const nodata = word(part, block + layout.VARIANTS_NODATA);
   const isSteered = (flags & RRSET_FLAG_STEERED) !== 0;
+
   const flattened = word(part, block + layout.VARIANTS_FLATTENED);
   if (flattened % 4 !== 0 || flattened >= length) return bad("the flattened RRset is cut off");
-  const answered = flattened === 0 ? length : flattened;
-  if (isSteered ? nodata !== end || end >= answered : nodata !== 0 || end !== answered) {
-    return bad("the variants do not fill their block");
-  }
+  const kernelPartEnd = flattened === 0 ? length : flattened;
+  // The entries of a steered type are followed by its NODATA record. A hinted RRset has none.
+  const fillsBlock = isSteered
+    ? nodata === end && end < kernelPartEnd
+    : nodata === 0 && end === kernelPartEnd;
+  if (!fillsBlock) return bad("the variants do not fill their block");
+
   if (!keysFit(part, block, half(part, ref + layout.RRSET_REF_TYPE))) {
     return bad("the keys do not fit the variants");
   }
   return allAreFound(part, block) ? null : bad("a variant is not found");
 }
 
-/** They cover `type`, and their signatures fill an entry. */
+/**
+ * Whether the RRSIG fields of all keys cover `type`, and their signatures fill an entry exactly.
+ */
 function keysFit(part: Part, block: number, type: number): boolean {
   let size = layout.VARIANT_ENTRY_SIZE;
   for (let i = 0; i < half(part, block + layout.VARIANTS_KEY_COUNT); i += 1) {
@@ -62,6 +76,7 @@ function keysFit(part: Part, block: number, type: number): boolean {
   return ((size + 3) & ~3) === half(part, block + layout.VARIANTS_STRIDE);
 }
 
+/** Whether the perfect hash leads to each entry's own position. */
 function allAreFound(part: Part, block: number): boolean {
   const { i32 } = part.views;
   const count = word(part, block + layout.VARIANTS_COUNT);

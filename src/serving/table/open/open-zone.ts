@@ -53,19 +53,19 @@ const NODE_FLAGS_ALL =
   enums.NODE_FLAG_ALIAS |
   enums.NODE_FLAG_DNAME;
 
-/** What the zone around a shard knows; without it the shard is verified as far as it goes alone. */
+/** What the zone's header provides. Without it, only what the shard alone shows is verified. */
 export interface ZoneContext {
   readonly apexHash: number;
   readonly apexSize: number;
   readonly policyCount: number;
-  /** Number of the shard and log2 of how many there are. */
+  /** The index of the shard, and log2 of the number of shards. */
   readonly shard: number;
   readonly shardBits: number;
 }
 
 /**
- * Slots of a ZoneShard or IndexShard at `slots`: each entry is found within probeMax, and a search
- * for what is absent may end at the first empty slot (robin-hood order).
+ * Verifies the slots of a ZoneShard or IndexShard at `slots`: each entry is found within probeMax,
+ * and a search for an absent name may stop at the first empty slot (robin-hood order).
  */
 export function checkSlots(
   part: Part,
@@ -77,22 +77,23 @@ export function checkSlots(
   if (slotCount === 0 || (slotCount & (slotCount - 1)) !== 0) return bad("no power of two");
   if (!holds(part, slots, slotCount, layout.SLOT_SIZE)) return bad("the slots are cut off");
   if (probeMax > PROBE_MAX) return bad("a search is longer than PROBE_MAX");
+
   const mask = slotCount - 1;
   let longest = 0;
-  let before = distanceAt(part, slots, mask, mask);
+  let previousDistance = distanceAt(part, slots, mask, mask);
   for (let slot = 0; slot < slotCount; slot += 1) {
     const distance = distanceAt(part, slots, mask, slot);
     if (distance < 0 && word(part, slots + slot * layout.SLOT_SIZE) !== 0) {
       return bad(`the empty slot ${slot} has a hash`);
     }
-    if (distance > before + 1) return bad(`the entry in slot ${slot} is not found`);
+    if (distance > previousDistance + 1) return bad(`the entry in slot ${slot} is not found`);
     longest = Math.max(longest, distance + 1);
-    before = distance;
+    previousDistance = distance;
   }
   return longest === probeMax ? null : bad(`the longest search is ${longest}, not ${probeMax}`);
 }
 
-/** How far the entry of a slot is from home; −1 for an empty slot. */
+/** How far the entry of a slot is from the slot that its hash selects; −1 for an empty slot. */
 function distanceAt(part: Part, slots: number, mask: number, slot: number): number {
   const at = slots + slot * layout.SLOT_SIZE;
   if (word(part, at + layout.SLOT_TARGET) === 0) return -1;
@@ -103,35 +104,39 @@ function distanceAt(part: Part, slots: number, mask: number, slot: number): numb
 export function checkShard(part: Part, zone: ZoneContext | null): Fault | null {
   const slotCount = field(part, layout.ZONE_SHARD_SLOT_COUNT);
   const slots = layout.SEGMENT_SIZE + layout.ZONE_SHARD_SIZE;
-  const wrong = checkSlots(part, slots, slotCount, field(part, layout.ZONE_SHARD_PROBE_MAX));
-  if (wrong !== null) return wrong;
-  let nodes = 0;
+  const slotFault = checkSlots(part, slots, slotCount, field(part, layout.ZONE_SHARD_PROBE_MAX));
+  if (slotFault !== null) return slotFault;
+
+  let nodeCount = 0;
   for (let slot = 0; slot < slotCount; slot += 1) {
-    const at = slots + slot * layout.SLOT_SIZE;
-    const node = word(part, at + layout.SLOT_TARGET);
+    const slotAt = slots + slot * layout.SLOT_SIZE;
+    const node = word(part, slotAt + layout.SLOT_TARGET);
     if (node === 0) continue;
-    nodes += 1;
-    const fault = checkNode(part, node, word(part, at + layout.SLOT_HASH) | 0, zone);
+    nodeCount += 1;
+    const fault = checkNode(part, node, word(part, slotAt + layout.SLOT_HASH) | 0, zone);
     if (fault !== null) return fault;
   }
-  if (nodes === field(part, layout.ZONE_SHARD_NODE_COUNT)) return null;
-  return found("TABLE_SLOTS", part, slots, `${nodes} nodes stand in the slots`);
+
+  if (nodeCount === field(part, layout.ZONE_SHARD_NODE_COUNT)) return null;
+  return found("TABLE_SLOTS", part, slots, `${nodeCount} nodes stand in the slots`);
 }
 
 function checkNode(part: Part, at: number, hash: number, zone: ZoneContext | null): Fault | null {
   const bad = (detail: string): Fault => found("TABLE_NODE", part, at, detail);
   if (!holds(part, at, 1, layout.NODE_SIZE)) return bad("the node is cut off");
+
   const flags = half(part, at + layout.NODE_FLAGS);
   const count = octet(part, at + layout.NODE_RRSET_COUNT);
   const ownerSize = octet(part, at + layout.NODE_OWNER_SIZE);
   const refs = at + layout.NODE_SIZE;
   const owner = refs + count * layout.RRSET_REF_SIZE;
   if (!holds(part, refs, owner + ownerSize - refs, 1)) return bad("the node is cut off");
+
   if ((flags & ~NODE_FLAGS_ALL) !== 0) return bad(`unknown flags ${flags}`);
   if (((flags & enums.NODE_FLAG_APEX) !== 0) !== (ownerSize === 0)) {
     return bad("the apex is the node without labels of its own");
   }
-  if (!ownLabels(part, owner, ownerSize)) {
+  if (!holdsWholeLabels(part, owner, ownerSize)) {
     return found("TABLE_NAME", part, owner, "an owner has malformed labels");
   }
   if (zone !== null) {
@@ -139,45 +144,49 @@ function checkNode(part: Part, at: number, hash: number, zone: ZoneContext | nul
     if (shardOf(mixHash(hash), zone.shardBits) !== zone.shard) return bad("another shard");
     if (ownerSize + zone.apexSize > NAME_SIZE_MAX) return bad("the owner is too long");
   }
-  // Its RRsets are answered for names of any size.
-  const isWildcard = ownerSize > 1 && network(part, owner) === 0x012a;
+
+  // The RRsets of a wildcard are answered for owners of any length.
+  const isWildcard = ownerSize > 1 && readWire16(part, owner) === 0x012a;
   let typeFlags = 0;
-  for (let i = 0, last = 0; i < count; i += 1) {
+  for (let i = 0, lastType = 0; i < count; i += 1) {
     const ref = refs + i * layout.RRSET_REF_SIZE;
     const type = half(part, ref + layout.RRSET_REF_TYPE);
-    if (type <= last) return bad("the types of a node ascend");
+    if (type <= lastType) return bad("the types of a node ascend");
     if (type === Type.RRSIG) return bad("signatures stand behind what they cover");
-    last = type;
+    lastType = type;
     if (type === Type.CNAME) typeFlags |= enums.NODE_FLAG_ALIAS;
     if (type === Type.DNAME) typeFlags |= enums.NODE_FLAG_DNAME;
     if (type === Type.NS && ownerSize > 0) typeFlags |= enums.NODE_FLAG_CUT;
-    const wrong = checkRef(part, ref, type, zone, isWildcard ? NAME_SIZE_MAX : ownerSize);
-    if (wrong !== null) return wrong;
+
+    const refFault = checkRef(part, ref, type, zone, isWildcard ? NAME_SIZE_MAX : ownerSize);
+    if (refFault !== null) return refFault;
     if ((half(part, ref + layout.RRSET_REF_FLAGS) & enums.RRSET_FLAG_VARIANTS) === 0) continue;
-    const inBlock = checkVariants(part, at, ref) ?? checkNodata(part, at, ref);
-    if (inBlock !== null) return inBlock;
+    const blockFault = checkVariants(part, at, ref) ?? checkNodata(part, at, ref);
+    if (blockFault !== null) return blockFault;
   }
-  const stored = flags & (enums.NODE_FLAG_ALIAS | enums.NODE_FLAG_DNAME | enums.NODE_FLAG_CUT);
-  return stored === typeFlags ? null : bad("flags and types disagree");
+
+  const storedTypeFlags =
+    flags & (enums.NODE_FLAG_ALIAS | enums.NODE_FLAG_DNAME | enums.NODE_FLAG_CUT);
+  return storedTypeFlags === typeFlags ? null : bad("flags and types disagree");
 }
 
 /** True if [at, at + size) is a run of whole labels. */
-function ownLabels(part: Part, at: number, size: number): boolean {
+function holdsWholeLabels(part: Part, at: number, size: number): boolean {
   return size === 0 || walkLabels(part, at, at + size) === at + size;
 }
 
-const labels = new Uint32Array(128);
+const labelOffsets = new Uint32Array(128);
 
 /** The hash of the labels [at, at + size) in front of a name of hash `parent`. */
 export function hashOwner(part: Part, at: number, size: number, parent: number): number {
   let count = 0;
   for (let label = at; label < at + size; label += 1 + octet(part, label)) {
-    labels[count] = label;
+    labelOffsets[count] = label;
     count += 1;
   }
   let hash = parent;
   for (let i = count - 1; i >= 0; i -= 1) {
-    const label = labels[i]!;
+    const label = labelOffsets[i]!;
     hash = hashLabel(hash, part.views.u8, part.ref + label + 1, octet(part, label));
   }
   return hash;
@@ -201,18 +210,21 @@ function checkRef(
   const data = word(part, ref + layout.RRSET_REF_DATA);
   if ((flags & ~RRSET_FLAGS_ALL) !== 0)
     return found("TABLE_NODE", part, ref, `unknown RRset flags ${flags}`);
+
   if ((flags & enums.RRSET_FLAG_STEERED) === 0) {
-    const followed = (flags & enums.RRSET_FLAG_ADDITIONAL) !== 0;
+    const hasTarget = (flags & enums.RRSET_FLAG_ADDITIONAL) !== 0;
     const apexSize = zone?.apexSize ?? 1;
-    const wrong = checkRRset(part, data, type, followed, apexSize, labelsSize + apexSize);
-    if (wrong !== null) return wrong;
+    const rrsetFault = checkRRset(part, data, type, hasTarget, apexSize, labelsSize + apexSize);
+    if (rrsetFault !== null) return rrsetFault;
     if ((flags & enums.RRSET_FLAG_HINTS) !== 0) {
-      const alone = flags === (enums.RRSET_FLAG_HINTS | enums.RRSET_FLAG_ADDITIONAL);
-      if (!alone) return found("TABLE_NODE", part, ref, "hints have a target and no signatures");
+      const hasOnlyHintFlags = flags === (enums.RRSET_FLAG_HINTS | enums.RRSET_FLAG_ADDITIONAL);
+      if (!hasOnlyHintFlags)
+        return found("TABLE_NODE", part, ref, "hints have a target and no signatures");
       return checkHints(part, data, type);
     }
     return (flags & enums.RRSET_FLAG_SIGNED) === 0 ? null : checkSignatures(part, data, apexSize);
   }
+
   if (flags !== enums.RRSET_FLAG_STEERED || (zone !== null && data >= zone.policyCount)) {
     return found("TABLE_REF", part, ref, `a steered RRset names the policy ${data} of its zone`);
   }
@@ -227,33 +239,39 @@ function checkNodata(part: Part, node: number, ref: number): Fault | null {
   const block = variantsAt(part.views, part.ref + node, part.ref + ref) - part.ref;
   const nodata = word(part, block + layout.VARIANTS_NODATA);
   if (nodata === 0) return null;
-  const own = { ...part, length: block + word(part, block + layout.VARIANTS_LENGTH) };
+  const blockPart = { ...part, length: block + word(part, block + layout.VARIANTS_LENGTH) };
   const at = block + nodata + NSEC3_HASH_SIZE;
   const bad = (detail: string): Fault => found("TABLE_RRSET", part, at, detail);
-  if (!holds(own, at, 1, layout.RRSET_SIZE + RR_FIXED_SIZE)) return bad("the RRset is cut off");
-  const type = network(part, at + layout.RRSET_SIZE + 2) === Type.NSEC ? Type.NSEC : Type.NSEC3;
-  const wrong = checkRRset(own, at, type, false, 1) ?? checkSignatures(own, at, 1);
-  if (wrong !== null) return wrong;
+  if (!holds(blockPart, at, 1, layout.RRSET_SIZE + RR_FIXED_SIZE))
+    return bad("the RRset is cut off");
+
+  const type = readWire16(part, at + layout.RRSET_SIZE + 2) === Type.NSEC ? Type.NSEC : Type.NSEC3;
+  const fault = checkRRset(blockPart, at, type, false, 1) ?? checkSignatures(blockPart, at, 1);
+  if (fault !== null) return fault;
+
   const signatures = signaturesAt(part.views, part.ref + at) - part.ref;
   const fixups = (rrset: number): number => half(part, rrset + layout.RRSET_FIXUP_COUNT);
   return fixups(at) + fixups(signatures) === 0 ? null : bad("a name is compressed");
 }
 
-/** Verifies the RRset of signatures behind the sound RRset at `at` (layout/table.ts T5). */
+/**
+ * Verifies the RRset of signatures behind the already verified RRset at `at` (layout/table.ts T5).
+ */
 export function checkSignatures(part: Part, at: number, apexSize: number): Fault | null {
   const signatures = signaturesAt(part.views, part.ref + at) - part.ref;
   return checkRRset(part, signatures, Type.RRSIG, false, apexSize);
 }
 
 /**
- * Verifies an RRset of `type`; `followed` if a kernel reads the names in it. `ownerSize` is the size of
- * the longest owner that it has in an answer.
+ * Verifies an RRset template of `type`. `hasTarget`: a kernel reads the names in it for the
+ * additional section. `ownerSize` is the size of the longest owner that it has in an answer. A
+ * "fix-up" is the offset of a compression pointer that the kernel patches.
  */
 export function checkRRset(
   part: Part,
   at: number,
   type: number,
-  followed: boolean,
+  hasTarget: boolean,
   apexSize: number,
   ownerSize = apexSize,
 ): Fault | null {
@@ -263,15 +281,18 @@ export function checkRRset(
   const length = half(part, at + layout.RRSET_LENGTH);
   const fixupCount = half(part, at + layout.RRSET_FIXUP_COUNT);
   const first = at + layout.RRSET_SIZE;
-  const list = first + length + (length & 1);
+  const fixupList = first + length + (length & 1);
   if (length > RRSET_SIZE_MAX || count === 0) return bad("no RRs, or too many octets of them");
-  if (!holds(part, first, list - first + fixupCount * 2, 1)) return bad("the RRset is cut off");
-  const alias = type === Type.CNAME || type === Type.DNAME;
-  if (alias && count !== 1) return bad("an alias has one target");
+  if (!holds(part, first, fixupList - first + fixupCount * 2, 1))
+    return bad("the RRset is cut off");
+
+  const isAlias = type === Type.CNAME || type === Type.DNAME;
+  if (isAlias && count !== 1) return bad("an alias has one target");
   const targetAt = half(part, at + layout.RRSET_TARGET_AT);
-  // Kernels read the names of these at the start of the RDATA, whatever the flags say.
-  const named = alias || type === Type.NS;
-  if (named && targetAt !== 0) return bad("the name of an alias or NS stands first");
+  // Kernels read the names of these types at the start of the RDATA, regardless of the flags.
+  const startsWithName = isAlias || type === Type.NS;
+  if (startsWithName && targetAt !== 0) return bad("the name of an alias or NS stands first");
+
   const end = first + length;
   const names = { first, apexSize, ownerSize };
   const ttl = ttlAt(part, first + 6);
@@ -280,30 +301,33 @@ export function checkRRset(
   for (let i = 0; i < count; i += 1) {
     const rdata = rr + RR_FIXED_SIZE;
     if (rdata > end) return bad("an RR is cut off");
-    if (network(part, rr) !== 0xc00c || network(part, rr + 2) !== type) return bad("another RR");
-    if (network(part, rr + 4) !== 1 || ttlAt(part, rr + 6) !== ttl) return bad("class or TTL");
-    rr = rdata + network(part, rr + 10);
+    if (readWire16(part, rr) !== 0xc00c || readWire16(part, rr + 2) !== type)
+      return bad("another RR");
+    if (readWire16(part, rr + 4) !== 1 || ttlAt(part, rr + 6) !== ttl) return bad("class or TTL");
+    rr = rdata + readWire16(part, rr + 10);
     if (rr > end) return bad("an RDATA is cut off");
     if (type === Type.A && rr - rdata !== 4) return bad("an A has four octets");
     if (type === Type.AAAA && rr - rdata !== 16) return bad("an AAAA has sixteen octets");
+
     for (; fixup < fixupCount; fixup += 1) {
-      const pointer = first + half(part, list + fixup * 2);
+      const pointer = first + half(part, fixupList + fixup * 2);
       if (pointer + 2 > rr) break;
       if (pointer < rdata || octet(part, pointer) < 0xc0) return bad("a stray fix-up");
-      if (sizeBehind(part, pointer, names) < 0) return bad("a pointer leads nowhere");
-      if (fixup > 0 && pointer - first < half(part, list + fixup * 2 - 2) + 2) {
+      if (sizeBehindPointer(part, pointer, names) < 0) return bad("a pointer leads nowhere");
+      if (fixup > 0 && pointer - first < half(part, fixupList + fixup * 2 - 2) + 2) {
         return bad("the fix-ups ascend");
       }
     }
-    if ((followed || named) && !namesTarget(part, rdata + targetAt, rr, names)) {
+    if ((hasTarget || startsWithName) && !holdsTargetName(part, rdata + targetAt, rr, names)) {
       return found("TABLE_NAME", part, rdata, "a target is malformed");
     }
   }
+
   if (rr !== end || fixup !== fixupCount || ttl > 0x7fffffff) return bad("the RRset does not end");
   return null;
 }
 
-/** What pointers of an RRset stand for. */
+/** What is needed to resolve the compression pointers of an RRset. */
 interface Names {
   /** The first RR. */
   readonly first: number;
@@ -311,25 +335,31 @@ interface Names {
   readonly ownerSize: number;
 }
 
-/** A name that ends with the root or with a pointer that will be patched. */
-function namesTarget(part: Part, at: number, end: number, names: Names): boolean {
+/**
+ * Whether `at` holds a valid name, which ends with the root or with a pointer that will be patched.
+ */
+function holdsTargetName(part: Part, at: number, end: number, names: Names): boolean {
   if (at >= end) return false;
   const stop = walkLabels(part, at, end, true);
   if (stop < 0 || stop >= end) return false;
   if (octet(part, stop) === 0) return true;
-  const rest = stop > names.first && stop + 2 <= end ? sizeBehind(part, stop, names) : -1;
+  const rest = stop > names.first && stop + 2 <= end ? sizeBehindPointer(part, stop, names) : -1;
   return rest >= 0 && stop - at + rest <= NAME_SIZE_MAX && isFixup(part, names.first, stop);
 }
 
-/** Octets of the name that goes on at a pointer; −1 if it does not end, or leads forward. */
-function sizeBehind(part: Part, pointer: number, { first, apexSize, ownerSize }: Names): number {
+/** The size of the rest of a name, behind a pointer; −1 if it does not end, or points forward. */
+function sizeBehindPointer(
+  part: Part,
+  pointer: number,
+  { first, apexSize, ownerSize }: Names,
+): number {
   let size = 0;
   for (let at = pointer; size < NAME_SIZE_MAX; ) {
-    const place = network(part, at) & 0x3fff;
+    const place = readWire16(part, at) & 0x3fff;
     if (place === PLACE_APEX) return size + apexSize;
     if (place === PLACE_OWNER) return size + ownerSize;
     const next = first + place;
-    // What it leads to begins with a label and ends before the pointer: so this ends, too.
+    // The target begins with a label and ends before the pointer, so this loop ends.
     if (place < RR_FIXED_SIZE || next >= at || octet(part, next) >= 0xc0) return -1;
     const stop = walkLabels(part, next, at, true);
     if (stop < 0 || stop >= at) return -1;
@@ -341,7 +371,10 @@ function sizeBehind(part: Part, pointer: number, { first, apexSize, ownerSize }:
   return -1;
 }
 
-/** True if the pointer at `stop` is listed, so that an answer holds a true one there. */
+/**
+ * Whether the pointer at `stop` is in the list of fix-ups, so that an answer gets a real pointer
+ * there.
+ */
 function isFixup(part: Part, first: number, stop: number): boolean {
   const at = first - layout.RRSET_SIZE;
   const length = half(part, at + layout.RRSET_LENGTH);
@@ -359,12 +392,12 @@ function isFixup(part: Part, first: number, stop: number): boolean {
 }
 
 /** A 16-bit number in wire order. */
-function network(part: Part, at: number): number {
+function readWire16(part: Part, at: number): number {
   return (octet(part, at) << 8) | octet(part, at + 1);
 }
 
 function ttlAt(part: Part, at: number): number {
-  return network(part, at) * 0x10000 + network(part, at + 2);
+  return readWire16(part, at) * 0x10000 + readWire16(part, at + 2);
 }
 
 /** Verifies a Zone but not its shards. */
@@ -379,11 +412,13 @@ export function checkZone(part: Part): Fault | null {
     return bad("the list of shards is cut off");
   }
   if (half(part, head + layout.ZONE_TALLY) >= ZONE_TALLIES_MAX) return bad("no such counter");
+
   const policyCount = field(part, layout.ZONE_POLICY_COUNT);
   const policies = field(part, layout.ZONE_POLICIES);
   if (policyCount === 0 ? policies !== 0 : !holds(part, policies, policyCount, 4)) {
     return bad("the list of policies is cut off");
   }
+
   const apex = field(part, layout.ZONE_APEX);
   const apexSize = octet(part, head + layout.ZONE_APEX_SIZE);
   if (!holdsName(part, apex, apexSize)) {
@@ -392,20 +427,23 @@ export function checkZone(part: Part): Fault | null {
   if (labelCount(part.views.u8, part.ref + apex) !== octet(part, head + layout.ZONE_APEX_LABELS)) {
     return bad("the apex has another number of labels");
   }
+
   const soa = field(part, layout.ZONE_NEGATIVE_SOA);
   const flags = half(part, head + layout.ZONE_FLAGS);
   if ((flags & ~ZONE_FLAGS_ALL) !== 0) return bad("unknown flags");
-  if (!denialIsWhole(part, flags)) return bad("the fields on denial contradict each other");
-  if (hasSource(part) && !factsAreWhole(part)) return bad("the facts of signing are cut off");
-  if ((flags & enums.ZONE_FLAG_PRIVATE) !== 0 && !accessIsWhole(part, apex + apexSize))
+  if (!areDenialFieldsValid(part, flags)) return bad("the fields on denial contradict each other");
+  if (hasSource(part) && !areFactsComplete(part)) return bad("the facts of signing are cut off");
+  if ((flags & enums.ZONE_FLAG_PRIVATE) !== 0 && !isAccessListComplete(part, apex + apexSize))
     return bad("the list of clients is cut off");
+
   if (isExpired(part)) {
-    const empty = soa === 0 && field(part, layout.ZONE_OWNER_COUNT) === 0 && policyCount === 0;
-    const plain = (flags & ~enums.ZONE_FLAG_PRIVATE) === enums.ZONE_FLAG_EXPIRED;
-    return empty && plain ? null : bad("a zone without data has some");
+    const isEmpty = soa === 0 && field(part, layout.ZONE_OWNER_COUNT) === 0 && policyCount === 0;
+    const hasNoOtherFlags = (flags & ~enums.ZONE_FLAG_PRIVATE) === enums.ZONE_FLAG_EXPIRED;
+    return isEmpty && hasNoOtherFlags ? null : bad("a zone without data has some");
   }
-  const wrong = checkRRset(part, soa, Type.SOA, false, apexSize);
-  if (wrong !== null) return wrong;
+
+  const soaFault = checkRRset(part, soa, Type.SOA, false, apexSize);
+  if (soaFault !== null) return soaFault;
   if (half(part, soa + layout.RRSET_COUNT) !== 1) return bad("a zone has one SOA");
   return (flags & enums.ZONE_FLAG_SIGNED) === 0 ? null : checkSignatures(part, soa, apexSize);
 }
@@ -419,7 +457,7 @@ const ZONE_FLAGS_ALL =
   enums.ZONE_FLAG_SOURCE |
   enums.ZONE_FLAG_PRIVATE;
 
-function accessIsWhole(part: Part, apexEnd: number): boolean {
+function isAccessListComplete(part: Part, apexEnd: number): boolean {
   const access = (apexEnd + 3) & ~3;
   if (!holds(part, access, 1, layout.ACCESS_SIZE)) return false;
 
@@ -432,20 +470,21 @@ export function hasSource(part: Part): boolean {
   return (half(part, layout.SEGMENT_SIZE + layout.ZONE_FLAGS) & enums.ZONE_FLAG_SOURCE) !== 0;
 }
 
-function factsAreWhole(part: Part): boolean {
+function areFactsComplete(part: Part): boolean {
   if (!holds(part, SIGNING_AT, 1, layout.SIGNING_SIZE)) return false;
   const size = word(part, SIGNING_AT + layout.SIGNING_FACTS_SIZE);
   return size <= part.length - SIGNING_AT - layout.SIGNING_SIZE;
 }
 
 /** A form of denial has segments; NSEC3 has parameters within their bounds, others have none. */
-function denialIsWhole(part: Part, flags: number): boolean {
+function areDenialFieldsValid(part: Part, flags: number): boolean {
   const count = field(part, layout.ZONE_DENIAL_COUNT);
   const list = field(part, layout.ZONE_DENIALS);
   const iterations = half(part, layout.SEGMENT_SIZE + layout.ZONE_NSEC3_ITERATIONS);
   const saltSize = half(part, layout.SEGMENT_SIZE + layout.ZONE_NSEC3_SALT_SIZE);
   const salt = field(part, layout.ZONE_NSEC3_SALT);
   const form = flags & (enums.ZONE_FLAG_NSEC | enums.ZONE_FLAG_NSEC3);
+
   if (form === 0) return count === 0 && list === 0 && iterations + saltSize + salt === 0;
   if (count === 0 || !holds(part, list, count, 4)) return false;
   if (form === enums.ZONE_FLAG_NSEC) return iterations + saltSize + salt === 0;
@@ -454,7 +493,7 @@ function denialIsWhole(part: Part, flags: number): boolean {
   return saltSize === 0 ? salt === 0 : holds(part, salt, saltSize, 1);
 }
 
-/** True for the placeholder of a zone without data: of its shards nothing but emptiness is wanted. */
+/** Whether this is the placeholder of a zone without data. Its shards only have to be empty. */
 export function isExpired(part: Part): boolean {
   return (half(part, layout.SEGMENT_SIZE + layout.ZONE_FLAGS) & enums.ZONE_FLAG_EXPIRED) !== 0;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Verifies segments and tables once, so that the kernels can trust them afterwards.
+ * Verifies ("opens") the structure of table segments once, so that the kernels can read them
+ * without checks afterwards. The other files of this folder verify one kind of segment each.
  *
  *   openSegment   one segment by itself: for every segment that is placed
  *   openTable     the whole tree from the root: for a table that was loaded from a disk
@@ -47,11 +48,11 @@ import {
 } from "./open-zone.ts";
 import { field, found, half, holds, octet, type Part, word } from "./part.ts";
 
-/** Findings of one run: more would only repeat them. */
+/** The most faults that one run reports; more would only be repetitions. */
 const FAULTS_MAX = 100;
 
-/** Octets that a segment of each kind has at least: its head and its struct. */
-const heads: ReadonlyMap<number, number> = new Map<number, number>([
+/** The size of the struct that follows the common head in each kind of segment. */
+const STRUCT_SIZES: ReadonlyMap<number, number> = new Map<number, number>([
   [enums.SEGMENT_KIND_DIRECTORY, layout.DIRECTORY_SIZE],
   [enums.SEGMENT_KIND_INDEX_SHARD, layout.INDEX_SHARD_SIZE],
   [enums.SEGMENT_KIND_ZONE, layout.ZONE_SIZE],
@@ -61,26 +62,31 @@ const heads: ReadonlyMap<number, number> = new Map<number, number>([
   [enums.SEGMENT_KIND_DENIAL, layout.DENIAL_SIZE],
 ]);
 
-/** The segment at `ref`, if its head is sound; `kind` 0 takes any. */
-function partAt(views: TableViews, ref: number, kind: number): Part | Fault {
+/** The segment at `ref`, or a fault if its head is invalid. A `kind` of 0 accepts any kind. */
+function readSegmentHead(views: TableViews, ref: number, kind: number): Part | Fault {
   const bad = (detail: string): Fault =>
     fault("TABLE_SEGMENT", { file: "", line: 0, column: 0 }, `${detail} (segment ${ref})`);
   const end = views.u8.length;
   if (ref === 0 || ref % SEGMENT_ALIGN !== 0) return bad("it does not lie at a multiple of 16");
   if (ref + layout.SEGMENT_SIZE > end) return bad("it lies outside of the memory");
-  const here = views.u32[(ref + layout.SEGMENT_KIND) >> 2]!;
+
+  const storedKind = views.u32[(ref + layout.SEGMENT_KIND) >> 2]!;
   const length = views.u32[(ref + layout.SEGMENT_LENGTH) >> 2]!;
-  const head = heads.get(here);
-  if (head === undefined || (kind !== 0 && here !== kind)) return bad(`its kind is ${here}`);
-  if (length % 4 !== 0 || length < layout.SEGMENT_SIZE + head || ref + length > end) {
+  const structSize = STRUCT_SIZES.get(storedKind);
+  if (structSize === undefined || (kind !== 0 && storedKind !== kind))
+    return bad(`its kind is ${storedKind}`);
+  if (length % 4 !== 0 || length < layout.SEGMENT_SIZE + structSize || ref + length > end) {
     return bad(`its length is ${length}`);
   }
   return { views, ref, length };
 }
 
-/** Verifies the segment at `ref` as far as it goes alone; null if it is sound. */
+/**
+ * Verifies what the segment at `ref` shows without its parent and children. Returns null if it is
+ * valid.
+ */
 export function openSegment(views: TableViews, ref: number): Fault | null {
-  const part = partAt(views, ref, 0);
+  const part = readSegmentHead(views, ref, 0);
   if ("key" in part) return part;
   switch (word(part, layout.SEGMENT_KIND)) {
     case enums.SEGMENT_KIND_ZONE_SHARD:
@@ -103,11 +109,11 @@ export function openSegment(views: TableViews, ref: number): Fault | null {
 export interface OpenOptions {
   /** If given, every digest is compared. */
   readonly digest?: Digest;
-  /** Rows of plan memory; runs of rows must lie inside. */
+  /** The number of rows in plan memory. If given, all plan rows must be below it. */
   readonly planRowCount?: number;
 }
 
-/** A walk over a tree. */
+/** The state of a walk over the tree of segments. */
 interface Walk {
   readonly views: TableViews;
   readonly options: OpenOptions;
@@ -140,76 +146,114 @@ export function openTable(
   return walk.faults;
 }
 
-/** Notes a fault; true if there was one. */
-function note(walk: Walk, wrong: Fault | null): boolean {
-  if (wrong === null) return false;
-  if (walk.faults.length < FAULTS_MAX) walk.faults.push(wrong);
+/** Records a fault, if there is one, and returns whether there was. */
+function recordFault(walk: Walk, problem: Fault | null): boolean {
+  if (problem === null) return false;
+  if (walk.faults.length < FAULTS_MAX) walk.faults.push(problem);
   return true;
 }
 
-/** Goes to a segment of `kind` that no other way has led to. */
-function enter(walk: Walk, ref: number, kind: number): Part | null {
+/**
+ * Visits the segment at `ref`. Returns null after a fault: it must be of `kind`, and not have been
+ * reached before.
+ */
+function enterSegment(walk: Walk, ref: number, kind: number): Part | null {
   if (walk.faults.length >= FAULTS_MAX) return null;
-  const part = partAt(walk.views, ref, kind);
+  const part = readSegmentHead(walk.views, ref, kind);
   if ("key" in part) {
-    note(walk, part);
+    recordFault(walk, part);
     return null;
   }
+
   if (walk.seen.has(ref)) {
-    note(walk, found("TABLE_DIRECTORY", part, 0, "two refs lead to one segment"));
+    recordFault(walk, found("TABLE_DIRECTORY", part, 0, "two refs lead to one segment"));
     return null;
   }
+
   walk.seen.add(ref);
   walk.parts.push(part);
   return part;
 }
 
 function walkDirectory(walk: Walk, root: number): void {
-  const part = enter(walk, root, enums.SEGMENT_KIND_DIRECTORY);
-  if (part === null || note(walk, checkDirectory(part))) return;
-  const bad = (detail: string): boolean => note(walk, found("TABLE_DIRECTORY", part, 0, detail));
-  const list = (refs: number, count: number): number[] => {
-    const at = field(part, refs);
-    return Array.from({ length: count }, (_, i) => word(part, at + i * 4));
-  };
+  const part = enterSegment(walk, root, enums.SEGMENT_KIND_DIRECTORY);
+  if (part === null || recordFault(walk, checkDirectory(part))) return;
+
+  const regionCounts = walkMaps(walk, part);
+  if (walk.faults.length > 0) return;
+
+  walk.policyCount = field(part, layout.DIRECTORY_POLICY_COUNT);
+  if (!walkSteering(walk, part, regionCounts)) return;
+
+  walkIndex(walk, part);
+}
+
+/** Returns the number of regions of each map. */
+function walkMaps(walk: Walk, directory: Part): number[] {
   const regionCounts: number[] = [];
-  let before = 0;
-  for (const ref of list(layout.DIRECTORY_MAPS, field(part, layout.DIRECTORY_MAP_COUNT))) {
-    const map = enter(walk, ref, enums.SEGMENT_KIND_MAP);
-    if (map === null || note(walk, checkMap(map))) continue;
+  const count = field(directory, layout.DIRECTORY_MAP_COUNT);
+  let previousName = 0;
+  for (const ref of readRefList(directory, layout.DIRECTORY_MAPS, count)) {
+    const map = enterSegment(walk, ref, enums.SEGMENT_KIND_MAP);
+    if (map === null || recordFault(walk, checkMap(map))) continue;
+
     const name = ref + field(map, layout.MAP_NAME);
-    if (before !== 0 && !textBefore(walk.views, before, name)) bad("maps are sorted by id");
-    before = name;
+    if (previousName !== 0 && !textBefore(walk.views, previousName, name)) {
+      recordDirectoryFault(walk, directory, "maps are sorted by id");
+    }
+    previousName = name;
     regionCounts.push(field(map, layout.MAP_REGION_COUNT));
   }
-  if (walk.faults.length > 0) return;
-  walk.policyCount = field(part, layout.DIRECTORY_POLICY_COUNT);
-  const steeringRef = field(part, layout.DIRECTORY_STEERING);
-  if (steeringRef === 0) {
-    if (walk.policyCount > 0) bad("there are policies and no steering");
-  } else {
-    const steering = enter(walk, steeringRef, enums.SEGMENT_KIND_STEERING);
-    if (steering === null || note(walk, checkSteering(steering, regionCounts))) return;
-    if (field(steering, layout.STEERING_POLICY_COUNT) !== walk.policyCount) {
-      bad("steering has another number of policies");
-      return;
-    }
-    if (!rowsFit(walk, part, steering)) bad("plan rows lie outside of plan memory");
+  return regionCounts;
+}
+
+/** Returns false after a fault that ends the walk. */
+function walkSteering(walk: Walk, directory: Part, regionCounts: readonly number[]): boolean {
+  const report = (detail: string): void => recordDirectoryFault(walk, directory, detail);
+  const ref = field(directory, layout.DIRECTORY_STEERING);
+  if (ref === 0) {
+    if (walk.policyCount > 0) report("there are policies and no steering");
+    return true;
   }
-  const bits = field(part, layout.DIRECTORY_INDEX_BITS);
+
+  const steering = enterSegment(walk, ref, enums.SEGMENT_KIND_STEERING);
+  if (steering === null || recordFault(walk, checkSteering(steering, regionCounts))) return false;
+  if (field(steering, layout.STEERING_POLICY_COUNT) !== walk.policyCount) {
+    report("steering has another number of policies");
+    return false;
+  }
+  if (!rowsFit(walk, directory, steering)) report("plan rows lie outside of plan memory");
+  return true;
+}
+
+/** Walks all zones, and compares their number and the depths of their apexes with the directory. */
+function walkIndex(walk: Walk, directory: Part): void {
+  const bits = field(directory, layout.DIRECTORY_INDEX_BITS);
   const depths = new Uint32Array(4);
   let zones = 0;
-  list(layout.DIRECTORY_INDEX_SHARDS, 2 ** bits).forEach((ref, i) => {
-    zones += walkIndex(walk, ref, i, bits, depths);
+  readRefList(directory, layout.DIRECTORY_INDEX_SHARDS, 2 ** bits).forEach((ref, i) => {
+    zones += walkIndexShard(walk, ref, i, bits, depths);
   });
   if (walk.faults.length > 0) return;
-  if (zones !== field(part, layout.DIRECTORY_ZONE_COUNT)) bad(`${zones} zones are reached`);
+
+  const report = (detail: string): void => recordDirectoryFault(walk, directory, detail);
+  if (zones !== field(directory, layout.DIRECTORY_ZONE_COUNT)) report(`${zones} zones are reached`);
   for (let i = 0; i < 4; i += 1) {
-    if (field(part, layout.DIRECTORY_APEX_DEPTHS0 + i * 4) !== depths[i]) bad("apex depths");
+    if (field(directory, layout.DIRECTORY_APEX_DEPTHS0 + i * 4) !== depths[i])
+      report("apex depths");
   }
 }
 
-/** Runs of plan rows lie in plan memory, if its size was given. */
+function readRefList(directory: Part, listField: number, count: number): number[] {
+  const list = field(directory, listField);
+  return Array.from({ length: count }, (_, i) => word(directory, list + i * 4));
+}
+
+function recordDirectoryFault(walk: Walk, directory: Part, detail: string): void {
+  recordFault(walk, found("TABLE_DIRECTORY", directory, 0, detail));
+}
+
+/** Whether the plan rows of all policies are inside plan memory. True if its size was not given. */
 function rowsFit(walk: Walk, part: Part, steering: Part): boolean {
   const { planRowCount } = walk.options;
   if (planRowCount === undefined) return true;
@@ -222,15 +266,20 @@ function rowsFit(walk: Walk, part: Part, steering: Part): boolean {
   return true;
 }
 
-function walkIndex(
+/**
+ * Walks the zones of one index shard and returns their number. It marks the label counts of their
+ * apexes in `depths`.
+ */
+function walkIndexShard(
   walk: Walk,
   ref: number,
-  number: number,
+  shardIndex: number,
   bits: number,
   depths: Uint32Array,
 ): number {
-  const part = enter(walk, ref, enums.SEGMENT_KIND_INDEX_SHARD);
-  if (part === null || note(walk, checkIndexSlots(part))) return 0;
+  const part = enterSegment(walk, ref, enums.SEGMENT_KIND_INDEX_SHARD);
+  if (part === null || recordFault(walk, checkIndexSlots(part))) return 0;
+
   const slots = layout.SEGMENT_SIZE + layout.INDEX_SHARD_SIZE;
   const slotCount = field(part, layout.INDEX_SHARD_SLOT_COUNT);
   let zones = 0;
@@ -239,22 +288,25 @@ function walkIndex(
     const target = word(part, slot + layout.SLOT_TARGET);
     if (target === 0) continue;
     zones += 1;
-    const zone = enter(walk, target, enums.SEGMENT_KIND_ZONE);
-    if (zone === null || note(walk, checkZone(zone))) continue;
+
+    const zone = enterSegment(walk, target, enums.SEGMENT_KIND_ZONE);
+    if (zone === null || recordFault(walk, checkZone(zone))) continue;
     const hash = apexHashOf(zone);
     const stored = word(part, slot + layout.SLOT_HASH) | 0;
-    if (hash !== stored || shardOf(mixHash(hash), bits) !== number) {
-      note(walk, found("TABLE_SLOTS", part, slot, "the zone has another hash"));
+    if (hash !== stored || shardOf(mixHash(hash), bits) !== shardIndex) {
+      recordFault(walk, found("TABLE_SLOTS", part, slot, "the zone has another hash"));
       continue;
     }
+
     const apex = zone.ref + field(zone, layout.ZONE_APEX);
     const size = octet(zone, layout.SEGMENT_SIZE + layout.ZONE_APEX_SIZE);
     const key = apexKey(walk.views.u8.subarray(apex, apex + size));
     if (walk.apexes.has(key)) {
-      note(walk, found("TABLE_DIRECTORY", part, slot, "a zone is there twice"));
+      recordFault(walk, found("TABLE_DIRECTORY", part, slot, "a zone is there twice"));
       continue;
     }
     walk.apexes.add(key);
+
     const depth = octet(zone, layout.SEGMENT_SIZE + layout.ZONE_APEX_LABELS);
     depths[depth >> 5]! |= 1 << (depth & 31);
     walkZone(walk, zone, hash);
@@ -263,15 +315,17 @@ function walkIndex(
   return zones;
 }
 
+/** Walks the unsigned source that is stored beside a zone that Azimuth has signed. */
 function walkSource(walk: Walk, zone: Part, apexHash: number): void {
   const ref = word(zone, SIGNING_AT + layout.SIGNING_SOURCE);
-  const source = enter(walk, ref, enums.SEGMENT_KIND_ZONE);
-  if (source === null || note(walk, checkZone(source))) return;
-  const isSame = (at: number): boolean => field(source, at) === field(zone, at);
+  const source = enterSegment(walk, ref, enums.SEGMENT_KIND_ZONE);
+  if (source === null || recordFault(walk, checkZone(source))) return;
+
+  const isSame = (offset: number): boolean => field(source, offset) === field(zone, offset);
   const fits = isSame(layout.ZONE_OWNER_COUNT) && isSame(layout.ZONE_POLICY_COUNT);
   if (fits && !hasSource(source) && !isExpired(source) && apexHashOf(source) === apexHash) {
     walkZone(walk, source, apexHash);
-  } else note(walk, found("TABLE_ZONE", source, 0, "it is not the source of its zone"));
+  } else recordFault(walk, found("TABLE_ZONE", source, 0, "it is not the source of its zone"));
 }
 
 function walkZone(walk: Walk, zone: Part, apexHash: number): void {
@@ -280,28 +334,33 @@ function walkZone(walk: Walk, zone: Part, apexHash: number): void {
   const policyCount = field(zone, layout.ZONE_POLICY_COUNT);
   for (let i = 0; i < policyCount; i += 1) {
     if (word(zone, field(zone, layout.ZONE_POLICIES) + i * 4) >= walk.policyCount) {
-      note(walk, found("TABLE_REF", zone, 0, "the zone refers to a policy that does not exist"));
+      recordFault(
+        walk,
+        found("TABLE_REF", zone, 0, "the zone refers to a policy that does not exist"),
+      );
       return;
     }
   }
+
   const list = field(zone, layout.ZONE_SHARDS);
   const shards: Part[] = [];
   let owners = 0;
   for (let shard = 0; shard < 2 ** shardBits; shard += 1) {
-    const part = enter(walk, word(zone, list + shard * 4), enums.SEGMENT_KIND_ZONE_SHARD);
+    const part = enterSegment(walk, word(zone, list + shard * 4), enums.SEGMENT_KIND_ZONE_SHARD);
     if (part === null) return;
     const context = { apexHash, apexSize, policyCount, shard, shardBits };
-    if (note(walk, checkShard(part, context))) return;
+    if (recordFault(walk, checkShard(part, context))) return;
     shards.push(part);
     owners += field(part, layout.ZONE_SHARD_NODE_COUNT);
   }
+
   if (owners !== field(zone, layout.ZONE_OWNER_COUNT)) {
-    note(walk, found("TABLE_ZONE", zone, 0, `${owners} owners stand in the shards`));
+    recordFault(walk, found("TABLE_ZONE", zone, 0, `${owners} owners stand in the shards`));
     return;
   }
-  // Without nodes there are no chains, not even the apex.
+  // A placeholder has no nodes to check, not even the apex.
   if (isExpired(zone)) return;
-  if (note(walk, checkChains(zone, shards, apexHash, shardBits))) return;
+  if (recordFault(walk, checkChains(zone, shards, apexHash, shardBits))) return;
   walkDenials(walk, zone);
 }
 
@@ -313,15 +372,16 @@ function walkDenials(walk: Walk, zone: Part): void {
     hashed: (flags & enums.ZONE_FLAG_NSEC3) !== 0,
     apexSize: octet(zone, layout.SEGMENT_SIZE + layout.ZONE_APEX_SIZE),
   };
-  let before: Part | null = null;
+
+  let previous: Part | null = null;
   for (let i = 0; i < count; i += 1) {
-    const part = enter(walk, word(zone, list + i * 4), enums.SEGMENT_KIND_DENIAL);
-    if (part === null || note(walk, checkDenial(part, context))) return;
-    if (before !== null && !denialBefore(before, part)) {
-      note(walk, found("TABLE_DENIAL", part, layout.SEGMENT_SIZE, "the segments ascend"));
+    const part = enterSegment(walk, word(zone, list + i * 4), enums.SEGMENT_KIND_DENIAL);
+    if (part === null || recordFault(walk, checkDenial(part, context))) return;
+    if (previous !== null && !denialBefore(previous, part)) {
+      recordFault(walk, found("TABLE_DENIAL", part, layout.SEGMENT_SIZE, "the segments ascend"));
       return;
     }
-    before = part;
+    previous = part;
   }
 }
 
@@ -352,13 +412,13 @@ function checkDirectory(part: Part): Fault | null {
   return null;
 }
 
-/** Segments do not lie on each other: else a change of one would be a change of two. */
+/** Segments must not overlap, or a change of one would change another. */
 function checkOverlaps(walk: Walk): void {
   const parts = [...walk.parts].sort((a, b) => a.ref - b.ref);
   for (let i = 1; i < parts.length; i += 1) {
-    const before = parts[i - 1]!;
-    if (before.ref + before.length > parts[i]!.ref) {
-      note(walk, found("TABLE_SEGMENT", parts[i]!, 0, "two segments overlap"));
+    const previous = parts[i - 1]!;
+    if (previous.ref + previous.length > parts[i]!.ref) {
+      recordFault(walk, found("TABLE_SEGMENT", parts[i]!, 0, "two segments overlap"));
     }
   }
 }
@@ -369,10 +429,10 @@ function checkDigests(walk: Walk): void {
   for (const part of walk.parts) {
     const octets = part.views.u8.slice(part.ref, part.ref + part.length);
     const value = isInner(part)
-      ? innerDigest(octets, maskedOf(part), childrenOf(part), digest)
+      ? innerDigest(octets, listMaskedRuns(part), joinChildDigests(part), digest)
       : leafDigest(octets, digest);
     if (!equalDigests(value, 0, octets, layout.SEGMENT_DIGEST)) {
-      note(walk, found("TABLE_DIGEST", part, layout.SEGMENT_DIGEST, "the digest differs"));
+      recordFault(walk, found("TABLE_DIGEST", part, layout.SEGMENT_DIGEST, "the digest differs"));
     }
   }
 }
@@ -386,8 +446,8 @@ function isInner(part: Part): boolean {
   );
 }
 
-/** The absolute refs of an inner segment, in the order of the children; plan rows come last. */
-function refsOf(part: Part): WordRun[] {
+/** The positions of the absolute refs in an inner segment, in the order of its children. */
+function listRefRuns(part: Part): WordRun[] {
   const kind = word(part, layout.SEGMENT_KIND);
   if (kind === enums.SEGMENT_KIND_ZONE) {
     const count = 2 ** half(part, layout.SEGMENT_SIZE + layout.ZONE_SHARD_BITS);
@@ -414,8 +474,9 @@ function refsOf(part: Part): WordRun[] {
   ];
 }
 
-function maskedOf(part: Part): WordRun[] {
-  const refs = refsOf(part);
+/** The words that the digest of an inner segment takes as zeros (digest.ts). */
+function listMaskedRuns(part: Part): WordRun[] {
+  const refs = listRefRuns(part);
   if (word(part, layout.SEGMENT_KIND) === enums.SEGMENT_KIND_ZONE) refs.push(ZONE_TALLY_RUN);
   if (word(part, layout.SEGMENT_KIND) === enums.SEGMENT_KIND_DIRECTORY) {
     const count = field(part, layout.DIRECTORY_POLICY_COUNT);
@@ -425,8 +486,8 @@ function maskedOf(part: Part): WordRun[] {
   return refs;
 }
 
-function childrenOf(part: Part): Uint8Array {
-  const refs = refsOf(part)
+function joinChildDigests(part: Part): Uint8Array {
+  const refs = listRefRuns(part)
     .flatMap((run) =>
       Array.from({ length: run.count }, (_, i) => word(part, run.at + i * run.step)),
     )

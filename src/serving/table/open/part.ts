@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A segment during verification. Every read is preceded by a check that the data exists.
+ * Helpers for reading a segment during verification. A `Part` is one segment whose bounds are
+ * known, and offsets count from its start.
  *
  * The verifiers get untrusted octets. All of their reads go through a Part, whose bounds are known
  * to be within the memory. The size of a list is checked before the list is walked.
@@ -18,11 +19,14 @@ export interface Part {
   readonly views: TableViews;
   /** Absolute offset of the segment. */
   readonly ref: number;
-  /** Its octets. */
+  /** Its size in octets. */
   readonly length: number;
 }
 
-/** True if `count` things of `width` octets lie inside the part at `at`, aligned to 4, behind its head. */
+/**
+ * Whether `count` items of `width` octets at `at` are inside the part, behind its head, and aligned
+ * to 4.
+ */
 export function holds(part: Part, at: number, count: number, width: number): boolean {
   return at >= layout.SEGMENT_SIZE && at % 4 === 0 && at + count * width <= part.length;
 }
@@ -47,7 +51,7 @@ export function field(part: Part, offset: number): number {
   return word(part, layout.SEGMENT_SIZE + offset);
 }
 
-/** True if a Text stands at `at`. */
+/** Whether a complete Text is at `at`. */
 export function holdsText(part: Part, at: number): boolean {
   return (
     holds(part, at, 1, layout.TEXT_SIZE) &&
@@ -56,37 +60,38 @@ export function holdsText(part: Part, at: number): boolean {
 }
 
 /**
- * Walks labels from `at` to at most `end`: lower case, 1 to 63 octets. Gives the offset of what
- * ends them, the root's zero octet, a pointer, or `end`; −1 if they are malformed.
+ * Walks labels from `at` to at most `end`. Each must have 1 to 63 octets, in lower case unless
+ * `anyCase`. Returns the offset where they stop: at the root's zero octet, at a pointer, or at
+ * `end`. Returns −1 if they are malformed.
  */
 export function walkLabels(part: Part, at: number, end: number, anyCase = false): number {
-  let here = at;
-  while (here < end) {
-    const size = octet(part, here);
-    if (size === 0 || size >= 0xc0) return here;
-    if (size > LABEL_SIZE_MAX || here + 1 + size > end) return -1;
-    if (here + 1 + size - at >= NAME_SIZE_MAX) return -1;
-    if (!anyCase && hasUpperCase(part, here + 1, size)) return -1;
-    here += 1 + size;
+  let label = at;
+  while (label < end) {
+    const size = octet(part, label);
+    if (size === 0 || size >= 0xc0) return label;
+    if (size > LABEL_SIZE_MAX || label + 1 + size > end) return -1;
+    if (label + 1 + size - at >= NAME_SIZE_MAX) return -1;
+    if (!anyCase && hasUpperCase(part, label + 1, size)) return -1;
+    label += 1 + size;
   }
-  return here;
+  return label;
 }
 
 function hasUpperCase(part: Part, at: number, size: number): boolean {
   for (let i = 0; i < size; i += 1) {
-    const one = octet(part, at + i);
-    if (one >= 0x41 && one <= 0x5a) return true;
+    const code = octet(part, at + i);
+    if (code >= 0x41 && code <= 0x5a) return true;
   }
   return false;
 }
 
-/** True if a whole uncompressed name of `size` octets stands at `at`. */
+/** Whether a complete uncompressed name of `size` octets is at `at`. */
 export function holdsName(part: Part, at: number, size: number): boolean {
   if (size < 1 || size > NAME_SIZE_MAX || !holds(part, at, size, 1)) return false;
   return walkLabels(part, at, at + size) === at + size - 1 && octet(part, at + size - 1) === 0;
 }
 
-/** A fault with the place in the table. */
+/** A fault that names the segment and the offset in it. */
 export function found(key: FaultKey, part: Part, at: number, detail: string): Fault {
   const where = `${detail} (segment ${part.ref}, offset ${at})`;
   return fault(key, { file: "", line: 0, column: 0 }, where);
