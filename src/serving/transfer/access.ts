@@ -8,7 +8,7 @@
  */
 import { contains, type Prefix } from "../../steering/geo/prefix.ts";
 
-/** A rule, ready to be asked. */
+/** A rule with its prefix parsed. */
 export interface AccessCheck {
   /** Null: any address. */
   readonly prefix: Prefix | null;
@@ -23,7 +23,7 @@ export interface AccessCheck {
 export interface Client {
   /** 4 or 16 octets, as many as the family has. */
   readonly address: Uint8Array;
-  /** Id of the key whose signature was good; null if there was none. */
+  /** The id of the TSIG key whose signature was valid; null if there was none. */
   readonly key: string | null;
   readonly tls: boolean;
   /** Missing without a trusted certificate. */

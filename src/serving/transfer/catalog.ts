@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Catalog zones: the members of one catalog (RFC 9432 §4), and the zones to serve according to all
- * of them.
+ * Catalog zones (RFC 9432). `readCatalog` lists the member zones of one catalog (§4), and
+ * `settleCatalogs` decides which catalog owns each zone. `coo` is the property "change of
+ * ownership".
  *
  * Reading and assigning are separate steps. A broken catalog is refused as a whole, independently
  * of others. The owner of a zone depends on all catalogs and on the previous owner.
@@ -24,7 +25,7 @@ import type { RRset } from "../../dns/zone/records.ts";
 /** A zone that a catalog lists. Names are lower-case text with a final dot. */
 export interface CatalogMember {
   readonly zone: string;
-  /** Its label below `zones`, in text: stands for the zone's identity. */
+  /** Its unique label below `zones`, as text. It is the zone's identity. */
   readonly label: string;
   /** Values of property `group`, sorted (§4.4.2). */
   readonly groups: readonly string[];
@@ -35,57 +36,62 @@ export interface CatalogMember {
 /** The members of a catalog zone by zone, or why it is broken. */
 export type Catalog = { readonly members: readonly CatalogMember[] } | { readonly broken: string };
 
-/** The only version there is to be understood (§4.3.1). */
+/** The only supported schema version (§4.3.1). */
 const VERSION = "2";
 
-interface Draft {
+/** The records found so far for one member label. */
+interface MemberDraft {
   readonly zones: string[];
   readonly groups: string[];
   readonly coos: string[];
 }
 
 /**
- * Reads the records of a catalog zone. Properties that nobody knows, those below `ext`, and records
- * of other types than a property's are passed over (§4.2, §4.5).
+ * Reads the records of a catalog zone. It ignores unknown properties, those below `ext`, and
+ * records of the wrong type for their property (§4.2, §4.5).
  */
 export function readCatalog(apex: Uint8Array, rrsets: Iterable<RRset>): Catalog {
-  const base = labelCount(apex);
-  const drafts = new Map<string, Draft>();
+  const apexLabels = labelCount(apex);
+  const drafts = new Map<string, MemberDraft>();
   let version: string | null = null;
+
   for (const { owner, type, rdatas } of rrsets) {
     if (!isSubdomain(owner, apex)) continue;
-    const labels = labelsOf(owner, labelCount(owner) - base);
+    const labels = readLeadingLabels(owner, labelCount(owner) - apexLabels);
     const last = labels.at(-1);
     if (labels.length === 1 && last === "version" && type === Type.TXT) {
       if (rdatas.length !== 1) return { broken: "the name `version` has more than one TXT record" };
-      version = textOf(rdatas[0]!);
+      version = txtToText(rdatas[0]!);
     }
+
     if (last !== "zones" || labels.length < 2) continue;
-    const draft = draftOf(drafts, labels.at(-2)!);
+    const draft = ensureDraft(drafts, labels.at(-2)!);
     const property = labels.length === 2 ? "" : labels.slice(0, -2).join(".");
-    const values = (): string[] => rdatas.map((one) => nameToText(lowerName(one)));
-    if (type === Type.PTR && property === "") draft.zones.push(...values());
-    else if (type === Type.PTR && property === "coo") draft.coos.push(...values());
-    else if (type === Type.TXT && property === "group") draft.groups.push(...rdatas.map(textOf));
+    const readNames = (): string[] => rdatas.map((rdata) => nameToText(lowerName(rdata)));
+    if (type === Type.PTR && property === "") draft.zones.push(...readNames());
+    else if (type === Type.PTR && property === "coo") draft.coos.push(...readNames());
+    else if (type === Type.TXT && property === "group") draft.groups.push(...rdatas.map(txtToText));
   }
+
   if (version === null) return { broken: "the TXT record `version` is missing" };
   if (version !== VERSION) return { broken: `version ${JSON.stringify(version)} is not supported` };
-  return membersOf(drafts);
+  return validateMembers(drafts);
 }
 
-function draftOf(drafts: Map<string, Draft>, label: string): Draft {
+function ensureDraft(drafts: Map<string, MemberDraft>, label: string): MemberDraft {
   const draft = drafts.get(label) ?? { zones: [], groups: [], coos: [] };
   drafts.set(label, draft);
   return draft;
 }
 
-function membersOf(drafts: ReadonlyMap<string, Draft>): Catalog {
+function validateMembers(drafts: ReadonlyMap<string, MemberDraft>): Catalog {
   const members = new Map<string, CatalogMember>();
   for (const [label, { zones, groups, coos }] of drafts) {
-    // Properties of a node that lists no zone speak of nobody.
+    // Properties of a label that lists no zone are ignored.
     if (zones.length === 0) continue;
     if (zones.length > 1) return { broken: `${label} lists more than one zone` };
     if (coos.length > 1) return { broken: `${label} has more than one coo property` };
+
     const zone = zones[0]!;
     const other = members.get(zone);
     if (other !== undefined)
@@ -100,7 +106,7 @@ export interface Membership extends CatalogMember {
   readonly catalog: string;
 }
 
-/** Listed, but not served by this catalog, and why. */
+/** A zone that `catalog` lists, but that belongs to `owner`. */
 export interface Clash {
   readonly zone: string;
   readonly catalog: string;
@@ -110,16 +116,19 @@ export interface Clash {
 export interface Settled {
   /** By zone. */
   readonly memberships: readonly Membership[];
-  /** Zones of these names are not those that were served until now (G3). */
+  /**
+   * Zones that are served on under the same name, but as new zones whose stored data must be
+   * deleted (G3).
+   */
   readonly reset: readonly string[];
-  /** Members until now, and of no catalog any more (§5.3). */
+  /** Former members that no catalog owns any more (§5.3). */
   readonly removed: readonly string[];
   readonly clashes: readonly Clash[];
 }
 
 /**
- * Who owns which zone: `catalogs` are the last good members by catalog, `configured` the zones that
- * the configuration names itself, `before` what was settled the last time.
+ * Decides which catalog owns each zone. `catalogs` has the last good members of each, `configured`
+ * the zones that the configuration names itself, and `before` the previous result.
  */
 export function settleCatalogs(
   catalogs: ReadonlyMap<string, readonly CatalogMember[]>,
@@ -130,15 +139,22 @@ export function settleCatalogs(
   const inherited = new Set<string>();
   const clashes: Clash[] = [];
   const listed = new Map(
-    [...catalogs].map(([id, members]) => [id, new Map(members.map((one) => [one.zone, one]))]),
+    [...catalogs].map(([id, members]) => [
+      id,
+      new Map(members.map((member) => [member.zone, member])),
+    ]),
   );
-  for (const held of before) {
-    const { zone } = held;
-    const heir = configured.has(zone) ? null : heirOf(listed, held);
-    if (heir === null) continue;
-    settled.set(zone, heir.membership);
-    if (heir.inherits) inherited.add(zone);
+
+  // Zones that had an owner go first (G2).
+  for (const previous of before) {
+    const { zone } = previous;
+    const nextOwner = configured.has(zone) ? null : findNextOwner(listed, previous);
+    if (nextOwner === null) continue;
+    settled.set(zone, nextOwner.membership);
+    if (nextOwner.inherits) inherited.add(zone);
   }
+
+  // A zone without an owner goes to the first catalog that lists it.
   for (const catalog of [...catalogs.keys()].sort()) {
     for (const member of catalogs.get(catalog)!) {
       const { zone } = member;
@@ -147,6 +163,7 @@ export function settleCatalogs(
       else if (owner !== catalog) clashes.push({ zone, catalog, owner });
     }
   }
+
   const old = before.map(({ zone }) => zone);
   return {
     memberships: [...settled.values()].sort(byZone),
@@ -156,36 +173,38 @@ export function settleCatalogs(
   };
 }
 
-/** Owner of zones that the configuration names; no catalog is called so. */
+/** The owner of zones that the configuration names. No catalog can have this name. */
 const CONFIGURATION = "the configuration";
 
 /**
- * Who has a zone that `held` had: the catalog that its `coo` names if that lists it, else the same.
- * The `coo` must be there at that very moment; one that a catalog has dropped says nothing.
+ * The next owner of a member: the catalog that its `coo` names, if that lists the zone, and else
+ * the same one. Null if its catalog has dropped it; an earlier `coo` does not count then.
+ * `inherits` is true if the label is unchanged, so that the data is kept.
  */
-function heirOf(
+function findNextOwner(
   listed: ReadonlyMap<string, ReadonlyMap<string, CatalogMember>>,
-  held: Membership,
+  previous: Membership,
 ): { readonly membership: Membership; readonly inherits: boolean } | null {
-  const { catalog, zone } = held;
+  const { catalog, zone } = previous;
   const present = listed.get(catalog)?.get(zone);
   if (present === undefined) return null;
-  const isSame = present.label === held.label;
+
+  const hasSameLabel = present.label === previous.label;
   const { coo } = present;
   const next = coo === null ? undefined : listed.get(coo)?.get(zone);
   if (coo === null || next === undefined) {
-    return { membership: { ...present, catalog }, inherits: isSame };
+    return { membership: { ...present, catalog }, inherits: hasSameLabel };
   }
-  const inherits = isSame && next.label === present.label;
+  const inherits = hasSameLabel && next.label === present.label;
   return { membership: { ...next, catalog: coo }, inherits };
 }
 
 /**
- * Which of the `known` groups a member of these groups is served as: the first that it is in. Null
- * for a member of none: values that nobody knows are passed over (§4.4.2).
+ * The first of the `known` groups that a member with these `groups` is in. Null if it is in none:
+ * unknown values are ignored (§4.4.2).
  */
 export function groupOf(groups: readonly string[], known: readonly string[]): string | null {
-  return known.find((one) => groups.includes(one)) ?? null;
+  return known.find((group) => groups.includes(group)) ?? null;
 }
 
 function byZone(a: CatalogMember, b: CatalogMember): number {
@@ -193,18 +212,18 @@ function byZone(a: CatalogMember, b: CatalogMember): number {
 }
 
 /** The first labels of a name as text, lower case. */
-function labelsOf(name: Uint8Array, count: number): string[] {
+function readLeadingLabels(name: Uint8Array, count: number): string[] {
   const labels: string[] = [];
   for (let at = 0; labels.length < count; at += 1 + name[at]!) {
-    const one = new Uint8Array(name[at]! + 2);
-    one.set(name.subarray(at, at + 1 + name[at]!));
-    labels.push(nameToText(lowerName(one)).slice(0, -1));
+    const asName = new Uint8Array(name[at]! + 2);
+    asName.set(name.subarray(at, at + 1 + name[at]!));
+    labels.push(nameToText(lowerName(asName)).slice(0, -1));
   }
   return labels;
 }
 
-/** The strings of a TXT as one, in UTF-8 as everything that is configured. */
-function textOf(rdata: Uint8Array): string {
+/** The concatenated strings of a TXT record, decoded as UTF-8 like all configuration. */
+function txtToText(rdata: Uint8Array): string {
   const octets = new Uint8Array(rdata.length);
   let size = 0;
   for (let at = 0; at < rdata.length; at += 1 + rdata[at]!) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The difference between two versions of a zone, record by record, from two tables in the same
- * memory.
+ * Computes the difference between two versions of a zone for an IXFR, record by record. Both
+ * versions are in the same table memory, under different roots.
  *
  * Segments that both versions reach are equal and are not read, so the work depends on the size of
  * the edit. It compares records and not RRsets, because an IXFR contains records, and because the
@@ -24,8 +24,8 @@ import { recordsOf } from "./outgoing.ts";
 import type { TransferRecord, TransferStep } from "./receive.ts";
 
 /**
- * Segments that may differ: beyond, a difference is hardly smaller than the zone, and would take
- * longer to find than it may. A shard has 256 owners at most on average.
+ * The most segments that may differ. Beyond that, a difference is hardly smaller than the zone, and
+ * would take too long to compute. A shard has at most 256 owners on average.
  */
 export const DIFFERENCE_SEGMENTS_MAX = 512;
 
@@ -35,58 +35,70 @@ export function differenceOf(
   before: ZonePlace,
   after: ZonePlace,
 ): TransferStep | null {
-  const changed = changedRecords(views, before, after);
-  return changed && stepOf(changed);
+  const changed = findChangedRecords(views, before, after);
+  return changed && stepFromChanges(changed);
 }
 
-/** Whether both versions are transferred alike; false too if too much differs to find that out. */
+/** Whether both versions transfer the same records. Also false if too much differs to find out. */
 export function haveSameRecords(views: TableViews, before: ZonePlace, after: ZonePlace): boolean {
-  const changed = changedRecords(views, before, after);
+  const changed = findChangedRecords(views, before, after);
   return changed !== null && changed.removed.length + changed.added.length === 0;
 }
 
 type Changed = Pick<TransferStep, "removed" | "added">;
 
-function changedRecords(views: TableViews, before: ZonePlace, after: ZonePlace): Changed | null {
-  const gone = without(before, after);
-  const come = without(after, before);
-  if (segments(gone) + segments(come) > 2 * DIFFERENCE_SEGMENTS_MAX) return null;
+function findChangedRecords(
+  views: TableViews,
+  before: ZonePlace,
+  after: ZonePlace,
+): Changed | null {
+  const onlyBefore = keepUnsharedSegments(before, after);
+  const onlyAfter = keepUnsharedSegments(after, before);
+  if (countSegments(onlyBefore) + countSegments(onlyAfter) > 2 * DIFFERENCE_SEGMENTS_MAX)
+    return null;
+
   if (before.shardBits !== after.shardBits) {
-    return withoutCommon(records(views, gone), records(views, come));
+    return dropCommonRecords(records(views, onlyBefore), records(views, onlyAfter));
   }
-  const only = (a: ZonePlace, b: ZonePlace) => recordsOf(rrsetsNotIn(views, a, b));
-  return withoutCommon(only(gone, come), only(come, gone));
+  const listRecordsNotIn = (a: ZonePlace, b: ZonePlace) => recordsOf(rrsetsNotIn(views, a, b));
+  return dropCommonRecords(
+    listRecordsNotIn(onlyBefore, onlyAfter),
+    listRecordsNotIn(onlyAfter, onlyBefore),
+  );
 }
 
 /**
- * The RRsets of `a`, less those of nodes and links that `b` has too: octets are compared much sooner
- * than records are read. The shards of both are pairs.
+ * The RRsets of `a`, except those of nodes and NSEC3 records that `b` has too: comparing octets is
+ * much faster than decoding records. Shard i of `a` corresponds to shard i of `b`.
  */
 function* rrsetsNotIn(views: TableViews, a: ZonePlace, b: ZonePlace): Generator<RRset> {
   const { apex } = a;
   for (const [i, ref] of a.shardRefs.entries()) {
     const other = b.shardRefs[i]!;
-    const hasOverflow = [ref, other].some((one) => readOverflow(views, one, apex).length > 0);
+    const hasOverflow = [ref, other].some((shard) => readOverflow(views, shard, apex).length > 0);
     const nodes = hasOverflow
       ? readShard(views, ref, apex).values()
-      : nodesNotIn(views, ref, other).map((at) => readNode(views, ref, at, apex));
+      : nodesNotIn(views, ref, other).map((node) => readNode(views, ref, node, apex));
     for (const node of nodes) yield* transferredOf(node);
   }
   yield* nsec3NotIn(views, apex, a.denialRefs, b.denialRefs);
 }
 
-function withoutCommon(gone: Iterable<TransferRecord>, come: Iterable<TransferRecord>): Changed {
+function dropCommonRecords(
+  oldRecords: Iterable<TransferRecord>,
+  newRecords: Iterable<TransferRecord>,
+): Changed {
   const removed = new Map<string, TransferRecord>();
-  for (const record of gone) removed.set(recordKey(record), record);
+  for (const record of oldRecords) removed.set(recordKey(record), record);
   const added: TransferRecord[] = [];
-  for (const record of come) {
+  for (const record of newRecords) {
     if (!removed.delete(recordKey(record))) added.push(record);
   }
   return { removed: [...removed.values()], added };
 }
 
-/** A step whose lists still have the two SOA among them; null if they have not. */
-function stepOf({ removed, added }: Changed): TransferStep | null {
+/** Makes a step from lists that still contain the two SOAs; null if one is missing. */
+function stepFromChanges({ removed, added }: Changed): TransferStep | null {
   const isSoa = ({ type }: TransferRecord): boolean => type === Type.SOA;
   const from = removed.find(isSoa);
   const to = added.find(isSoa);
@@ -94,14 +106,14 @@ function stepOf({ removed, added }: Changed): TransferStep | null {
   return {
     from,
     to,
-    removed: removed.filter((one) => !isSoa(one)),
-    added: added.filter((one) => !isSoa(one)),
+    removed: removed.filter((record) => !isSoa(record)),
+    added: added.filter((record) => !isSoa(record)),
   };
 }
 
-/** `a` with those of its segments that `b` does not reach. */
-function without(a: ZonePlace, b: ZonePlace): ZonePlace {
-  // A shard that stays keeps its number, but a segment of denials may move.
+/** `a`, with only those of its segments that `b` does not share. */
+function keepUnsharedSegments(a: ZonePlace, b: ZonePlace): ZonePlace {
+  // An unchanged shard keeps its index, but a denial segment may move.
   const shardRefs: number[] = [];
   for (let i = 0; i < a.shardRefs.length; i += 1) {
     if (a.shardRefs[i] !== b.shardRefs[i]) shardRefs.push(a.shardRefs[i]!);
@@ -111,7 +123,7 @@ function without(a: ZonePlace, b: ZonePlace): ZonePlace {
   return { ...a, shardRefs: new Uint32Array(shardRefs), denialRefs };
 }
 
-function segments({ shardRefs, denialRefs }: ZonePlace): number {
+function countSegments({ shardRefs, denialRefs }: ZonePlace): number {
   return shardRefs.length + denialRefs.length;
 }
 
@@ -133,8 +145,8 @@ export function recordKey({ owner, type, ttl, rdata }: TransferRecord): string {
 }
 
 /**
- * Several steps in a row as one (RFC 1995 §4, condensed): what comes and goes again is left out.
- * There is at least one.
+ * Merges consecutive steps, at least one, into one (RFC 1995 §4, condensed). A record that is added
+ * and removed again is left out.
  */
 export function condense(steps: readonly TransferStep[]): TransferStep {
   const removed = new Map<string, TransferRecord>();

@@ -14,10 +14,13 @@ import type { RRset } from "../../dns/zone/records.ts";
 import type { TableViews } from "../table/reader.ts";
 import { type ZonePlace, zoneNode } from "../table/zone-records.ts";
 
-/** What a transfer has in the place of steered names, by their owners. */
+/** The static RRsets that a transfer sends in the place of steered ones, by owner. */
 export type Flattened = PackedMap<readonly Omit<RRset, "owner">[]>;
 
-/** `rrset` of SVCB or HTTPS for the wire; `flattened` stands for steered names. */
+/**
+ * An SVCB or HTTPS RRset with its `auto` hints filled in. Steered targets take their addresses from
+ * `flattened`.
+ */
 export function filledRRset(
   views: TableViews,
   zone: ZonePlace,
@@ -25,19 +28,22 @@ export function filledRRset(
   flattened: Flattened,
 ): RRset {
   let { ttl } = rrset;
-  const addresses = (target: Uint8Array, type: number): RRset | null => {
+  const findAddresses = (target: Uint8Array, type: number): RRset | null => {
     if (!isSubdomain(target, zone.apex)) return null;
-    const flat = lookUp(flattened, nameToText(lowerName(target)))?.find((one) => one.type === type);
+    const flat = lookUp(flattened, nameToText(lowerName(target)))?.find(
+      (candidate) => candidate.type === type,
+    );
     if (flat !== undefined) return { ...flat, owner: target };
     const node = zoneNode(views, zone, target);
     if (node === null || (node.flags & (NODE_FLAG_CUT | NODE_FLAG_OCCLUDED)) !== 0) return null;
     return node.rrsets.get(type) ?? null;
   };
+
   const rdatas = rrset.rdatas.map((rdata) =>
     fillHints(rrset.owner, rdata, (target, type) => {
-      const found = addresses(target, type);
-      ttl = Math.min(ttl, found?.ttl ?? ttl);
-      return found?.rdatas ?? null;
+      const addresses = findAddresses(target, type);
+      ttl = Math.min(ttl, addresses?.ttl ?? ttl);
+      return addresses?.rdatas ?? null;
     }),
   );
   return { ...rrset, ttl, rdatas };

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The journal of one zone: the changes from each version to the next, in an append-only format.
+ * The file format of a zone's journal, from which IXFRs are served: the changes from each version
+ * to the next, append-only.
  *
  *   AZJRNL1\n │ entry entry …
  *   entry   = size u32 │ checksum 8 │ payload
- *   payload = from u32 │ to u32 │ mark 16 │ removed u32 │ added u32 │ records, the two SOA first
+ *   payload = from u32 │ to u32 │ mark 16 │ removed u32 │ added u32 │ records: both lists, each SOA first
  *   record  = owner │ type u16 │ TTL u32 │ size u16 │ RDATA
  *
  * Every entry has a checksum, because a power failure may interrupt a write: everything behind the
@@ -33,24 +34,24 @@ const ENTRY_HEAD_SIZE = 12;
 const CHECKSUM_SIZE = 8;
 const PAYLOAD_HEAD_SIZE = 8 + MARK_SIZE + 8;
 
-/** A hash of at least 8 octets, handed in. */
+/** A hash function with at least 8 octets of output. */
 export type Checksum = (octets: Uint8Array) => Uint8Array;
 
-/** Where an entry lies, and from which serial to which it leads. */
+/** The position of an entry, and the serials before and after it. */
 export interface JournalEntry {
   readonly from: number;
   readonly to: number;
   readonly mark: Uint8Array;
-  /** Offset in the file, and octets, its head included. */
+  /** Its offset in the file, and its size including its head. */
   readonly at: number;
   readonly size: number;
 }
 
 export interface JournalIndex {
   readonly entries: readonly JournalEntry[];
-  /** Octets up to the end of the last sound entry; what lies behind is to be cut. */
+  /** The end of the last valid entry. The file is to be truncated there. */
   readonly size: number;
-  /** Something lay behind that, or the head was not one. */
+  /** There are octets behind `size`, or the file's head is invalid. */
   readonly damaged: boolean;
 }
 
@@ -58,6 +59,7 @@ export interface JournalIndex {
 export function encodeEntry(step: TransferStep, mark: Uint8Array, checksum: Checksum): Uint8Array {
   const records = [step.from, ...step.removed, step.to, ...step.added];
   const parts = records.map(encodeRecord);
+
   const head = new Uint8Array(PAYLOAD_HEAD_SIZE);
   const view = new DataView(head.buffer);
   view.setUint32(0, soaSerial(step.from.rdata));
@@ -65,6 +67,7 @@ export function encodeEntry(step: TransferStep, mark: Uint8Array, checksum: Chec
   head.set(mark.subarray(0, MARK_SIZE), 8);
   view.setUint32(8 + MARK_SIZE, step.removed.length + 1);
   view.setUint32(12 + MARK_SIZE, step.added.length + 1);
+
   const payload = concat([head, ...parts]);
   const size = new Uint8Array(4);
   new DataView(size.buffer).setUint32(0, payload.length);
@@ -80,33 +83,33 @@ function encodeRecord({ owner, type, ttl, rdata }: TransferRecord): Uint8Array {
   return concat([owner, fixed, rdata]);
 }
 
-/** All sound entries of a journal. An empty file is a sound journal without any. */
+/** Indexes all valid entries of a journal. An empty file is a valid journal without entries. */
 export function readJournal(octets: Uint8Array, checksum: Checksum): JournalIndex {
   if (octets.length === 0) return { entries: [], size: 0, damaged: false };
-  const headed =
+  const hasValidHead =
     octets.length >= JOURNAL_HEAD.length && JOURNAL_HEAD.every((octet, i) => octets[i] === octet);
-  if (!headed) return { entries: [], size: 0, damaged: true };
+  if (!hasValidHead) return { entries: [], size: 0, damaged: true };
   return readEntries(octets, JOURNAL_HEAD.length, checksum);
 }
 
-/** All sound entries from `start` on, behind a head that was read. */
+/** Indexes all valid entries from `start` on. The caller has checked the file's head. */
 export function readEntries(octets: Uint8Array, start: number, checksum: Checksum): JournalIndex {
   const entries: JournalEntry[] = [];
-  let at = start;
+  let offset = start;
   for (;;) {
-    const entry = entryAt(octets, at, checksum);
+    const entry = readEntryHead(octets, offset, checksum);
     const last = entries.at(-1);
     if (entry === null || (last !== undefined && last.to !== entry.from)) break;
     if (!serialNewer(entry.to, entry.from)) break;
     entries.push(entry);
-    at += entry.size;
+    offset += entry.size;
   }
-  return { entries, size: at, damaged: at !== octets.length };
+  return { entries, size: offset, damaged: offset !== octets.length };
 }
 
 /**
- * Whether what lies behind the last sound entry is no more than one that was being written: it
- * reaches the end of the file, or has not even a size.
+ * Whether the octets from `at`, behind the last valid entry, are only an interrupted write: the
+ * entry reaches the end of the file, or lacks a valid size.
  */
 export function isTorn(octets: Uint8Array, at: number): boolean {
   if (at + ENTRY_HEAD_SIZE > octets.length) return true;
@@ -114,11 +117,12 @@ export function isTorn(octets: Uint8Array, at: number): boolean {
   return size < PAYLOAD_HEAD_SIZE || at + ENTRY_HEAD_SIZE + size >= octets.length;
 }
 
-function entryAt(octets: Uint8Array, at: number, checksum: Checksum): JournalEntry | null {
+function readEntryHead(octets: Uint8Array, at: number, checksum: Checksum): JournalEntry | null {
   if (at + ENTRY_HEAD_SIZE + PAYLOAD_HEAD_SIZE > octets.length) return null;
   const size = get32(octets, at);
   const start = at + ENTRY_HEAD_SIZE;
   if (size < PAYLOAD_HEAD_SIZE || size > octets.length - start) return null;
+
   const sum = checksum(octets.subarray(start, start + size));
   for (let i = 0; i < CHECKSUM_SIZE; i += 1) if (octets[at + 4 + i] !== sum[i]) return null;
   return {
@@ -130,21 +134,23 @@ function entryAt(octets: Uint8Array, at: number, checksum: Checksum): JournalEnt
   };
 }
 
-/** The step in an entry's octets; null if they are not those of a sound entry. */
+/** Decodes the octets of one entry; null if they are not a valid entry. */
 export function decodeEntry(octets: Uint8Array, checksum: Checksum): TransferStep | null {
-  const entry = entryAt(octets, 0, checksum);
+  const entry = readEntryHead(octets, 0, checksum);
   if (entry === null || entry.size !== octets.length) return null;
+
   const counts = ENTRY_HEAD_SIZE + 8 + MARK_SIZE;
   const removedCount = get32(octets, counts);
   const addedCount = get32(octets, counts + 4);
   const records: TransferRecord[] = [];
-  let at = ENTRY_HEAD_SIZE + PAYLOAD_HEAD_SIZE;
-  while (at < octets.length) {
-    const read = decodeRecord(octets, at);
-    if (read === null) return null;
-    records.push(read.record);
-    at = read.end;
+  let offset = ENTRY_HEAD_SIZE + PAYLOAD_HEAD_SIZE;
+  while (offset < octets.length) {
+    const decoded = decodeRecord(octets, offset);
+    if (decoded === null) return null;
+    records.push(decoded.record);
+    offset = decoded.end;
   }
+
   if (removedCount < 1 || addedCount < 1) return null;
   if (removedCount + addedCount !== records.length) return null;
   const [from, to] = [records[0]!, records[removedCount]!];
@@ -162,15 +168,15 @@ function decodeRecord(
   at: number,
 ): { record: TransferRecord; end: number } | null {
   const size = nameSize(octets, at, octets.length);
-  const owner = at + size;
-  if (size < 0 || owner + 8 > octets.length) return null;
-  const end = owner + 8 + get16(octets, owner + 6);
+  const ownerEnd = at + size;
+  if (size < 0 || ownerEnd + 8 > octets.length) return null;
+  const end = ownerEnd + 8 + get16(octets, ownerEnd + 6);
   if (end > octets.length) return null;
   const record = {
-    owner: new Uint8Array(octets.subarray(at, owner)),
-    type: get16(octets, owner),
-    ttl: get32(octets, owner + 2),
-    rdata: new Uint8Array(octets.subarray(owner + 8, end)),
+    owner: new Uint8Array(octets.subarray(at, ownerEnd)),
+    type: get16(octets, ownerEnd),
+    ttl: get32(octets, ownerEnd + 2),
+    rdata: new Uint8Array(octets.subarray(ownerEnd + 8, end)),
   };
   return { record, end };
 }
@@ -185,8 +191,8 @@ export function entriesFrom(
 }
 
 /**
- * How many of the oldest entries have to go so that the bounds hold. With some room to spare, since
- * to drop them is to write the file anew.
+ * How many of the oldest entries must be dropped to keep the limits. It shrinks the journal to
+ * three quarters of them, since dropping entries rewrites the file.
  */
 export function surplus(
   entries: readonly JournalEntry[],
@@ -195,12 +201,13 @@ export function surplus(
 ): number {
   const octets = entries.reduce((sum, { size }) => sum + size, 0);
   if (octets <= octetsMax && entries.length <= versionsMax) return 0;
-  let kept = 0;
-  let keep = entries.length;
-  while (keep > 0 && entries.length - keep < versionsMax * 0.75) {
-    kept += entries[keep - 1]!.size;
-    if (kept > octetsMax * 0.75) break;
-    keep -= 1;
+
+  let keptOctets = 0;
+  let firstKept = entries.length;
+  while (firstKept > 0 && entries.length - firstKept < versionsMax * 0.75) {
+    keptOctets += entries[firstKept - 1]!.size;
+    if (keptOctets > octetsMax * 0.75) break;
+    firstKept -= 1;
   }
-  return keep;
+  return firstKept;
 }

@@ -11,14 +11,15 @@
  *       dead server delays no other, and a zone that a server ignores delays its other zones for
  *       one wait only.
  *   N2  Every task ends: with an answer, or after NOTIFY_TRIES attempts.
- *   N3  Finished tasks cost nothing: each turn examines open tasks only.
+ *   N3  Finished tasks cost nothing: each call examines open tasks only.
  */
 
 /** §3.6 asks for a bounded number. */
 export const NOTIFY_TRIES = 5;
-/** The first wait for an answer; each later one is twice as long. §3.6 proposes 60 s in all cases. */
+/** The first wait for an answer; each later one is twice as long. §3.6 proposes 60 s for all. */
 export const NOTIFY_WAIT_MS = 3000;
 
+/** `waiting`: not sent yet. `asked`: sent, and not answered yet. The others are final. */
 export type NotifyState = "waiting" | "asked" | "acknowledged" | "refused" | "failed";
 
 export interface NotifyTask {
@@ -29,7 +30,7 @@ export interface NotifyTask {
   state: NotifyState;
   /** How often it was sent. */
   tries: number;
-  /** When to send it next, or to give up; milliseconds of the clock that is handed in. */
+  /** When to send it next, or to give up; in milliseconds of the caller's clock. */
   dueAt: number;
   /** When it was last sent, by the same clock; 0 before the first attempt. */
   sentAt: number;
@@ -39,13 +40,13 @@ export interface NotifyTask {
 
 export interface NotifyPlan {
   readonly tasks: ReadonlyMap<string, NotifyTask>;
-  /** The zone has this serial now, and these remotes are to be notified. */
+  /** Starts a task for each of `remotes`, for the zone's new serial. */
   announce(apex: string, serial: number, remotes: readonly string[], now: number): void;
-  /** Tasks that are due; each counts as sent. */
+  /** Returns the tasks that are due, and counts them as sent. */
   take(now: number): readonly NotifyTask[];
-  /** An answer came. */
+  /** Records an answer, which ends the task. */
   answered(apex: string, remote: string, rcode: number): void;
-  /** When something is to be done next; null if nothing is under way. */
+  /** When `take` is to be called next; null if no task is open. */
   nextAt(): number | null;
   /** Drops the tasks of a zone for all servers but these, and those that pass `isKept`. */
   retain(apex: string, remotes: readonly string[], isKept?: (remote: string) => boolean): void;
@@ -56,7 +57,7 @@ export interface NotifyPlan {
 }
 
 /** The open tasks of one server. */
-interface Lane {
+interface ServerQueue {
   /** In the order of their announcement. */
   readonly waiting: Set<NotifyTask>;
   readonly asked: Set<NotifyTask>;
@@ -64,20 +65,22 @@ interface Lane {
 
 export function createNotifyPlan(inFlightMax: number): NotifyPlan {
   const tasks = new Map<string, NotifyTask>();
-  /** Of all servers that ever had a task. */
-  const lanes = new Map<string, Lane>();
+  /** By remote, for all that ever had a task. */
+  const queues = new Map<string, ServerQueue>();
   const close = (task: NotifyTask): void => {
-    const { waiting, asked } = lanes.get(task.remote)!;
+    const { waiting, asked } = queues.get(task.remote)!;
     waiting.delete(task);
     asked.delete(task);
   };
+
   return {
     tasks,
     announce(apex, serial, remotes, now) {
       for (const remote of remotes) {
-        const key = keyOf(apex, remote);
-        const before = tasks.get(key);
-        if (before !== undefined) close(before);
+        const key = taskKey(apex, remote);
+        const replaced = tasks.get(key);
+        if (replaced !== undefined) close(replaced);
+
         const task: NotifyTask = {
           apex,
           remote,
@@ -89,14 +92,14 @@ export function createNotifyPlan(inFlightMax: number): NotifyPlan {
           rcode: -1,
         };
         tasks.set(key, task);
-        const lane = lanes.get(remote) ?? { waiting: new Set(), asked: new Set() };
-        lanes.set(remote, lane);
-        lane.waiting.add(task);
+        const queue = queues.get(remote) ?? { waiting: new Set(), asked: new Set() };
+        queues.set(remote, queue);
+        queue.waiting.add(task);
       }
     },
-    take: (now) => [...lanes.values()].flatMap((lane) => takeFrom(lane, inFlightMax, now)),
+    take: (now) => [...queues.values()].flatMap((queue) => takeDueTasks(queue, inFlightMax, now)),
     answered(apex, remote, rcode) {
-      const task = tasks.get(keyOf(apex, remote));
+      const task = tasks.get(taskKey(apex, remote));
       if (task?.state !== "asked") return;
       task.state = rcode === 0 ? "acknowledged" : "refused";
       task.rcode = rcode;
@@ -104,29 +107,30 @@ export function createNotifyPlan(inFlightMax: number): NotifyPlan {
     },
     nextAt() {
       let next = Number.POSITIVE_INFINITY;
-      for (const lane of lanes.values()) {
-        const [first] = lane.waiting;
-        if (first !== undefined && placesInUse(lane) < inFlightMax)
+      for (const queue of queues.values()) {
+        const [first] = queue.waiting;
+        if (first !== undefined && countFirstAttempts(queue) < inFlightMax)
           next = Math.min(next, first.dueAt);
-        for (const { dueAt } of lane.asked) next = Math.min(next, dueAt);
+        for (const { dueAt } of queue.asked) next = Math.min(next, dueAt);
       }
       return Number.isFinite(next) ? next : null;
     },
     retain(apex, remotes, isKept) {
-      for (const remote of lanes.keys()) {
-        const task = tasks.get(keyOf(apex, remote));
+      for (const remote of queues.keys()) {
+        const task = tasks.get(taskKey(apex, remote));
         if (task === undefined || remotes.includes(remote) || isKept?.(remote)) continue;
-        tasks.delete(keyOf(apex, remote));
+        tasks.delete(taskKey(apex, remote));
         close(task);
       }
     },
-    tasksOf: (apex) => [...lanes.keys()].flatMap((remote) => tasks.get(keyOf(apex, remote)) ?? []),
-    isCurrent: (task) => tasks.get(keyOf(task.apex, task.remote)) === task,
+    tasksOf: (apex) =>
+      [...queues.keys()].flatMap((remote) => tasks.get(taskKey(apex, remote)) ?? []),
+    isCurrent: (task) => tasks.get(taskKey(task.apex, task.remote)) === task,
   };
 }
 
 /** Repeats or gives up the tasks that are due, and begins others as far as there is room. */
-function takeFrom(lane: Lane, inFlightMax: number, now: number): NotifyTask[] {
+function takeDueTasks(queue: ServerQueue, inFlightMax: number, now: number): NotifyTask[] {
   const taken: NotifyTask[] = [];
   const attempt = (task: NotifyTask): void => {
     task.state = "asked";
@@ -135,27 +139,29 @@ function takeFrom(lane: Lane, inFlightMax: number, now: number): NotifyTask[] {
     task.tries += 1;
     taken.push(task);
   };
-  for (const task of lane.asked) {
+
+  for (const task of queue.asked) {
     if (task.dueAt > now) continue;
     if (task.tries < NOTIFY_TRIES) attempt(task);
     else {
       task.state = "failed";
-      lane.asked.delete(task);
+      queue.asked.delete(task);
     }
   }
-  const end = taken.length + inFlightMax - placesInUse(lane);
-  for (const task of lane.waiting) {
-    if (taken.length >= end) break;
-    lane.waiting.delete(task);
-    lane.asked.add(task);
+
+  const takenMax = taken.length + inFlightMax - countFirstAttempts(queue);
+  for (const task of queue.waiting) {
+    if (taken.length >= takenMax) break;
+    queue.waiting.delete(task);
+    queue.asked.add(task);
     attempt(task);
   }
   return taken;
 }
 
-/** N1. */
-function placesInUse({ asked }: Lane): number {
+/** The tasks that wait for the answer to their first attempt, which `inFlightMax` limits (N1). */
+function countFirstAttempts({ asked }: ServerQueue): number {
   return [...asked].filter(({ tries }) => tries === 1).length;
 }
 
-const keyOf = (apex: string, remote: string): string => `${apex} ${remote}`;
+const taskKey = (apex: string, remote: string): string => `${apex} ${remote}`;

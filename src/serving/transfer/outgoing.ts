@@ -11,7 +11,7 @@ import type { RRset } from "../../dns/zone/records.ts";
 import type { Packer } from "./pack.ts";
 import type { TransferRecord, TransferStep } from "./receive.ts";
 
-/** The messages of some records but the last, which `packer.end()` gives. */
+/** Packs records and yields each full message. `packer.end()` returns the last one. */
 export function* packed(records: Iterable<TransferRecord>, packer: Packer): Generator<Uint8Array> {
   for (const { owner, type, ttl, rdata } of records) {
     const full = packer.add(owner, type, ttl, rdata);
@@ -26,7 +26,7 @@ export function* recordsOf(rrsets: Iterable<RRset>): Generator<TransferRecord> {
   }
 }
 
-/** The difference of two versions. */
+/** The records of an IXFR with one step. */
 export function* ixfrRecords({
   from,
   to,
@@ -49,6 +49,6 @@ export function optOctets(edns: Edns | null, expire: number | null): Uint8Array 
   if (edns === null) return new Uint8Array(0);
   const data = new Uint8Array(4);
   new DataView(data.buffer).setUint32(0, expire ?? 0);
-  const more = expire === null ? [] : [{ code: EdnsOption.EXPIRE, data }];
-  return composeOpt({ ...edns, options: [...edns.options, ...more] }, Rcode.NOERROR);
+  const expireOptions = expire === null ? [] : [{ code: EdnsOption.EXPIRE, data }];
+  return composeOpt({ ...edns, options: [...edns.options, ...expireOptions] }, Rcode.NOERROR);
 }

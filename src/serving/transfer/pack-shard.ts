@@ -6,11 +6,13 @@
  * A template is wire form whose owner is a pointer to octet 12 (layout/table.ts T4). In every
  * message of a transfer the apex is at that position (pack.ts). So a record consists of the labels
  * before the apex and the template. There may be a million records, so one call fills a message,
- * and native/src/kernel/transfer.cc does the same in a tenth of the time.
+ * and native/src/kernel/transfer.cc does the same in a tenth of the time. `place` is the cursor
+ * that both share: the position in the message and in the shard. Each RRset has two "halves" in it,
+ * its records and its signatures.
  *
  * Invariants
  *   S1  Both implementations write the same octets.
- *   S2  The record at which packing stops is not packed: `place` tells where to continue.
+ *   S2  The record at which packing stops is not packed, and `place` records where to continue.
  *   S3  A record that proves too long is written beyond the limit and ignored: the memory of the
  *       message has room for it (MESSAGE_SLACK).
  *
@@ -36,6 +38,7 @@ import { copyEnd } from "../table/build/name-ends.ts";
 import { signaturesAt, type TableViews } from "../table/reader.ts";
 import { RR_FIXED_SIZE } from "../table/rrset.ts";
 
+/** Indices of the words of `place`. */
 export const AT = PACK_PLACE_AT >> 2;
 export const RECORDS = PACK_PLACE_RECORDS >> 2;
 export const LIMIT = PACK_PLACE_LIMIT >> 2;
@@ -46,14 +49,14 @@ const HALF = PACK_PLACE_HALF >> 2;
 const RR = PACK_PLACE_RR >> 2;
 const FIXUP = PACK_PLACE_FIXUP >> 2;
 
-/** S3. Octets that an owner and a record take at most. */
+/** The most octets that a record with its owner can take, and so exceed the limit by (S3). */
 export const MESSAGE_SLACK = NAME_SIZE_MAX + RR_FIXED_SIZE + TCP_SIZE_MAX;
 /** A pointer has 14 bits. */
 export const POINTER_MAX = 0x3fff;
-/** Where the apex stands in every message of a transfer. */
+/** A pointer to the apex, which is in the question of every message. */
 const APEX_POINTER = new Uint8Array([0xc0, HEADER_SIZE]);
 
-/** Packs what fits of the shard at `place`; gives why it stopped, one of packStops. */
+/** Packs as much of the shard at `place` as fits. Returns why it stopped, one of packStops. */
 export type PackShard = (views: TableViews, message: Uint8Array, place: Uint32Array) => number;
 
 export const packShard: PackShard = (views, message, place) => {
@@ -75,13 +78,13 @@ export const packShard: PackShard = (views, message, place) => {
   return enums.PACK_STOP_DONE;
 };
 
-/** Turns to the shard at `ref`. */
+/** Moves the cursor to the start of the shard at `ref`. */
 export function beginShard(place: Uint32Array, ref: number): void {
   place.fill(0, OWNER_AT);
   place[SHARD] = ref;
 }
 
-/** Where the ref of the RRset lies that stopped the packing, and the labels of its owner. */
+/** The offset of the RRset with hints that stopped the packing, and the labels of its owner. */
 export function stoppedAt({ u8, u32 }: TableViews, place: Uint32Array) {
   const shard = place[SHARD]!;
   const slots = shard + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SIZE;
@@ -94,7 +97,7 @@ export function stoppedAt({ u8, u32 }: TableViews, place: Uint32Array) {
   };
 }
 
-/** Leaves out the RRset that stopped the packing. */
+/** Skips the RRset with hints that stopped the packing. */
 export function passHints(place: Uint32Array): void {
   place[HALF]! += 2;
   place[OWNER_AT] = 0;
@@ -122,16 +125,16 @@ function packHalf(
   const rrset = place[SHARD]! + u32[(ref + layout.RRSET_REF_DATA) >> 2]!;
   if ((place[HALF]! & 1) === 1) {
     if ((flags & enums.RRSET_FLAG_SIGNED) === 0) return enums.PACK_STOP_DONE;
-    return packSet(views, node, signaturesAt(views, rrset), message, place);
+    return packRRset(views, node, signaturesAt(views, rrset), message, place);
   }
   if ((flags & enums.RRSET_FLAG_HINTS) !== 0) return enums.PACK_STOP_HINTS;
-  // It begins and ends the transfer.
+  // The SOA is sent separately, at the start and the end of the transfer.
   if (u16[(ref + layout.RRSET_REF_TYPE) >> 1] === Type.SOA) return enums.PACK_STOP_DONE;
-  return packSet(views, node, rrset, message, place);
+  return packRRset(views, node, rrset, message, place);
 }
 
 /** Packs the records of an RRset that are not packed yet. */
-function packSet(
+function packRRset(
   views: TableViews,
   node: number,
   rrset: number,
@@ -142,32 +145,38 @@ function packSet(
   const length = u16[(rrset + layout.RRSET_LENGTH) >> 1]!;
   const fixupCount = u16[(rrset + layout.RRSET_FIXUP_COUNT) >> 1]!;
   const first = rrset + layout.RRSET_SIZE;
-  const list = (first + length + (length & 1)) >> 1;
+  const fixupList = (first + length + (length & 1)) >> 1;
+
   while (place[RR]! < length) {
     const rr = first + place[RR]!;
     const end = rr + RR_FIXED_SIZE + ((u8[rr + 10]! << 8) | u8[rr + 11]!);
-    const at = place[AT]!;
+    const recordAt = place[AT]!;
     const ownerAt = place[OWNER_AT]!;
-    let to = ownerAt === 0 ? putOwner(u8, node, message, at) : putPointer(message, at, ownerAt);
-    const head = to;
+    let to =
+      ownerAt === 0
+        ? putOwner(u8, node, message, recordAt)
+        : putPointer(message, recordAt, ownerAt);
+    const typeAt = to;
+
     let from = rr + 2;
     let fixup = place[FIXUP]!;
-    for (; fixup < fixupCount && first + u16[list + fixup]! < end; fixup += 1) {
-      const cut = first + u16[list + fixup]!;
-      to = copy(u8, from, cut, message, to);
-      to = putEnd(u8, first, cut, node, message, to);
-      from = cut + 2;
+    for (; fixup < fixupCount && first + u16[fixupList + fixup]! < end; fixup += 1) {
+      const pointer = first + u16[fixupList + fixup]!;
+      to = copy(u8, from, pointer, message, to);
+      to = putEnd(u8, first, pointer, node, message, to);
+      from = pointer + 2;
     }
     to = copy(u8, from, end, message, to);
     if (to > place[LIMIT]!) return enums.PACK_STOP_FULL;
-    const size = to - head - (RR_FIXED_SIZE - 2);
-    message[head + 8] = size >> 8;
-    message[head + 9] = size;
+
+    const size = to - typeAt - (RR_FIXED_SIZE - 2);
+    message[typeAt + 8] = size >> 8;
+    message[typeAt + 9] = size;
     place[RR] = end - first;
     place[FIXUP] = fixup;
     place[RECORDS]! += 1;
     place[AT] = to;
-    if (ownerAt === 0 && at <= POINTER_MAX) place[OWNER_AT] = at;
+    if (ownerAt === 0 && recordAt <= POINTER_MAX) place[OWNER_AT] = recordAt;
   }
   place[RR] = 0;
   place[FIXUP] = 0;
@@ -186,21 +195,24 @@ function putPointer(message: Uint8Array, at: number, target: number): number {
   return at + 2;
 }
 
-/** Writes how a name goes on at the pointer `cut`, up to the apex: other records may stand elsewhere. */
+/**
+ * Expands the template's pointer at `pointer` up to the apex, because the record that it refers to
+ * may be in another message.
+ */
 function putEnd(
   u8: Uint8Array,
   first: number,
-  cut: number,
+  pointer: number,
   node: number,
   message: Uint8Array,
   to: number,
 ): number {
   const labels = labelsAt(u8, node);
   const owner = u8.subarray(labels, labels + u8[node + layout.NODE_OWNER_SIZE]!);
-  return copyEnd(u8, first, cut, owner, APEX_POINTER, message, to);
+  return copyEnd(u8, first, pointer, owner, APEX_POINTER, message, to);
 }
 
-/** Copies octets [from, end); short ones sooner one by one. */
+/** Copies octets [from, end). For short runs a loop is faster than `set`. */
 function copy(u8: Uint8Array, from: number, end: number, message: Uint8Array, to: number): number {
   if (end - from > 48) message.set(u8.subarray(from, end), to);
   else for (let i = from; i < end; i += 1) message[to + i - from] = u8[i]!;

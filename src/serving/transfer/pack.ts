@@ -25,14 +25,17 @@ import { rdataNames } from "../../dns/protocol/rdata.ts";
 import { AT, LIMIT, MESSAGE_SLACK, OWNER_AT, POINTER_MAX, RECORDS } from "./pack-shard.ts";
 
 export interface Packer {
-  /** Adds a record: an owner in lower case. Gives the message that is full without it, or null. */
+  /**
+   * Adds a record; `owner` is in lower case. If it does not fit, the full message is returned and
+   * the record begins the next. Otherwise null.
+   */
   add(owner: Uint8Array, type: number, ttl: number, rdata: Uint8Array): Uint8Array | null;
   /**
-   * The message under way, for who writes records by itself, as pack-shard.ts does. What stands in it
-   * is in `place`.
+   * The current message and its cursor, for a caller that writes records itself, as pack-shard.ts
+   * does.
    */
   open(): { readonly message: Uint8Array; readonly place: Uint32Array };
-  /** Begins another message; gives the one that is full. */
+  /** Finishes the current message and returns it, and begins another. */
   next(): Uint8Array;
   /** Records so far. */
   records(): number;
@@ -44,10 +47,10 @@ export interface PackerOptions {
   readonly id: number;
   /** RD as in the request (RFC 5936 §2.2.1). */
   readonly rd: boolean;
-  /** As it was asked; the question's case is kept. */
+  /** As in the request; its case is kept. */
   readonly apex: Uint8Array;
   readonly type: number;
-  /** Octets of a message. */
+  /** The size limit of a message, in octets. */
   readonly room: number;
   /** An OPT record for the first message (RFC 5936 §2.2.5); empty for none. */
   readonly opt?: Uint8Array;
@@ -60,10 +63,10 @@ export function createPacker(options: PackerOptions): Packer {
   let opt = options.opt ?? new Uint8Array(0);
   const octets = new Uint8Array(room + MESSAGE_SLACK);
   const place = new Uint32Array(PACK_PLACE_SIZE >> 2);
-  const lower = lowerName(apex);
-  const shortens = new Map<number, boolean>();
+  const lowerApex = lowerName(apex);
+  const isCompressible = new Map<number, boolean>();
   let total = 0;
-  /** The owner that stands at place[OWNER_AT], if `add` has written it. */
+  /** The owner at place[OWNER_AT], if `add` has written it. */
   let lastOwner: Uint8Array | null = null;
 
   const put16 = (value: number): void => {
@@ -72,9 +75,9 @@ export function createPacker(options: PackerOptions): Packer {
     octets[at + 1] = value;
     place[AT] = at + 2;
   };
-  const put = (some: Uint8Array): void => {
-    octets.set(some, place[AT]!);
-    place[AT]! += some.length;
+  const put = (data: Uint8Array): void => {
+    octets.set(data, place[AT]!);
+    place[AT]! += data.length;
   };
 
   const begin = (): void => {
@@ -114,7 +117,10 @@ export function createPacker(options: PackerOptions): Packer {
     return full;
   };
 
-  /** Has a message under way with room for `size` octets; the one that was full before, or null. */
+  /**
+   * Makes sure that the current message has room for `size` octets. Returns the message that this
+   * filled, or null.
+   */
   const makeRoom = (size: number): Uint8Array | null => {
     if (place[AT] === 0) begin();
     if (place[AT]! + size <= place[LIMIT]!) return null;
@@ -124,20 +130,22 @@ export function createPacker(options: PackerOptions): Packer {
   };
 
   const putName = (name: Uint8Array): void => {
-    const labels = name.length - lower.length;
-    const isShort = endsIn(name, labels, lower);
-    put(isShort ? name.subarray(0, labels) : name);
-    if (isShort) put16(APEX_POINTER);
+    const labelsSize = name.length - lowerApex.length;
+    const endsInApex = endsIn(name, labelsSize, lowerApex);
+    put(endsInApex ? name.subarray(0, labelsSize) : name);
+    if (endsInApex) put16(APEX_POINTER);
   };
 
   const putRdata = (ofType: number, rdata: Uint8Array): void => {
-    let may = shortens.get(ofType);
-    if (may === undefined) {
-      may = lower.length > 1 && rdataNames(ofType, rdata).some(({ compressible }) => compressible);
-      shortens.set(ofType, may);
+    let mayCompress = isCompressible.get(ofType);
+    if (mayCompress === undefined) {
+      mayCompress =
+        lowerApex.length > 1 && rdataNames(ofType, rdata).some(({ compressible }) => compressible);
+      isCompressible.set(ofType, mayCompress);
     }
+
     let from = 0;
-    for (const name of may ? rdataNames(ofType, rdata) : []) {
+    for (const name of mayCompress ? rdataNames(ofType, rdata) : []) {
       if (!name.compressible) continue;
       put(rdata.subarray(from, name.at));
       from = name.at + name.size;
@@ -148,7 +156,7 @@ export function createPacker(options: PackerOptions): Packer {
 
   return {
     add(owner, ofType, ttl, rdata) {
-      // What it takes at most; a few octets of a message are not worth a second look.
+      // The uncompressed size. The few octets that compression saves are not worth a second pass.
       const full = makeRoom(owner.length + 10 + rdata.length);
       const ownerAt = place[OWNER_AT]!;
       if (lastOwner !== null && ownerAt <= POINTER_MAX && sameOctets(owner, lastOwner)) {
@@ -158,10 +166,12 @@ export function createPacker(options: PackerOptions): Packer {
         lastOwner = owner;
         putName(owner);
       }
+
       put16(ofType);
       put16(Class.IN);
       put16(ttl >>> 16);
       put16(ttl & 0xffff);
+
       const sizeAt = place[AT]!;
       place[AT]! += 2;
       putRdata(ofType, rdata);
@@ -189,7 +199,7 @@ export function createPacker(options: PackerOptions): Packer {
   };
 }
 
-/** Whether a name has `labels` octets of labels and then the apex, letter for letter. */
+/** Whether a name consists of `labels` octets of labels and then the apex, in the same case. */
 function endsIn(name: Uint8Array, labels: number, apex: Uint8Array): boolean {
   if (labels < 0 || apex.length === 1) return false;
   let label = 0;

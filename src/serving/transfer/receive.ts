@@ -64,22 +64,26 @@ export interface ReceiverOptions {
   /** Lower case. */
   readonly apex: Uint8Array;
   readonly type: typeof Type.AXFR | typeof Type.IXFR;
-  /** Of the query. */
+  /** The message id of the query. */
   readonly id: number;
   /** The serial that an IXFR asked from; ignored for AXFR. */
   readonly serial: number;
   readonly recordsMax: number;
-  /** Of all messages together. */
+  /** The limit for all messages together. */
   readonly octetsMax: number;
   /**
-   * Takes the records of a whole zone but the last SOA, as they come, the SOA first. The octets of all
-   * others may be overwritten after the call.
+   * Receives the records of a whole zone as they arrive: the first SOA and all others, but not the
+   * closing SOA. Except for the SOA, their octets may be overwritten after the call.
    */
   readonly onRecord: (record: TransferRecord) => void;
-  /** May take records of a whole zone in the place of `onRecord`, but only those that R2 accepts, and no SOA. */
+  /**
+   * A fast path that may take runs of records of a whole zone in the place of `onRecord`. It must
+   * take only valid ones (R2), and no SOA.
+   */
   readonly readRun?: ReadRun | undefined;
 }
 
+/** The result of one message. `left` is that of `Receiver`. */
 export type Receipt =
   | { readonly kind: "more" }
   | {
@@ -99,12 +103,19 @@ export type Receipt =
   /** The server has nothing newer; or, over UDP, the answer did not fit (RFC 1995 §4). */
   | { readonly kind: "current"; readonly serial: number; readonly left?: number | null };
 
+/**
+ * `first`, `second`: before that record. `whole`: in the form of AXFR. `removing`, `adding`: in a
+ * step of an IXFR.
+ */
 type Phase = "first" | "second" | "whole" | "removing" | "adding" | "ended";
 
 export interface Receiver {
   readonly options: ReceiverOptions;
   phase: Phase;
-  /** Seconds for which the server trusts its zone, of EXPIRE (RFC 7314 §4); null if it is silent. */
+  /**
+   * The seconds until the server's zone expires, from its EXPIRE option (RFC 7314 §4); null if it
+   * sent none.
+   */
   left: number | null;
   /** The SOA of the newest version. */
   newest: TransferRecord | null;
@@ -129,144 +140,167 @@ export function createReceiver(options: ReceiverOptions): Receiver {
 
 const MORE: Receipt = { kind: "more" };
 
-/** Takes the next message. Anything but MORE is final. */
-export function takeMessage(r: Receiver, octets: Uint8Array): Receipt {
-  r.octets += octets.length;
-  if (r.octets > r.options.octetsMax)
-    return failed(r, `the transfer has more than ${r.options.octetsMax} bytes`);
+/** Reads the next message. Any result but "more" is final. */
+export function takeMessage(receiver: Receiver, octets: Uint8Array): Receipt {
+  receiver.octets += octets.length;
+  if (receiver.octets > receiver.options.octetsMax)
+    return failTransfer(receiver, `the transfer has more than ${receiver.options.octetsMax} bytes`);
+
   let reason = null as string | null;
   const take = (record: ResourceRecord): void => {
-    reason ??= takeRecord(r, record);
+    reason ??= takeRecord(receiver, record);
   };
-  const readRun: ReadRun = (_, at, left) => {
-    const isOpen = reason === null && r.phase === "whole";
-    const countMax = isOpen ? Math.min(left, r.options.recordsMax - r.records) : 0;
-    const run = r.options.readRun?.(octets, at, countMax) ?? { count: 0, end: at };
-    r.records += run.count;
+  const readRun: ReadRun = (_, at, recordsLeft) => {
+    const isAccepting = reason === null && receiver.phase === "whole";
+    const countMax = isAccepting
+      ? Math.min(recordsLeft, receiver.options.recordsMax - receiver.records)
+      : 0;
+    const run = receiver.options.readRun?.(octets, at, countMax) ?? { count: 0, end: at };
+    receiver.records += run.count;
     return run;
   };
-  const message = lendAnswers(octets, r.phase === "whole" ? { take, readRun } : null);
-  if (!isMessage(message)) return failed(r, `malformed: ${message.error}`);
-  const wrong = checkHead(r, message);
-  if (wrong !== null) return failed(r, wrong, message.rcode);
-  r.messages += 1;
+
+  const message = lendAnswers(octets, receiver.phase === "whole" ? { take, readRun } : null);
+  if (!isMessage(message)) return failTransfer(receiver, `malformed: ${message.error}`);
+  const headProblem = checkHead(receiver, message);
+  if (headProblem !== null) return failTransfer(receiver, headProblem, message.rcode);
+
+  receiver.messages += 1;
   const expire = message.edns?.options.find(({ code }) => code === EdnsOption.EXPIRE);
-  if (expire?.data.length === 4) r.left = get32(expire.data, 0);
+  if (expire?.data.length === 4) receiver.left = get32(expire.data, 0);
+
   for (const record of message.answers) take(record);
-  if (reason !== null) return failed(r, reason);
-  if (r.messages === 1 && message.answers.length === 0) return failed(r, "the answer has no SOA");
-  return receiptOf(r);
+  if (reason !== null) return failTransfer(receiver, reason);
+  if (receiver.messages === 1 && message.answers.length === 0)
+    return failTransfer(receiver, "the answer has no SOA");
+  return buildReceipt(receiver);
 }
 
-function receiptOf(r: Receiver): Receipt {
-  if (r.phase === "ended") {
-    if (r.steps.length > 0) return { kind: "steps", steps: r.steps };
-    return { kind: "whole", serial: serialOf(r.newest!) };
+function buildReceipt(receiver: Receiver): Receipt {
+  if (receiver.phase === "ended") {
+    if (receiver.steps.length > 0) return { kind: "steps", steps: receiver.steps };
+    return { kind: "whole", serial: serialOf(receiver.newest!) };
   }
-  // A SOA alone in the first message says that there is nothing newer: nobody sends less at once.
-  if (r.phase === "second" && r.options.type === Type.IXFR && r.messages === 1) {
-    const serial = serialOf(r.newest!);
-    if (!serialNewer(serial, r.options.serial)) return { kind: "current", serial };
+  // A first message with only an SOA means that there is nothing newer: any other answer has at
+  // least two records in it.
+  if (
+    receiver.phase === "second" &&
+    receiver.options.type === Type.IXFR &&
+    receiver.messages === 1
+  ) {
+    const serial = serialOf(receiver.newest!);
+    if (!serialNewer(serial, receiver.options.serial)) return { kind: "current", serial };
   }
   return MORE;
 }
 
-function failed(r: Receiver, reason: string, rcode: number = Rcode.NOERROR): Receipt {
-  r.phase = "ended";
+function failTransfer(receiver: Receiver, reason: string, rcode: number = Rcode.NOERROR): Receipt {
+  receiver.phase = "ended";
   return { kind: "failed", reason, rcode };
 }
 
-/** RFC 5936 §2.2.1, §2.2.2; null if all is as it should be. */
-function checkHead(r: Receiver, m: Message): string | null {
-  const { apex, type, id } = r.options;
-  if (m.id !== id) return "the answer belongs to another query";
-  if (!m.qr || m.opcode !== Opcode.QUERY) return "the message is not an answer to a query";
-  if (m.rcode !== Rcode.NOERROR) return `the server returned ${rcodeText(m.rcode)}`;
-  if (m.tc) return "the message is truncated";
-  const [question] = m.questions;
+/** Checks header and question (RFC 5936 §2.2.1, §2.2.2). Returns the problem, or null. */
+function checkHead(receiver: Receiver, message: Message): string | null {
+  const { apex, type, id } = receiver.options;
+  if (message.id !== id) return "the answer belongs to another query";
+  if (!message.qr || message.opcode !== Opcode.QUERY)
+    return "the message is not an answer to a query";
+  if (message.rcode !== Rcode.NOERROR) return `the server returned ${rcodeText(message.rcode)}`;
+  if (message.tc) return "the message is truncated";
+
+  const [question] = message.questions;
   // Only the first message must repeat the question.
   if (question === undefined)
-    return r.messages === 0 ? "the answer does not repeat the question" : null;
+    return receiver.messages === 0 ? "the answer does not repeat the question" : null;
   const same = equalName(lowerName(question.name), apex) && question.type === type;
-  return m.questions.length === 1 && same ? null : "the answer is for another question";
+  return message.questions.length === 1 && same ? null : "the answer is for another question";
 }
 
-/** Null if the record is as it should be. */
-function takeRecord(r: Receiver, given: ResourceRecord): string | null {
-  const { apex, recordsMax } = r.options;
-  if (r.phase === "ended") return "there are records after the last SOA";
-  r.records += 1;
-  if (r.records > recordsMax) return `the transfer has more than ${recordsMax} records`;
-  const { owner } = given;
+/** Returns why the record is refused, or null. */
+function takeRecord(receiver: Receiver, received: ResourceRecord): string | null {
+  const { apex, recordsMax } = receiver.options;
+  if (receiver.phase === "ended") return "there are records after the last SOA";
+  receiver.records += 1;
+  if (receiver.records > recordsMax) return `the transfer has more than ${recordsMax} records`;
+
+  const { owner } = received;
   lowerInPlace(owner, 0, owner.length);
-  const record = { owner, type: given.type, ttl: ttlOf(given.ttl), rdata: given.rdata };
-  if (given.class !== Class.IN || isMetaType(given.type))
+  const record = {
+    owner,
+    type: received.type,
+    ttl: normalizeTtl(received.ttl),
+    rdata: received.rdata,
+  };
+  if (received.class !== Class.IN || isMetaType(received.type))
     return "a record does not belong to the zone";
-  const isSoa = given.type === Type.SOA;
+
+  const isSoa = received.type === Type.SOA;
   if (isSoa && !equalName(owner, apex))
     return `there is an SOA below the apex, at ${nameToText(owner)}`;
-  if (isSoa && given.rdata.length < 22) return "the SOA is invalid";
-  return isSoa ? takeSoa(r, record) : takeOther(r, record);
+  if (isSoa && received.rdata.length < 22) return "the SOA is invalid";
+  return isSoa ? takeSoa(receiver, record) : takeOther(receiver, record);
 }
 
-function takeSoa(r: Receiver, soa: TransferRecord): string | null {
-  const step = r.steps.at(-1);
-  switch (r.phase) {
+function takeSoa(receiver: Receiver, soa: TransferRecord): string | null {
+  const step = receiver.steps.at(-1);
+  switch (receiver.phase) {
     case "first":
-      r.newest = soa;
-      r.phase = "second";
+      receiver.newest = soa;
+      receiver.phase = "second";
       return null;
     case "second":
-      if (serialOf(soa) === serialOf(r.newest!)) {
+      if (serialOf(soa) === serialOf(receiver.newest!)) {
         // A zone of nothing but a SOA.
-        r.options.onRecord(r.newest!);
-        r.phase = "ended";
+        receiver.options.onRecord(receiver.newest!);
+        receiver.phase = "ended";
         return null;
       }
-      if (r.options.type === Type.AXFR) return "the transfer has two different SOAs";
-      if (serialOf(soa) !== r.options.serial)
+      if (receiver.options.type === Type.AXFR) return "the transfer has two different SOAs";
+      if (serialOf(soa) !== receiver.options.serial)
         return "the IXFR differences do not begin at our serial";
-      return beginStep(r, soa);
+      return beginStep(receiver, soa);
     case "whole":
-      if (serialOf(soa) !== serialOf(r.newest!)) return "the transfer has two different SOAs";
-      r.phase = "ended";
+      if (serialOf(soa) !== serialOf(receiver.newest!))
+        return "the transfer has two different SOAs";
+      receiver.phase = "ended";
       return null;
     case "removing":
-      r.steps[r.steps.length - 1] = { ...step!, to: soa };
-      r.phase = "adding";
+      receiver.steps[receiver.steps.length - 1] = { ...step!, to: soa };
+      receiver.phase = "adding";
       return null;
     case "adding":
       if (serialOf(soa) !== serialOf(step!.to)) return "the differences are not consecutive";
-      if (serialOf(soa) !== serialOf(r.newest!)) return beginStep(r, soa);
-      r.phase = "ended";
+      if (serialOf(soa) !== serialOf(receiver.newest!)) return beginStep(receiver, soa);
+      receiver.phase = "ended";
       return null;
     default:
       return "there are records after the last SOA";
   }
 }
 
-function beginStep(r: Receiver, from: TransferRecord): null {
-  r.steps.push({ from, to: from, removed: [], added: [] });
-  r.phase = "removing";
+function beginStep(receiver: Receiver, from: TransferRecord): null {
+  receiver.steps.push({ from, to: from, removed: [], added: [] });
+  receiver.phase = "removing";
   return null;
 }
 
-function takeOther(r: Receiver, record: TransferRecord): string | null {
-  if (r.phase === "first") return "the first record is not an SOA";
-  if (r.phase === "second") {
-    r.options.onRecord(r.newest!);
-    r.phase = "whole";
+function takeOther(receiver: Receiver, record: TransferRecord): string | null {
+  if (receiver.phase === "first") return "the first record is not an SOA";
+  if (receiver.phase === "second") {
+    receiver.options.onRecord(receiver.newest!);
+    receiver.phase = "whole";
   }
-  if (r.phase === "whole") {
-    r.options.onRecord(record);
+  if (receiver.phase === "whole") {
+    receiver.options.onRecord(record);
     return null;
   }
+
   const { owner, type, rdata } = record;
   if (!validRdata(type, rdata) && !servesAsOpaque(type, rdata)) {
     return `the differences have a malformed record, ${nameToText(owner)} ${typeText(type)}`;
   }
-  if (r.phase === "removing") r.steps.at(-1)!.removed.push(record);
-  else r.steps.at(-1)!.added.push(record);
+  if (receiver.phase === "removing") receiver.steps.at(-1)!.removed.push(record);
+  else receiver.steps.at(-1)!.added.push(record);
   return null;
 }
 
@@ -274,7 +308,7 @@ function serialOf({ rdata }: TransferRecord): number {
   return soaSerial(rdata);
 }
 
-/** RFC 2181 §8. */
-function ttlOf(ttl: number): number {
+/** A TTL with the highest bit set counts as 0 (RFC 2181 §8). */
+function normalizeTtl(ttl: number): number {
   return ttl > TTL_MAX ? 0 : ttl;
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides when a secondary queries its primaries, and how it reacts to their answers: RFC 1034
- * §4.3.5 as a function.
+ * The state machine of one secondary zone (RFC 1034 §4.3.5): when to query the primaries for the
+ * SOA, when to transfer, and when the zone expires. A "round" queries each primary once. Primaries
+ * are identified by their index.
  *
  * Time and random numbers come with each event, and requests are returned as effects. So days of
  * refresh, retry and expiry can be tested in a moment. Each request is answered by one event. There
@@ -22,30 +23,40 @@
  */
 import { serialNewer } from "../../dns/zone/serial.ts";
 
-/** Of the SOA, seconds. */
+/** The timers of the SOA, in seconds. */
 export interface SoaTimes {
   readonly refreshSecs: number;
   readonly retrySecs: number;
   readonly expireSecs: number;
 }
 
-/** What a SOA may ask for. RFC 1912 §2.2 would not go lower; BIND and Knot bound in the same way. */
+/**
+ * Bounds for the timers of a SOA. RFC 1912 §2.2 would not go lower; BIND and Knot bound them in the
+ * same way.
+ */
 const REFRESH_SECS_MIN = 2;
 const REFRESH_SECS_MAX = 2_419_200;
 const RETRY_SECS_MIN = 1;
 const RETRY_SECS_MAX = 1_209_600;
 
-/** B3. A healthy primary answers sooner, so the order of the primaries normally decides. */
+/**
+ * How long a silent primary delays the query to the next (B3). A healthy one answers sooner, so the
+ * order of the primaries normally decides.
+ */
 export const PATIENCE_MS = 1000;
 
 export interface Secondary {
+  /** The number of primaries. */
   readonly primaries: number;
-  /** What we have; null before the first transfer. */
+  /** The serial of our version; null before the first transfer. */
   readonly serial: number | null;
   readonly times: SoaTimes | null;
-  /** When a primary last confirmed what we have. Milliseconds of UNIX time, as all that follow. */
+  /**
+   * When a primary last confirmed our version. Milliseconds of UNIX time, like all times that
+   * follow.
+   */
   readonly confirmedAt: number | null;
-  /** When it is no more to be believed; null without data. */
+  /** When our version expires; null without data. */
   readonly expiresAt: number | null;
   /** When the next round begins. */
   readonly nextAt: number;
@@ -59,13 +70,16 @@ export interface Secondary {
   /** When the next of `queue` is asked, if no answer comes before. */
   readonly turnAt: number;
   readonly transfer: RunningTransfer | null;
-  /** Of the last round. `behind`: a primary has another version, and its transfer failed. */
+  /**
+   * The result of the last round. `open`: not confirmed yet. `behind`: a primary has another
+   * version, and its transfer failed.
+   */
   readonly outcome: "open" | "confirmed" | "behind";
   /** Rounds since the last confirmation. */
   readonly rounds: number;
   /** The whole zone is wanted, whatever its serial. */
   readonly force: boolean;
-  /** The version here is of no use, so `force` outlasts rounds that fail. */
+  /** Our version is unusable, so `force` stays set after rounds that fail. */
   readonly insists: boolean;
   readonly lastError: string | null;
 }
@@ -106,11 +120,11 @@ export type SecondaryReport =
   | { readonly kind: "current"; readonly left?: SecsLeft }
   /** The transfer failed. */
   | { readonly kind: "failed"; readonly reason: string }
-  /** A NOTIFY of primary `primary`, perhaps with its serial; −1 if it is none of ours. */
+  /** A NOTIFY, perhaps with a serial. `primary` is −1 if the sender is not one of our primaries. */
   | { readonly kind: "notified"; readonly primary: number; readonly serial: number | null }
-  /** The operator asks; `whole` fetches the zone whatever its serial. */
+  /** The operator requests a refresh; `whole` fetches the zone regardless of its serial. */
   | { readonly kind: "asked"; readonly whole: boolean }
-  /** The version here was filtered in another way than is wanted now. */
+  /** Our version was filtered in another way than the configuration now requires. */
   | { readonly kind: "outdated" };
 
 /** An event with the time, in milliseconds of UNIX time, and a random number in [0, 1). */
@@ -133,7 +147,7 @@ export interface SecondaryStep {
 const EMPTY_RETRY_SECS = 2;
 const EMPTY_RETRY_SECS_MAX = 600;
 
-/** The time and the chance of an event. */
+/** The time and the random number of an event. */
 type Moment = Pick<SecondaryEvent, "now" | "chance">;
 
 /** `kept` is the version from before a restart, or from other primaries. */
@@ -144,7 +158,7 @@ export function createSecondary(primaries: number, kept: SecondaryData): Seconda
     times: kept.times,
     confirmedAt: kept.confirmedAt,
     expiresAt: kept.expiresAt,
-    // The first look is due at once: nobody knows what happened meanwhile.
+    // The first round is due at once, since the zone may have changed meanwhile.
     nextAt: 0,
     expired: false,
     primary: 0,
@@ -160,51 +174,68 @@ export function createSecondary(primaries: number, kept: SecondaryData): Seconda
   };
 }
 
-export function stepSecondary(s: Secondary, event: SecondaryEvent): SecondaryStep {
+export function stepSecondary(state: Secondary, event: SecondaryEvent): SecondaryStep {
   switch (event.kind) {
     case "tick":
-      return withExpiry(onTick(s, event), event.now);
+      return withExpiry(onTick(state, event), event.now);
     case "notified":
-      return onNotified(s, event);
+      return onNotified(state, event);
     case "outdated":
-      return begin({ ...s, force: true, insists: true }, orderFrom(s, s.primary), event);
+      return beginRound(
+        { ...state, force: true, insists: true },
+        listPrimariesFrom(state, state.primary),
+        event,
+      );
     case "asked":
-      return begin({ ...s, force: s.force || event.whole }, orderFrom(s, s.primary), event);
+      return beginRound(
+        { ...state, force: state.force || event.whole },
+        listPrimariesFrom(state, state.primary),
+        event,
+      );
     case "soa":
     case "no-soa":
-      return s.asking.includes(event.primary) ? onAnswer(s, event) : still(s);
+      return state.asking.includes(event.primary) ? onAnswer(state, event) : withoutEffects(state);
     case "current":
     case "received":
     case "failed":
-      return s.transfer === null ? still(s) : onTransferEnd(s, s.transfer, event);
+      return state.transfer === null
+        ? withoutEffects(state)
+        : onTransferEnd(state, state.transfer, event);
   }
 }
 
-/** From when on a tick may change something; null if only an answer can. */
-export function dueAt(s: Secondary): number | null {
-  const round = nextOf(s) === undefined ? s.nextAt : s.turnAt;
-  const expiry = s.expired ? null : s.expiresAt;
-  return s.transfer === null ? Math.min(round, expiry ?? round) : expiry;
-}
-
-/** Moves the next round to any time before it, so that zones that began together are asked apart. */
-export function spreadRefresh(s: Secondary, { now, chance }: Moment): Secondary {
-  const earliest = Math.min(s.nextAt, now + REFRESH_SECS_MIN * 1000);
-  return { ...s, nextAt: earliest + Math.round((s.nextAt - earliest) * chance) };
-}
-
-/** What a secondary waits for. A primary that is asked after another has confirmed does not count. */
-export function busyWith(s: Secondary): "nothing" | "soa" | "steps" | "whole" {
-  if (s.transfer !== null) return s.transfer.whole ? "whole" : "steps";
-  return s.asking.length > 0 && s.outcome === "open" ? "soa" : "nothing";
+/** The earliest time at which a tick may change something; null if only an answer can. */
+export function dueAt(state: Secondary): number | null {
+  const round = findNextPrimary(state) === undefined ? state.nextAt : state.turnAt;
+  const expiry = state.expired ? null : state.expiresAt;
+  return state.transfer === null ? Math.min(round, expiry ?? round) : expiry;
 }
 
 /**
- * Until when a zone is good that a server confirmed at `now`. As in BIND, the expire time is at least
+ * Moves the next round to a random earlier time, so that zones that started together are not
+ * refreshed together.
+ */
+export function spreadRefresh(state: Secondary, { now, chance }: Moment): Secondary {
+  const earliest = Math.min(state.nextAt, now + REFRESH_SECS_MIN * 1000);
+  return { ...state, nextAt: earliest + Math.round((state.nextAt - earliest) * chance) };
+}
+
+/**
+ * What a secondary waits for. An SOA query that is still open after another primary has confirmed
+ * does not count.
+ */
+export function busyWith(state: Secondary): "nothing" | "soa" | "steps" | "whole" {
+  if (state.transfer !== null) return state.transfer.whole ? "whole" : "steps";
+  return state.asking.length > 0 && state.outcome === "open" ? "soa" : "nothing";
+}
+
+/**
+ * When a zone expires that a server confirmed at `now`. As in BIND, the expire time is at least
  * refresh plus retry: a shorter one would take the zone down between two checks.
  *
- * A server that has less time left than the SOA says is believed (RFC 7314 §4). That does not shorten
- * `before`, the end that an unchanged zone has already, as another server may have said more.
+ * If the server reports less time `left` than the SOA has, that counts (RFC 7314 §4). It does not
+ * shorten `before`, the expiry that an unchanged zone already has, since another server may have
+ * reported more.
  */
 export function expiryOf(
   now: number,
@@ -212,74 +243,88 @@ export function expiryOf(
   left: SecsLeft,
   before: number | null,
 ): number {
-  const whole = now + Math.max(times.expireSecs * 1000, refreshMs(times) + retryMs(times));
-  if (left === null || left >= times.expireSecs) return whole;
-  return Math.min(whole, Math.max(now + left * 1000, before ?? 0));
+  const fullExpiry = now + Math.max(times.expireSecs * 1000, refreshMs(times) + retryMs(times));
+  if (left === null || left >= times.expireSecs) return fullExpiry;
+  return Math.min(fullExpiry, Math.max(now + left * 1000, before ?? 0));
 }
 
-function still(secondary: Secondary): SecondaryStep {
+function withoutEffects(secondary: Secondary): SecondaryStep {
   return { secondary, effects: [] };
 }
 
-/** B2. */
+/** Marks the zone as expired once its time has passed (B2). */
 function withExpiry(step: SecondaryStep, now: number): SecondaryStep {
   const { secondary, effects } = step;
-  const at = secondary.expiresAt;
-  if (secondary.expired || at === null || now < at) return step;
+  const expiresAt = secondary.expiresAt;
+  if (secondary.expired || expiresAt === null || now < expiresAt) return step;
   return { secondary: { ...secondary, expired: true }, effects: [{ kind: "expired" }, ...effects] };
 }
 
-function onTick(s: Secondary, moment: Moment): SecondaryStep {
-  if (s.transfer !== null) return still(s);
-  if (nextOf(s) !== undefined) return moment.now >= s.turnAt ? askNext(s, moment) : still(s);
-  if (moment.now < s.nextAt) return still(s);
-  const idle = orderFrom(s, s.primary).filter((one) => !s.asking.includes(one));
-  if (idle.length === 0) return still(s);
-  return begin({ ...s, force: s.force && (s.insists || s.asking.length > 0) }, idle, moment);
+function onTick(state: Secondary, moment: Moment): SecondaryStep {
+  if (state.transfer !== null) return withoutEffects(state);
+  if (findNextPrimary(state) !== undefined)
+    return moment.now >= state.turnAt ? askNext(state, moment) : withoutEffects(state);
+  if (moment.now < state.nextAt) return withoutEffects(state);
+
+  const idle = listPrimariesFrom(state, state.primary).filter(
+    (primary) => !state.asking.includes(primary),
+  );
+  if (idle.length === 0) return withoutEffects(state);
+  return beginRound(
+    { ...state, force: state.force && (state.insists || state.asking.length > 0) },
+    idle,
+    moment,
+  );
 }
 
-function onNotified(s: Secondary, event: SecondaryEvent & { kind: "notified" }): SecondaryStep {
+function onNotified(state: Secondary, event: SecondaryEvent & { kind: "notified" }): SecondaryStep {
   const { primary, serial } = event;
-  const known = serial !== null && s.serial !== null && !serialNewer(serial, s.serial);
-  if (known && !s.expired) return still(s);
-  return begin(s, orderFrom(s, primary < 0 ? s.primary : primary), event);
+  const isNothingNew =
+    serial !== null && state.serial !== null && !serialNewer(serial, state.serial);
+  if (isNothingNew && !state.expired) return withoutEffects(state);
+  return beginRound(state, listPrimariesFrom(state, primary < 0 ? state.primary : primary), event);
 }
 
-/** All primaries, from this one on. */
-function orderFrom({ primaries }: Secondary, first: number): number[] {
+/** All primaries, beginning with `first`. */
+function listPrimariesFrom({ primaries }: Secondary, first: number): number[] {
   return Array.from({ length: primaries }, (_, i) => (first + i) % primaries);
 }
 
 /** Begins a round. It counts as failed until a primary confirms the zone. */
-function begin(s: Secondary, order: readonly number[], moment: Moment): SecondaryStep {
-  const queue = [...new Set([...order, ...s.queue])];
-  const begun: Secondary = { ...s, queue, outcome: "open", rounds: s.rounds + 1 };
+function beginRound(state: Secondary, order: readonly number[], moment: Moment): SecondaryStep {
+  const queue = [...new Set([...order, ...state.queue])];
+  const begun: Secondary = { ...state, queue, outcome: "open", rounds: state.rounds + 1 };
   return askNext({ ...begun, nextAt: retryAt(begun, moment) }, moment);
 }
 
-/** A primary that has not answered the last query yet keeps its place in the queue. */
-function nextOf({ queue, asking }: Secondary): number | undefined {
-  return queue.find((one) => !asking.includes(one));
+/**
+ * The next primary to query. One that has not answered the last query yet keeps its place in the
+ * queue.
+ */
+function findNextPrimary({ queue, asking }: Secondary): number | undefined {
+  return queue.find((primary) => !asking.includes(primary));
 }
 
-function askNext(s: Secondary, { now }: Moment): SecondaryStep {
-  const primary = nextOf(s);
-  if (primary === undefined || s.transfer !== null) return still(s);
-  // Among several primaries the query finds one that answers.
-  const needsWhole = s.serial === null || s.force;
-  if (needsWhole && s.primaries === 1) return beginTransfer(s, primary, true);
-  const queue = s.queue.filter((one) => one !== primary);
+function askNext(state: Secondary, { now }: Moment): SecondaryStep {
+  const primary = findNextPrimary(state);
+  if (primary === undefined || state.transfer !== null) return withoutEffects(state);
+
+  // With several primaries the SOA is queried even so, to find one that answers.
+  const needsWhole = state.serial === null || state.force;
+  if (needsWhole && state.primaries === 1) return beginTransfer(state, primary, true);
+
+  const queue = state.queue.filter((queued) => queued !== primary);
   return {
-    secondary: { ...s, queue, asking: [...s.asking, primary], turnAt: now + PATIENCE_MS },
+    secondary: { ...state, queue, asking: [...state.asking, primary], turnAt: now + PATIENCE_MS },
     effects: [{ kind: "ask-soa", primary }],
   };
 }
 
-function beginTransfer(s: Secondary, primary: number, whole: boolean): SecondaryStep {
-  // It brings whatever this primary has announced so far.
-  const queue = s.queue.filter((one) => one !== primary);
+function beginTransfer(state: Secondary, primary: number, whole: boolean): SecondaryStep {
+  // The transfer covers all that this primary has announced so far.
+  const queue = state.queue.filter((queued) => queued !== primary);
   return {
-    secondary: { ...s, queue, transfer: { primary, whole, forced: s.force }, force: false },
+    secondary: { ...state, queue, transfer: { primary, whole, forced: state.force }, force: false },
     effects: [{ kind: "transfer", primary, whole }],
   };
 }
@@ -289,19 +334,23 @@ function onAnswer(
   event: SecondaryEvent & { kind: "soa" | "no-soa" },
 ): SecondaryStep {
   const { primary } = event;
-  const s = { ...before, asking: before.asking.filter((one) => one !== primary) };
-  if (event.kind === "no-soa") return onUnconfirmed(s, event.reason, event);
+  const state = { ...before, asking: before.asking.filter((asked) => asked !== primary) };
+  if (event.kind === "no-soa") return onUnconfirmed(state, event.reason, event);
+
   const { serial } = event;
-  // B5
-  const needsWhole = s.serial === null || s.force || (s.expired && serial !== s.serial);
-  if (needsWhole || serialNewer(serial, s.serial!)) {
-    if (s.transfer === null) return beginTransfer(s, primary, needsWhole);
+  // Expired data is replaced by any other version, even an older one (B5).
+  const needsWhole =
+    state.serial === null || state.force || (state.expired && serial !== state.serial);
+  if (needsWhole || serialNewer(serial, state.serial!)) {
+    if (state.transfer === null) return beginTransfer(state, primary, needsWhole);
     // The running transfer may bring this version.
-    return still({ ...s, queue: [...new Set([primary, ...s.queue])] });
+    return withoutEffects({ ...state, queue: [...new Set([primary, ...state.queue])] });
   }
-  if (serial === s.serial) return onConfirmed(s, primary, event);
-  // An older one has not heard yet; what we have is still confirmed by nobody (RFC 1982 §7).
-  return onUnconfirmed(s, `its serial ${serial} is older than ours, ${s.serial}`, event);
+
+  if (serial === state.serial) return onConfirmed(state, primary, event);
+  // A primary with an older serial is not up to date, and does not confirm our version (RFC 1982
+  // §7).
+  return onUnconfirmed(state, `its serial ${serial} is older than ours, ${state.serial}`, event);
 }
 
 function onTransferEnd(
@@ -309,63 +358,74 @@ function onTransferEnd(
   transfer: RunningTransfer,
   event: SecondaryEvent & { kind: "current" | "received" | "failed" },
 ): SecondaryStep {
-  const s: Secondary = { ...before, transfer: null, outcome: "open" };
+  const state: Secondary = { ...before, transfer: null, outcome: "open" };
   const { primary } = transfer;
-  if (event.kind === "current") return onConfirmed(s, primary, event);
+  if (event.kind === "current") return onConfirmed(state, primary, event);
   if (event.kind === "received") {
     const { serial, times } = event;
-    const insists = s.insists && s.force;
-    return onConfirmed({ ...s, serial, times, expiresAt: null, insists }, primary, event);
+    const insists = state.insists && state.force;
+    return onConfirmed({ ...state, serial, times, expiresAt: null, insists }, primary, event);
   }
-  const failed = { ...s, lastError: event.reason, force: s.force || transfer.forced };
-  // B4
+
+  const failed = { ...state, lastError: event.reason, force: state.force || transfer.forced };
+  // A failed IXFR is followed by an AXFR from the same primary (B4).
   if (!transfer.whole) return beginTransfer(failed, primary, true);
-  return askNext({ ...failed, outcome: "behind", nextAt: retryAt(s, event) }, event);
+  return askNext({ ...failed, outcome: "behind", nextAt: retryAt(state, event) }, event);
 }
 
 /** A primary has the version that we have. */
 function onConfirmed(
-  s: Secondary,
+  state: Secondary,
   primary: number,
   event: Moment & { readonly left?: SecsLeft },
 ): SecondaryStep {
   const { now, left = null } = event;
-  const expiresAt = s.times === null ? null : expiryOf(now, s.times, left, s.expiresAt);
-  const valid = { ...s, expiresAt, confirmedAt: now, expired: false, rounds: 0 };
-  const first = s.outcome === "open" ? primary : s.primary;
+  const expiresAt = state.times === null ? null : expiryOf(now, state.times, left, state.expiresAt);
+  const valid = { ...state, expiresAt, confirmedAt: now, expired: false, rounds: 0 };
+
+  const preferredPrimary = state.outcome === "open" ? primary : state.primary;
   const nextAt = refreshAt(valid, event);
   const next: Secondary =
-    s.outcome === "behind"
+    state.outcome === "behind"
       ? valid
-      : { ...valid, outcome: "confirmed", primary: first, lastError: null, nextAt };
+      : { ...valid, outcome: "confirmed", primary: preferredPrimary, lastError: null, nextAt };
+
   const { secondary, effects } = askNext(next, event);
-  return { secondary, effects: s.expired ? [{ kind: "restored" }, ...effects] : effects };
+  return { secondary, effects: state.expired ? [{ kind: "restored" }, ...effects] : effects };
 }
 
-/** It is no error of the zone if another primary has decided the round. */
-function onUnconfirmed(s: Secondary, reason: string, moment: Moment): SecondaryStep {
-  if (s.outcome !== "open") return askNext(s, moment);
+/**
+ * A primary failed or is behind. That is no error of the zone if another primary has decided the
+ * round.
+ */
+function onUnconfirmed(state: Secondary, reason: string, moment: Moment): SecondaryStep {
+  if (state.outcome !== "open") return askNext(state, moment);
   // The failure of a slow primary does not put off the next round of the others.
-  const nextAt = s.primaries === 1 ? retryAt(s, moment) : s.nextAt;
-  return askNext({ ...s, lastError: reason, nextAt }, moment);
+  const nextAt = state.primaries === 1 ? retryAt(state, moment) : state.nextAt;
+  return askNext({ ...state, lastError: reason, nextAt }, moment);
 }
 
-/** B1, B2. */
+/**
+ * The next round after a confirmation: after `refresh`, or earlier if the zone would expire before
+ * that (B1, B2).
+ */
 function refreshAt({ times, expiresAt }: Secondary, moment: Moment): number {
-  if (times === null || expiresAt === null) return after(REFRESH_SECS_MIN * 1000, moment);
+  if (times === null || expiresAt === null)
+    return timeAfterJittered(REFRESH_SECS_MIN * 1000, moment);
   const leftMs = expiresAt - moment.now;
-  if (leftMs >= refreshMs(times) + RETRY_SECS_MIN * 1000) return after(refreshMs(times), moment);
-  return after(Math.max(leftMs / 2, RETRY_SECS_MIN * 1000), moment);
+  if (leftMs >= refreshMs(times) + RETRY_SECS_MIN * 1000)
+    return timeAfterJittered(refreshMs(times), moment);
+  return timeAfterJittered(Math.max(leftMs / 2, RETRY_SECS_MIN * 1000), moment);
 }
 
 function retryAt({ times, rounds }: Secondary, moment: Moment): number {
-  if (times !== null) return after(retryMs(times), moment);
+  if (times !== null) return timeAfterJittered(retryMs(times), moment);
   const secs = EMPTY_RETRY_SECS * 2 ** Math.min(rounds - 1, 16);
-  return after(Math.min(secs, EMPTY_RETRY_SECS_MAX) * 1000, moment);
+  return timeAfterJittered(Math.min(secs, EMPTY_RETRY_SECS_MAX) * 1000, moment);
 }
 
 /** Up to a tenth earlier, so that zones with equal times drift apart. */
-function after(ms: number, { now, chance }: Moment): number {
+function timeAfterJittered(ms: number, { now, chance }: Moment): number {
   return now + Math.round(ms * (1 - chance / 10));
 }
 

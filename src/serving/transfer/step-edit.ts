@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Puts the difference of an incremental transfer straight into the zone in the table
- * (src/serving/table/edit/edit-zone.ts), with work that depends on the difference and not on the zone.
+ * Applies the difference of an incoming IXFR directly to the zone in the table
+ * (src/serving/table/edit/edit-zone.ts). The work depends on the size of the difference and not of
+ * the zone.
  *
- * Null is not an error: the new version is then written, checked and compiled as a whole. That is
- * also the way of a difference that changes the findings of the zone, so only one check reports them.
+ * Null is not an error: the new version is then written, checked and compiled as a whole. A
+ * difference that changes the findings (the warnings of the zone check) goes that way too, so that
+ * only one check reports them.
  */
 import { Type } from "../../dns/protocol/iana.ts";
 import { isSubdomain } from "../../dns/protocol/names.ts";
@@ -27,7 +29,7 @@ export interface StepEditInput {
   readonly header: ZoneHeader;
   readonly diff: ZoneDiff;
   readonly steered: Steered;
-  /** Of the zone in force; brought up to the edited zone if there is a result. */
+  /** The child counts of the published zone. They are updated if the edit succeeds. */
   readonly children: Children;
   readonly digest: Digest;
 }
@@ -38,9 +40,9 @@ export interface StepEdit {
   readonly changes: readonly OwnerChange[];
 }
 
-/** An edit of a larger part of the owners takes longer than to compile them all. */
+/** Editing a larger share of the owners takes longer than compiling them all. */
 const OWNERS_SHARE_MAX = 1 / 16;
-/** So many owners are edited sooner than a compiler thread starts. */
+/** Up to this many owners, an edit is faster than starting a compiler thread. */
 const OWNERS_FEW = 256;
 
 export function editByDiff(input: StepEditInput): StepEdit | null {
@@ -50,14 +52,17 @@ export function editByDiff(input: StepEditInput): StepEdit | null {
   if (byOwner.length > Math.max(OWNERS_FEW, header.ownerCount * OWNERS_SHARE_MAX)) return null;
   if (!byOwner.every(({ owner }) => isSubdomain(owner, apex))) return null;
   if (header.denialFlag !== 0 && !keepsChain(apex, denialFormOf(header), diff)) return null;
+
   const rrsetsAt = (owner: Uint8Array): RRset[] => ownerRRsets(views, header, owner);
-  const changes = byOwner.map(({ owner, ...own }) => {
+  const changes = byOwner.map(({ owner, ...ownerDiff }) => {
     const before = rrsetsAt(owner);
-    return { owner, before, after: [...patchRRsets(before, own)] };
+    return { owner, before, after: [...patchRRsets(before, ownerDiff)] };
   });
-  // The check of an excerpt does not have the warning about an ALIAS on a secondary.
+  // `keepsFindings` checks only the changed owners, and lacks the warning about an ALIAS on a
+  // secondary.
   if (changes.some(({ before, after }) => isBareAlias(before) !== isBareAlias(after))) return null;
   if (!keepsFindings({ apex, steered, rrsetsAt }, changes)) return null;
+
   const built = editZone({ ...input, ...diff, policies: [], fixed: new Set() });
   return built === null ? null : { built: withVerifiedShards(built), changes };
 }

@@ -25,62 +25,69 @@ import type { TransferRecord, TransferStep } from "./receive.ts";
 
 /** The zone that the steps begin with. */
 export interface StepView {
-  /** Null if there is none. `covered`: of RRSIGs those of this type. */
+  /** Null if there is none. For RRSIG, `covered` selects the signatures of that type. */
   rrset(owner: Uint8Array, type: number, covered?: number): RRset | null;
 }
 
+/** An RRset that the steps change: before them, and so far. */
 interface Touched {
   readonly before: RRset | null;
   now: RRset | null;
 }
 
-/** What the steps change in the zone; null if they are not steps of it. */
+/** What the steps change in the zone; null if they do not apply to it (I1). */
 export function diffOfSteps(view: StepView, steps: readonly TransferStep[]): ZoneDiff | null {
   const touched = new Map<string, Touched>();
-  const at = ({ owner, type, rdata }: TransferRecord): Touched => {
+  const ensureTouched = ({ owner, type, rdata }: TransferRecord): Touched => {
     const covered = type === Type.RRSIG ? get16(rdata, 0) : 0;
     const key = signedKey({ owner, type }, covered);
-    const known = touched.get(key);
-    if (known !== undefined) return known;
+    const existing = touched.get(key);
+    if (existing !== undefined) return existing;
     const before = view.rrset(owner, type, covered);
     const fresh = { before, now: before };
     touched.set(key, fresh);
     return fresh;
   };
+
   for (const { from, to, removed, added } of steps) {
     for (const record of [from, ...removed]) {
-      if (!remove(at(record), record) && isSubdomain(record.owner, from.owner)) return null;
+      if (!removeRecord(ensureTouched(record), record) && isSubdomain(record.owner, from.owner))
+        return null;
     }
-    for (const record of [to, ...added]) if (!add(at(record), record)) return null;
+    for (const record of [to, ...added]) if (!addRecord(ensureTouched(record), record)) return null;
   }
   return diffOfPairs(touched.values());
 }
 
-function remove(place: Touched, record: TransferRecord): boolean {
-  const { now } = place;
+function removeRecord(touched: Touched, record: TransferRecord): boolean {
+  const { now } = touched;
   if (now === null) return false;
-  const rdatas = now.rdatas.filter((one) => !equalRdata(now.type, one, record.rdata));
+  const rdatas = now.rdatas.filter((rdata) => !equalRdata(now.type, rdata, record.rdata));
   if (rdatas.length !== now.rdatas.length - 1) return false;
-  place.now = rdatas.length === 0 ? null : { ...now, rdatas };
+  touched.now = rdatas.length === 0 ? null : { ...now, rdatas };
   return true;
 }
 
-function add(place: Touched, { owner, type, ttl, rdata }: TransferRecord): boolean {
-  const { now } = place;
+function addRecord(touched: Touched, { owner, type, ttl, rdata }: TransferRecord): boolean {
+  const { now } = touched;
   const rdatas = now?.rdatas ?? [];
-  if (rdatas.some((one) => equalRdata(type, one, rdata))) return false;
-  place.now = { owner, type, ttl: ttlOf(now, type, ttl), rdatas: [...rdatas, rdata] };
+  if (rdatas.some((existing) => equalRdata(type, existing, rdata))) return false;
+  touched.now = { owner, type, ttl: chooseTtl(now, type, ttl), rdatas: [...rdatas, rdata] };
   return true;
 }
 
-/** An RRset has one TTL, the lowest that it was sent with; signatures are kept by what they cover. */
-function ttlOf(now: RRset | null, type: number, ttl: number): number {
-  return now === null || type === Type.SOA ? ttl : Math.min(now.ttl, ttl);
+/**
+ * An RRset has one TTL, the lowest that it was sent with. Signatures count as one RRset for each
+ * type that they cover.
+ */
+function chooseTtl(current: RRset | null, type: number, ttl: number): number {
+  return current === null || type === Type.SOA ? ttl : Math.min(current.ttl, ttl);
 }
 
 /** The RRsets of a zone after a difference, in the order of the zone, new ones last. */
 export function* patchRRsets(rrsets: Iterable<RRset>, diff: ZoneDiff): Generator<RRset> {
-  const gone = new Set(diff.removed.map((one) => signedKey(one)));
-  for (const rrset of rrsets) if (gone.size === 0 || !gone.has(signedKey(rrset))) yield rrset;
+  const removedKeys = new Set(diff.removed.map((rrset) => signedKey(rrset)));
+  for (const rrset of rrsets)
+    if (removedKeys.size === 0 || !removedKeys.has(signedKey(rrset))) yield rrset;
   yield* diff.added;
 }

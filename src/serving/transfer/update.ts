@@ -17,8 +17,8 @@
  *       signing.
  *   U6  No DNAME is added above names that have records, and no record below a DNAME: the DNAME
  *       would hide them (RFC 6672 §2.4, §5.2). One at the apex would hide the whole zone.
- *   U7  A delegation that loses its last NS loses its DS too, where the caller allows it: a DS stands
- *       only at a delegation (RFC 4035 §2.4). BIND does the same.
+ *   U7  A delegation that loses its last NS loses its DS too, where the caller allows it: a DS
+ *       exists only at a delegation (RFC 4035 §2.4). BIND does the same.
  *
  * RFC 2136 §2.4 to §3.6. The sender's permission was checked before (RFC 3007).
  */
@@ -41,7 +41,7 @@ export interface UpdateView {
   below(owner: Uint8Array): Iterable<Uint8Array>;
 }
 
-/** What came of it: an RCODE, and the difference, which is empty if nothing changes. */
+/** An RCODE, and the difference, which is empty if nothing changes. */
 export interface UpdateResult {
   readonly rcode: number;
   readonly diff: ZoneDiff;
@@ -49,10 +49,10 @@ export interface UpdateResult {
 
 const NO_DIFF: ZoneDiff = { removed: [], added: [] };
 
-/** Types that stand beside a CNAME (RFC 4034 §4, §3; RFC 2181 §10.1). */
+/** Types that may coexist with a CNAME (RFC 4034 §4, §3; RFC 2181 §10.1). */
 const BESIDE_CNAME: ReadonlySet<number> = new Set([Type.RRSIG, Type.NSEC, Type.KEY]);
 
-/** U5. */
+/** Types that only the signer of a zone can write, and that an update may not add (U5). */
 export const SIGNER_TYPES: ReadonlySet<number> = new Set([
   Type.RRSIG,
   Type.NSEC,
@@ -77,16 +77,17 @@ export function evaluateUpdate(
   if (required !== Rcode.NOERROR) return { rcode: required, diff: NO_DIFF };
   const scanned = prescan(view, changes, areFromText);
   if (scanned !== Rcode.NOERROR) return { rcode: scanned, diff: NO_DIFF };
+
   const draft = createDraft(view);
-  for (const record of changes) change(draft, record);
+  for (const record of changes) applyUpdateRecord(draft, record);
   for (const owner of listEndedDelegations(draft)) {
     if (mayDeleteDs(owner)) deleteRRset(draft, owner, Type.DS);
   }
 
-  if (changes.some((record) => hides(draft, record))) {
+  if (changes.some((record) => conflictsWithDname(draft, record))) {
     return { rcode: Rcode.REFUSED, diff: NO_DIFF };
   }
-  return { rcode: Rcode.NOERROR, diff: finish(draft) };
+  return { rcode: Rcode.NOERROR, diff: finishDiff(draft) };
 }
 
 /** RFC 2136 §3.2.5. Value-dependent RRsets are gathered and compared as a whole. */
@@ -103,6 +104,7 @@ function checkPrerequisites(view: UpdateView, records: readonly ResourceRecord[]
       wanted.set(key, { owner: name, type, ttl: 0, rdatas: [...before, rdata] });
       continue;
     }
+
     if (rdata.length > 0 || (cls !== Class.ANY && cls !== Class.NONE)) return Rcode.FORMERR;
     if (type !== Type.ANY && isMetaType(type)) return Rcode.FORMERR;
     const exists =
@@ -110,6 +112,7 @@ function checkPrerequisites(view: UpdateView, records: readonly ResourceRecord[]
     if (cls === Class.ANY && !exists) return type === Type.ANY ? Rcode.NXDOMAIN : Rcode.NXRRSET;
     if (cls === Class.NONE && exists) return type === Type.ANY ? Rcode.YXDOMAIN : Rcode.YXRRSET;
   }
+
   for (const rrset of wanted.values()) {
     const present = view.rrset(rrset.owner, rrset.type);
     if (present === null || !equalRecords(present, rrset)) return Rcode.NXRRSET;
@@ -117,7 +120,7 @@ function checkPrerequisites(view: UpdateView, records: readonly ResourceRecord[]
   return Rcode.NOERROR;
 }
 
-/** RFC 2136 §3.4.1: the whole update section is looked at before anything is done. */
+/** RFC 2136 §3.4.1: the whole update section is validated before anything is applied. */
 function prescan(
   view: UpdateView,
   records: readonly ResourceRecord[],
@@ -140,13 +143,19 @@ function prescan(
   return Rcode.NOERROR;
 }
 
-/** An RRset that the update has touched, before and as it is by now; null is one that is not there. */
+/**
+ * An RRset that the update has touched: before the update, and so far. Null means that it does not
+ * exist.
+ */
 interface Touched {
   readonly before: RRset | null;
   readonly now: RRset | null;
 }
 
-/** By owner, then by type: each record of an update asks for the types that its owner has by now. */
+/**
+ * The changes so far, by owner and then by type, since each record of an update needs the current
+ * types of its owner.
+ */
 interface Draft {
   readonly view: UpdateView;
   readonly touched: Map<string, Map<number, Touched>>;
@@ -156,80 +165,89 @@ function createDraft(view: UpdateView): Draft {
   return { view, touched: new Map() };
 }
 
-function now(draft: Draft, owner: Uint8Array, type: number): RRset | null {
+function currentRRset(draft: Draft, owner: Uint8Array, type: number): RRset | null {
   const touched = draft.touched.get(ownerKey(owner))?.get(type);
   return touched === undefined ? draft.view.rrset(owner, type) : touched.now;
 }
 
-function typesNow(draft: Draft, owner: Uint8Array): number[] {
+function listCurrentTypes(draft: Draft, owner: Uint8Array): number[] {
   const types = new Set(draft.view.types(owner));
   for (const type of draft.touched.get(ownerKey(owner))?.keys() ?? []) types.add(type);
-  return [...types].filter((type) => now(draft, owner, type) !== null).sort((a, b) => a - b);
+  return [...types]
+    .filter((type) => currentRRset(draft, owner, type) !== null)
+    .sort((a, b) => a - b);
 }
 
-function put(draft: Draft, owner: Uint8Array, type: number, rrset: RRset | null): void {
+function putRRset(draft: Draft, owner: Uint8Array, type: number, rrset: RRset | null): void {
   const key = ownerKey(owner);
   const ofOwner = draft.touched.get(key) ?? new Map<number, Touched>();
   draft.touched.set(key, ofOwner);
-  const known = ofOwner.get(type);
-  const before = known === undefined ? draft.view.rrset(owner, type) : known.before;
+  const existing = ofOwner.get(type);
+  const before = existing === undefined ? draft.view.rrset(owner, type) : existing.before;
   ofOwner.set(type, { before, now: rrset });
 }
 
 /** RFC 2136 §3.4.2. */
-function change(draft: Draft, record: ResourceRecord): void {
+function applyUpdateRecord(draft: Draft, record: ResourceRecord): void {
   const owner = lowerName(record.owner);
-  if (record.class === Class.IN) add(draft, owner, record);
+  if (record.class === Class.IN) addRecord(draft, owner, record);
   else if (record.class === Class.ANY) {
-    const types = record.type === Type.ANY ? typesNow(draft, owner) : [record.type];
+    const types = record.type === Type.ANY ? listCurrentTypes(draft, owner) : [record.type];
     for (const type of types) deleteRRset(draft, owner, type);
   } else deleteRecord(draft, owner, record);
 }
 
-/** §3.4.2.2. What must not stand beside what is there is passed over without an error. */
-function add(draft: Draft, owner: Uint8Array, record: ResourceRecord): void {
+/** §3.4.2.2. A record that conflicts with the existing ones is ignored without an error. */
+function addRecord(draft: Draft, owner: Uint8Array, record: ResourceRecord): void {
   const { type, rdata } = record;
   const ttl = Math.min(record.ttl, TTL_MAX);
-  const before = now(draft, owner, type);
+  const before = currentRRset(draft, owner, type);
   if (type === Type.SOA) {
     if (!equalName(owner, draft.view.apex) || before === null) return;
     // §3.4.2.2: a SOA that is not newer is ignored.
     if (!serialNewer(soaSerial(rdata), soaSerial(before.rdatas[0]!))) return;
-    put(draft, owner, type, { owner, type, ttl, rdatas: [rdata] });
+    putRRset(draft, owner, type, { owner, type, ttl, rdatas: [rdata] });
     return;
   }
-  const others = typesNow(draft, owner).filter((one) => !BESIDE_CNAME.has(one));
+
+  const others = listCurrentTypes(draft, owner).filter((other) => !BESIDE_CNAME.has(other));
   if (type === Type.CNAME) {
-    if (others.some((one) => one !== Type.CNAME)) return;
-    put(draft, owner, type, { owner, type, ttl, rdatas: [rdata] });
+    if (others.some((other) => other !== Type.CNAME)) return;
+    putRRset(draft, owner, type, { owner, type, ttl, rdatas: [rdata] });
     return;
   }
   if (!BESIDE_CNAME.has(type) && others.includes(Type.CNAME)) return;
-  const one = type === Type.DNAME;
-  const kept = one ? [] : (before?.rdatas ?? []).filter((other) => !equalRdata(type, other, rdata));
-  put(draft, owner, type, { owner, type, ttl, rdatas: [...kept, rdata] });
+
+  const isSingleton = type === Type.DNAME;
+  const kept = isSingleton
+    ? []
+    : (before?.rdatas ?? []).filter((other) => !equalRdata(type, other, rdata));
+  putRRset(draft, owner, type, { owner, type, ttl, rdatas: [...kept, rdata] });
 }
 
 /** §3.4.2.3: at the apex SOA and NS stay. */
 function deleteRRset(draft: Draft, owner: Uint8Array, type: number): void {
   const atApex = equalName(owner, draft.view.apex);
   if (atApex && (type === Type.SOA || type === Type.NS)) return;
-  if (now(draft, owner, type) !== null) put(draft, owner, type, null);
+  if (currentRRset(draft, owner, type) !== null) putRRset(draft, owner, type, null);
 }
 
 /** §3.4.2.4: the SOA is never deleted, nor the last NS of the apex. */
 function deleteRecord(draft: Draft, owner: Uint8Array, { type, rdata }: ResourceRecord): void {
   if (type === Type.SOA) return;
-  const before = now(draft, owner, type);
+  const before = currentRRset(draft, owner, type);
   if (before === null) return;
-  const rdatas = before.rdatas.filter((one) => !equalRdata(type, one, rdata));
+  const rdatas = before.rdatas.filter((existing) => !equalRdata(type, existing, rdata));
   if (rdatas.length === before.rdatas.length) return;
   const atApex = equalName(owner, draft.view.apex);
   if (rdatas.length === 0 && atApex && type === Type.NS) return;
-  put(draft, owner, type, rdatas.length === 0 ? null : { ...before, rdatas });
+  putRRset(draft, owner, type, rdatas.length === 0 ? null : { ...before, rdatas });
 }
 
-/** U7, when all changes are made, so that one update can replace the name servers and keep the DS. */
+/**
+ * The delegations that lost their last NS (U7). It runs after all changes, so that one update can
+ * replace the name servers and keep the DS.
+ */
 function listEndedDelegations({ touched }: Draft): Uint8Array[] {
   return [...touched.values()].flatMap((ofOwner) => {
     const servers = ofOwner.get(Type.NS);
@@ -237,40 +255,49 @@ function listEndedDelegations({ touched }: Draft): Uint8Array[] {
   });
 }
 
-/** U6, when all changes are made: whether what `record` added hides others, or is hidden. */
-function hides(draft: Draft, record: ResourceRecord): boolean {
+/**
+ * Whether the added `record` is below a DNAME, or is a DNAME above other records (U6). It runs
+ * after all changes.
+ */
+function conflictsWithDname(draft: Draft, record: ResourceRecord): boolean {
   if (record.class !== Class.IN) return false;
   const { apex } = draft.view;
   const owner = lowerName(record.owner);
   for (let above = parentName(owner); above !== null; above = parentName(above)) {
     if (!isSubdomain(above, apex)) break;
-    if (now(draft, above, Type.DNAME) !== null) return true;
+    if (currentRRset(draft, above, Type.DNAME) !== null) return true;
   }
-  // One that was there before may be replaced, whatever the master file has below it.
+
+  // A DNAME that existed before may be replaced, whatever the master file has below it.
   if (record.type !== Type.DNAME || draft.view.rrset(owner, Type.DNAME) !== null) return false;
-  if (now(draft, owner, Type.DNAME) === null) return false;
-  for (const name of draft.view.below(owner)) if (typesNow(draft, name).length > 0) return true;
+  if (currentRRset(draft, owner, Type.DNAME) === null) return false;
+  for (const name of draft.view.below(owner))
+    if (listCurrentTypes(draft, name).length > 0) return true;
   return false;
 }
 
-/** The difference of all that was touched; U3. */
-function finish(draft: Draft): ZoneDiff {
+/**
+ * The difference of all changes. If there are any, it raises the serial, unless the update did
+ * (U3).
+ */
+function finishDiff(draft: Draft): ZoneDiff {
   const { view } = draft;
   const soaBefore = view.rrset(view.apex, Type.SOA);
   if (soaBefore === null) return NO_DIFF;
-  const soa = now(draft, view.apex, Type.SOA)!;
-  const raised = soaSerial(soa.rdatas[0]!) !== soaSerial(soaBefore.rdatas[0]!);
-  const diff = differences(draft);
-  if (raised || diff.added.length + diff.removed.length === 0) return diff;
-  put(draft, view.apex, Type.SOA, { ...soa, rdatas: [withNextSerial(soa.rdatas[0]!)] });
-  return differences(draft);
+
+  const soa = currentRRset(draft, view.apex, Type.SOA)!;
+  const isRaised = soaSerial(soa.rdatas[0]!) !== soaSerial(soaBefore.rdatas[0]!);
+  const diff = collectDiff(draft);
+  if (isRaised || diff.added.length + diff.removed.length === 0) return diff;
+  putRRset(draft, view.apex, Type.SOA, { ...soa, rdatas: [withNextSerial(soa.rdatas[0]!)] });
+  return collectDiff(draft);
 }
 
-function differences({ touched }: Draft): ZoneDiff {
+function collectDiff({ touched }: Draft): ZoneDiff {
   return diffOfPairs([...touched.values()].flatMap((ofOwner) => [...ofOwner.values()]));
 }
 
-/** The SOA with the next serial; 0 is passed over, which some take for none. */
+/** The SOA with the next serial. It skips 0, which some programs take for no serial. */
 function withNextSerial(rdata: Uint8Array): Uint8Array {
   return soaWithSerial(rdata, serialAdd(soaSerial(rdata), 1) || 1);
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The journal of accepted updates of releases 0.1.0 and 0.2.0: the changes of a zone relative to its
- * master file. It is only read, to be taken over (src/features/takeover).
+ * Reads the journal of accepted updates that releases 0.1.0 and 0.2.0 wrote: the changes of a zone
+ * relative to its master file. It is only read, to import those changes after an upgrade
+ * (src/features/takeover).
  *
  *   AZUPD01\n │ base 32 │ flushed 32 │ checksum 8 │ entry entry …      entries as in journal.ts
  *
@@ -21,12 +22,12 @@ const SUMMED_SIZE = MAGIC.length + 2 * DIGEST_SIZE;
 export const UPDATES_HEAD_SIZE: number = SUMMED_SIZE + 8;
 
 export interface UpdateLog {
-  /** Digest of the file that the steps stand on. */
+  /** The digest of the master file that the steps apply to. */
   readonly base: Uint8Array;
-  /** Digest of the file that has them all already; null if there is none. */
+  /** The digest of a master file that already contains all steps; null if there is none. */
   readonly flushed: Uint8Array | null;
   readonly steps: readonly TransferStep[];
-  /** Octets up to the end of the last sound entry: what lies behind was being written. */
+  /** The end of the last valid entry. Anything behind it is an interrupted write. */
   readonly size: number;
 }
 
@@ -39,7 +40,10 @@ export function encodeUpdatesHead(
   return concat([head, checksum(head).subarray(0, 8)]);
 }
 
-/** Reads a journal; in words why not, if it cannot be read as a whole. A torn end is no damage. */
+/**
+ * Reads a journal, or returns the reason why it cannot be read completely. An interrupted last
+ * write is no damage.
+ */
 export function readUpdates(octets: Uint8Array, checksum: Checksum): UpdateLog | string {
   const head = octets.subarray(0, UPDATES_HEAD_SIZE);
   if (head.length < UPDATES_HEAD_SIZE || !sameOctets(head.subarray(0, MAGIC.length), MAGIC)) {
@@ -47,20 +51,23 @@ export function readUpdates(octets: Uint8Array, checksum: Checksum): UpdateLog |
   }
   const sum = checksum(head.subarray(0, SUMMED_SIZE)).subarray(0, 8);
   if (!sameOctets(head.subarray(SUMMED_SIZE), sum)) return "the header of the journal is damaged";
+
   const index = readEntries(octets, UPDATES_HEAD_SIZE, checksum);
   if (index.damaged && !isTorn(octets, index.size)) {
     return `the entry at byte ${index.size} is damaged, and there are others after it`;
   }
+
   const steps: TransferStep[] = [];
   for (const { at, size } of index.entries) {
     const step = decodeEntry(octets.slice(at, at + size), checksum);
     if (step === null) return `the entry at byte ${at} is damaged`;
     steps.push(step);
   }
-  const at = MAGIC.length;
-  const flushed = octets.slice(at + DIGEST_SIZE, at + 2 * DIGEST_SIZE);
+
+  const digestsAt = MAGIC.length;
+  const flushed = octets.slice(digestsAt + DIGEST_SIZE, digestsAt + 2 * DIGEST_SIZE);
   return {
-    base: octets.slice(at, at + DIGEST_SIZE),
+    base: octets.slice(digestsAt, digestsAt + DIGEST_SIZE),
     flushed: flushed.some((octet) => octet !== 0) ? flushed : null,
     steps,
     size: index.size,
@@ -68,8 +75,9 @@ export function readUpdates(octets: Uint8Array, checksum: Checksum): UpdateLog |
 }
 
 /**
- * The serial with which those releases served a journal with entries. `digest` and `serial` are those of
- * the file. They refused an edit without a newer serial; it gets the next one.
+ * The serial that those releases served for a journal with entries. `digest` and `serial` are those
+ * of the present master file. If the file was edited, its gain in serial adds to that of the
+ * journal. They refused an edit without a newer serial; here it gets the next one.
  */
 export function serialWithUpdates(
   { base, steps }: UpdateLog,
@@ -78,7 +86,7 @@ export function serialWithUpdates(
 ): number {
   const [first, last] = [soaSerial(steps[0]!.from.rdata), soaSerial(steps.at(-1)!.to.rdata)];
   if (sameOctets(digest, base)) return last;
-  const step = ((serial - first) >>> 0) + ((last - first) >>> 0);
-  const fits = serialNewer(serial, first) && step <= SERIAL_STEP_MAX;
-  return fits ? serialAdd(first, step) : serialAdd(last, 1);
+  const totalGain = ((serial - first) >>> 0) + ((last - first) >>> 0);
+  const fits = serialNewer(serial, first) && totalGain <= SERIAL_STEP_MAX;
+  return fits ? serialAdd(first, totalGain) : serialAdd(last, 1);
 }

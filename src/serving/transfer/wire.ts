@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Packs a whole zone into messages: its shards from their templates (pack-shard.ts), the rest
- * record by record.
+ * Packs a whole zone into the messages of an AXFR: its shards directly from their templates in the
+ * table (pack-shard.ts), and the rest record by record.
  *
  * RFC 5936 §2.2.
  */
@@ -29,7 +29,10 @@ export interface WholeZone {
   readonly views: TableViews;
   readonly zone: ZonePlace;
   readonly soa: TransferRecord;
-  /** Stands for steered names; null in a zone that Azimuth has signed, which has that in the table. */
+  /**
+   * The static RRsets that replace steered ones; null in a zone that Azimuth has signed, which has
+   * them in the table.
+   */
   readonly flattened: Flattened | null;
 }
 
@@ -49,7 +52,7 @@ export function* axfrMessages(
       yield* packed(recordsOf(flattenedOf(node)), packer);
     }
   }
-  // NSEC3 stands beside the shards, and is rare enough to be read.
+  // NSEC3 records are in the denial segments. They are rare enough to be decoded one by one.
   yield* packed(recordsOf(zoneRRsets(views, { ...zone, shardRefs: NO_REFS })), packer);
   yield* packed(recordsOf(flattenedRRsets(flattened ?? [])), packer);
   yield* packed([soa], packer);
@@ -77,8 +80,8 @@ function* shardMessages(
     else if (flattened === null) passHints(place);
     else {
       const { rrset, labels } = stoppedAt(views, place);
-      const read = readRRset(views, rrset, concat([labels, zone.apex]), zone.apex);
-      yield* packed(recordsOf([filledRRset(views, zone, read, flattened)]), packer);
+      const template = readRRset(views, rrset, concat([labels, zone.apex]), zone.apex);
+      yield* packed(recordsOf([filledRRset(views, zone, template, flattened)]), packer);
       packer.open();
       passHints(place);
     }

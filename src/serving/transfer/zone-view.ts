@@ -17,7 +17,7 @@ export function viewForSteps(views: TableViews, zone: ZonePlace): StepView {
   return {
     rrset: (owner, type, covered = 0) =>
       ownerRRsets(views, zone, owner).find(
-        (one) => one.type === type && (type !== Type.RRSIG || coveredBy(one) === covered),
+        (rrset) => rrset.type === type && (type !== Type.RRSIG || coveredBy(rrset) === covered),
       ) ?? null,
   };
 }
