@@ -3,12 +3,14 @@
  * Identifies the sender of a request, and determines its role.
  *
  * Invariants
- *   A1  On an address that other machines can reach, a role requires a token, a certificate or a session.
- *       Health and metrics are an exception if the operator has opened them, and so is what leads to a sign-in.
- *   A2  A token or certificate never has more than its role and its rights. On a loopback address a client
- *       without one has the role that the operator has chosen. So has a client with a password that is no
- *       token, since a proxy may forward its own; a wrong token in `Bearer` is refused if there are
- *       tokens. So is one in `X-API-Key`, on the routes whose clients send it there.
+ *   A1  On an address that other machines can reach, a role requires a token, a certificate or a
+ *       session. The exceptions are the routes that lead to a sign-in, and health and metrics if
+ *       the operator has opened them.
+ *   A2  A token or certificate never has more than its role and its rights. On a loopback address,
+ *       a client without one has the role that the operator has chosen. The same holds for a client
+ *       whose password is not a token, since a proxy may forward its own. If tokens exist, a wrong
+ *       one in `Bearer` is refused, and so is a wrong one in `X-API-Key` on the routes whose
+ *       clients send it there.
  *   A3  No refusal, log line or metric contains a token or a part of one.
  *
  * RFC 6750 §2.1, §3; RFC 9110 §11.
@@ -24,15 +26,18 @@ export interface Caller {
   /** `token deploy`, `certificate ops.example.org`, `user alice@example.org`; "" for everybody on this machine. */
   readonly name: string;
   readonly role: Role;
-  /** Not given: all that the role allows. */
+  /** If absent, the caller may do all that its role allows. */
   readonly rights?: Rights;
-  /** Of a session or a token in the store, which may end while a stream is open. */
+  /** Set for a session or a token in the store, which may end while a stream is open. */
   readonly stored?: { isValid(): boolean };
   /** Id of the session of a signed-in user. */
   readonly session?: string;
 }
 
-/** Whose token, certificate or session something is; null if nobody's. */
+/**
+ * Finds the caller that a token, certificate or session belongs to. Each method returns null if
+ * there is none.
+ */
 export interface Credentials {
   ofToken(token: string): Caller | null;
   /** `names`: common name and DNS names of a certificate that the authority in force has signed. */
@@ -40,18 +45,24 @@ export interface Credentials {
   ofSession?(request: GuardedRequest): Caller | null;
 }
 
-/** Why a client has no role. `isGuess`: its token was wrong, as in an attempt to guess one. */
+/**
+ * Why a client has no role. `isGuess` is true if its token was wrong, as in an attempt to guess
+ * one.
+ */
 export interface Stranger {
   readonly detail: string;
   readonly isGuess: boolean;
 }
 
+/** The credentials that a request presents. */
 export interface Proof {
   /** The header Authorization. */
   readonly authorization: string | undefined;
   /** The header X-API-Key, which clients of PowerDNS send. */
   readonly apiKey?: string | undefined;
-  /** The route is for such clients. On others the header may be that of a proxy. */
+  /**
+   * True if the route is for PowerDNS clients. On other routes the header may be that of a proxy.
+   */
   readonly expectsApiKey?: boolean;
   /** The connection, if it is encrypted. */
   readonly tls: TLSSocket | null;
@@ -59,7 +70,7 @@ export interface Proof {
   readonly signedIn?: Caller | null | undefined;
 }
 
-/** Somebody without credentials, where a route is open to all. */
+/** A caller without credentials, on a route that is open to all. */
 export const ANONYMOUS_CALLER: Caller = { name: ANONYMOUS, role: "read" };
 /** A user who may open the control socket may also send signals to the server. */
 export const SOCKET_OWNER: Caller = { name: "", role: "admin" };
@@ -70,11 +81,14 @@ export interface AccessRules {
   readonly loopbackRole: Role | null;
   /** Revoked and expired ones count, so that their clients are refused. */
   readonly hasTokens: boolean;
-  /** Until somebody has the role `report`, the role `read` is enough for reports, except for stored tokens. */
+  /**
+   * Whether any caller has the role `report`. Until then, the role `read` is enough for reports,
+   * except for stored tokens.
+   */
   readonly hasReporter: boolean;
   /** Scheme, host and port under which a proxy offers the API; "" for none. */
   readonly publicOrigin: string;
-  /** Where a browser begins to sign in by OpenID Connect; not given if that is off. */
+  /** Where a browser begins to sign in by OpenID Connect; absent if that is off. */
   readonly signInUrl?: string | undefined;
 }
 
@@ -85,30 +99,35 @@ export const DEFAULT_RULES: AccessRules = {
   publicOrigin: "",
 };
 
-/** `local`: the rules of a loopback address; null for any other one. */
+/**
+ * Returns the caller, or why it has no role. `local` has the rules of a loopback address, and is
+ * null for any other address.
+ */
 export function identify(
   proof: Proof,
   credentials: Credentials,
   local: Pick<AccessRules, "loopbackRole" | "hasTokens"> | null,
 ): Caller | Stranger {
-  const known = callerOf(proof, credentials);
+  const authenticated = authenticate(proof, credentials);
   const hasApiKey = proof.expectsApiKey === true && proof.apiKey !== undefined;
 
   // A token takes precedence over a session, but the password of a local proxy does not.
   const hasToken = (proof.authorization ?? proof.apiKey) !== undefined;
-  const isTokenMeant = "role" in known || local === null || isBearer(proof) || hasApiKey;
+  const isTokenMeant = "role" in authenticated || local === null || isBearer(proof) || hasApiKey;
   if (proof.signedIn && !(hasToken && isTokenMeant)) return proof.signedIn;
 
-  if ("role" in known || local === null || local.loopbackRole === null) return known;
-  if (local.hasTokens && (isBearer(proof) || hasApiKey)) return known;
+  if ("role" in authenticated || local === null || local.loopbackRole === null)
+    return authenticated;
+  if (local.hasTokens && (isBearer(proof) || hasApiKey)) return authenticated;
   return { name: "", role: local.loopbackRole };
 }
 
 const isBearer = ({ authorization = "" }: Proof): boolean => /^Bearer\b/i.test(authorization);
 
 /**
- * The token of a request; undefined if it has none. A proxy may add either header for its own use, so
- * X-API-Key counts unless Authorization has a `Bearer` token or a password that is a token.
+ * Returns the token of a request, or undefined if it has none. A proxy may add either header for
+ * its own use, so X-API-Key counts unless Authorization has a `Bearer` token or a password that is
+ * a token.
  */
 export function tokenIn(proof: Proof, credentials: Credentials): string | undefined {
   const token = tokenOf(proof.authorization ?? "");
@@ -116,29 +135,37 @@ export function tokenIn(proof: Proof, credentials: Credentials): string | undefi
   return token !== undefined && credentials.ofToken(token) !== null ? token : proof.apiKey;
 }
 
-function callerOf(proof: Proof, credentials: Credentials): Caller | Stranger {
+function authenticate(proof: Proof, credentials: Credentials): Caller | Stranger {
   const { authorization, apiKey, tls } = proof;
   if (authorization !== undefined || apiKey !== undefined) {
     const token = tokenIn(proof, credentials);
     if (token === undefined) {
       return { detail: "The header Authorization must be `Bearer` and a token.", isGuess: false };
     }
-    const found = credentials.ofToken(token);
-    return found ?? { detail: "The token is not valid.", isGuess: true };
+    const caller = credentials.ofToken(token);
+    return caller ?? { detail: "The token is not valid.", isGuess: true };
   }
+
   const certificate = tls?.getPeerX509Certificate();
   if (tls === null || certificate === undefined) {
     return { detail: "This request needs a token or a client certificate.", isGuess: false };
   }
   if (!tls.authorized) {
-    return { detail: `The client certificate is refused: ${whyRefused(tls)}.`, isGuess: false };
+    return {
+      detail: `The client certificate is refused: ${explainCertificateRefusal(tls)}.`,
+      isGuess: false,
+    };
   }
-  const names = namesOf(certificate.subject, certificate.subjectAltName ?? "");
+
+  const names = listCertificateNames(certificate.subject, certificate.subjectAltName ?? "");
   const detail = `The client certificate of ${names.join(", ")} has no role on this server. Give it one in node.apiAccess.clients, or use a token.`;
   return credentials.ofCertificate(names) ?? { detail, isGuess: false };
 }
 
-/** A browser can only ask for a name and a password: then the token is the password (RFC 7617). */
+/**
+ * Returns the token in an Authorization header. A browser can only prompt for a name and a
+ * password, so in `Basic` the password is the token (RFC 7617).
+ */
 export function tokenOf(authorization: string): string | undefined {
   const basic = /^Basic +([\w+/]+=*)$/i.exec(authorization)?.[1];
   if (basic === undefined) return /^Bearer +([\w.~+/-]+=*)$/i.exec(authorization)?.[1];
@@ -146,7 +173,7 @@ export function tokenOf(authorization: string): string | undefined {
 }
 
 /** Node returns an error code, although its types declare an Error. */
-function whyRefused({ authorizationError }: TLSSocket): string {
+function explainCertificateRefusal({ authorizationError }: TLSSocket): string {
   const code = String(
     (authorizationError as Error & { code?: string })?.code ?? authorizationError,
   );
@@ -163,8 +190,11 @@ const REASONS: Readonly<Record<string, string>> = {
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: "its authority is unknown",
 };
 
-/** Node separates both lists itself; a name with its separators in it is quoted, and never matches. */
-function namesOf(subject: string, alternatives: string): readonly string[] {
+/**
+ * Lists the common name and DNS names of a certificate. Node quotes a name that contains a
+ * separator of these lists, so such a name never matches.
+ */
+function listCertificateNames(subject: string, alternatives: string): readonly string[] {
   const common = subject.split("\n").filter((part) => part.startsWith("CN="));
   const others = alternatives.split(", ").filter((part) => part.startsWith("DNS:"));
   const names = [...common.map((part) => part.slice(3)), ...others.map((part) => part.slice(4))];

@@ -3,13 +3,13 @@
  * The fastify application: it serves the routes, with limits, access checks and one format for
  * errors.
  *
- * Used from fastify are the parser of paths, timeouts, limits and the graceful shutdown. Its
- * schemas and its logger are not used: the routes check their queries themselves, and only refused
- * or failed requests are logged.
+ * Only fastify's router, timeouts, limits and graceful shutdown are used. Its schemas and its
+ * logger are not: the routes check their queries themselves, and only refused or failed requests
+ * are logged.
  *
  * Invariants
- *   H1  Every reply that is not 2xx or a condition is a problem document (RFC 9457). Below the paths
- *       of PowerDNS it has the form of that API.
+ *   H1  Every reply that is not 2xx, or the result of a health check, is a problem document (RFC
+ *       9457). Below the paths of PowerDNS it has the form of that API.
  *   H2  A body is accepted only if the route has one: as JSON, up to the size that the route needs, or
  *       as a file, which the route reads itself.
  *   H3  A broken invariant is answered with 500 and then thrown uncaught, so that the supervisor
@@ -78,7 +78,7 @@ export interface Access extends Credentials {
 }
 
 export interface AppOptions extends Passer {
-  /** The address listened on, for the check of hosts; null on a Unix socket, which has none. */
+  /** The address that the API listens on, to check the Host header; null on a Unix socket. */
   readonly address: string | null;
   /** The control socket of this server, by which a client may name it. */
   readonly socketPath?: string | null;
@@ -87,39 +87,45 @@ export interface AppOptions extends Passer {
   readonly sessions?: SessionService | undefined;
   readonly onRefused?: (why: Refusal) => void;
   readonly onBrowserRequest?: (request: BrowserRequest) => void;
-  /** Gets a breach after its request was answered; throws it to the thread unless given. */
+  /**
+   * Gets a breach (a broken invariant) after its request was answered. By default the breach is
+   * thrown uncaught in the thread.
+   */
   readonly onBreach?: (error: Breach) => void;
 }
 
-/** Octets of a body: some ten thousand records. */
+/** Default limit of a JSON body in octets: some ten thousand records. */
 const JSON_MAX = 1024 * 1024;
 const jsonMaxOf = ({ bodyMax = JSON_MAX }: Partial<RouteRow>): number => bodyMax;
 /** Octets of all headers of a request. */
 const HEADERS_MAX = 8192;
-/** A whole request comes within this time, or its connection is closed. */
+/** A whole request must arrive within this time, or its connection is closed. */
 const REQUEST_TIMEOUT_MS = 10_000;
-/** An idle connection is kept this long: longer than the pause of a scraper's retry, no more. */
+/** An idle connection is kept this long: just longer than a scraper's pause before a retry. */
 const IDLE_TIMEOUT_MS = 5_000;
-/** How often that is checked; every 30 s unless given. */
+/** How often the timeouts are checked. Node's default is 30 s. */
 const TIMEOUT_POLL_MS = 1000;
-/** Connections at a time; more than that on one machine is a client gone wild. */
+/** Simultaneous connections. Only a faulty client needs more. */
 export const CONNECTIONS_MAX = 256;
 /** Characters of one parameter of a path: the longest name in text with every octet escaped twice. */
 const PARAM_MAX = 4096;
 
-/** Lines of the log about refused requests of one network: ten, then one in a minute. */
-const LINES = { atOnce: 10, perSecond: 1 / 60 } as const;
+/** Limits the log lines about refused requests of one network: ten, then one a minute. */
+const REFUSAL_LOG_RATE = { atOnce: 10, perSecond: 1 / 60 } as const;
 
 export const OPENAPI_PATH = "/api/v1/openapi.json";
 
-const served = [...routes, ...dialectRows];
+const servedRoutes = [...routes, ...dialectRows];
 
-/** In place of fastify's compilers of schemas, which take megabytes and are left out of the compiled program. */
+/**
+ * Replaces fastify's schema compilers, which take megabytes and are left out of the compiled
+ * program.
+ */
 function noSchemas(): never {
   throw new Breach("a route has a schema for fastify");
 }
 
-/** Makes the application; it listens nowhere yet. */
+/** Creates the application. It does not listen yet. */
 export function createApp(options: AppOptions): FastifyInstance {
   const { address } = options;
   const app = fastify({
@@ -144,15 +150,20 @@ export function createApp(options: AppOptions): FastifyInstance {
   });
   boundConnections(app.server, CONNECTIONS_MAX);
   app.removeAllContentTypeParsers();
+
   const callers = new WeakMap<FastifyRequest, Caller>();
-  const plain = served.filter(({ body, upload }) => body === null && upload === undefined);
+  const withoutBody = servedRoutes.filter(
+    ({ body, upload }) => body === null && upload === undefined,
+  );
   const browsers = watchBrowserRequests(app, options.onBrowserRequest);
   if (address !== null) admitCallers(app, address, options, callers, browsers);
   app.addHook("onRequest", beforeBody);
-  for (const row of plain) addRoute(app, row, options, callers);
-  // In a context of its own, so that the others go on knowing no type of content.
+
+  for (const row of withoutBody) addRoute(app, row, options, callers);
+  // Each kind of body gets a fastify context of its own, so that its parser does not apply to the
+  // other routes.
   app.register(async (inner) => {
-    // The text is parsed when the request has its turn.
+    // The text is parsed later, when the work queue runs the request.
     inner.addContentTypeParser("application/json", { parseAs: "string" }, (_, text, done) =>
       done(null, text),
     );
@@ -160,10 +171,12 @@ export function createApp(options: AppOptions): FastifyInstance {
   });
   app.register(async (inner) => {
     inner.addContentTypeParser("*", (_, content, done) => done(null, content));
-    for (const row of served) if (row.upload !== undefined) addRoute(inner, row, options, callers);
+    for (const row of servedRoutes)
+      if (row.upload !== undefined) addRoute(inner, row, options, callers);
   });
+
   app.get(OPENAPI_PATH, { config: { role: "read", rights: "own" } }, (_, reply) =>
-    send(reply, describe()),
+    send(reply, replyWithOpenApi()),
   );
   addPages(app);
   app.get(SIGN_IN_PATH, { config: { role: "read", rights: "own" } }, (request, reply) => {
@@ -171,6 +184,7 @@ export function createApp(options: AppOptions): FastifyInstance {
     return send(reply, signInReply(caller, (request.query as Params)["role"]));
   });
   addOidcSignIn(app, options);
+
   handleErrors(app, options);
   return app;
 }
@@ -189,7 +203,10 @@ function addOidcSignIn(app: FastifyInstance, options: AppOptions): void {
   }
 }
 
-/** They show nothing about any zone, so tokens with rights get them too. */
+/**
+ * Adds the console and the other static pages. They show nothing about any zone, so tokens that are
+ * limited to zones get them too.
+ */
 function addPages(app: FastifyInstance): void {
   for (const row of pageRows) {
     const config = { role: "read", rights: "own", openAs: row.openAs };
@@ -203,12 +220,16 @@ function addPages(app: FastifyInstance): void {
   }
 }
 
-/** What fastify would otherwise refuse for the type or the lack of a body. */
+/**
+ * Answers unknown paths, and drops the Content-Type of a request without a body. Fastify would
+ * otherwise refuse both for the type or the lack of a body.
+ */
 function beforeBody(request: FastifyRequest, reply: FastifyReply, done: () => void): void {
   if (request.is404) {
     answerUnknown(request, reply);
     return;
   }
+
   const { headers } = request.raw;
   const { "content-length": size = 0, "transfer-encoding": coding } = headers;
   // Many clients send their usual type with every request.
@@ -216,12 +237,15 @@ function beforeBody(request: FastifyRequest, reply: FastifyReply, done: () => vo
   done();
 }
 
-let description: Reply | null = null;
+let cachedOpenApi: Reply | null = null;
 
-/** Made when somebody asks: it takes as long as all the rest of an application. */
-function describe(): Reply {
-  description ??= jsonReply(openApiDocument());
-  return description;
+/**
+ * Builds the OpenAPI document at the first request, because that takes as long as creating the
+ * whole application.
+ */
+function replyWithOpenApi(): Reply {
+  cachedOpenApi ??= jsonReply(openApiDocument());
+  return cachedOpenApi;
 }
 
 /** Checks and records the caller of a request over TCP. The control socket has all rights. */
@@ -249,19 +273,21 @@ function admitCallers(
       grpc.close();
     });
   }
+
   app.addHook("onRequest", (request, reply, done) => {
     const { headers, method } = request;
     const tls = "encrypted" in request.raw.socket ? (request.raw.socket as TLSSocket) : null;
-    const who = { headers, method, peer: peerOf(request), tls };
-    const admitted = admit(who, configOf(request), request.params as Params);
+    const sender = { headers, method, peer: peerOf(request), tls };
+    const admitted = admit(sender, configOf(request), request.params as Params);
     if ("role" in admitted) {
       callers.set(request, admitted);
       done();
       return;
     }
+
     const { why, reply: refusal } = admitted;
     browsers.noteRefusal(request, why);
-    // What else comes on this connection may be the body that was refused.
+    // The next data on this connection may be the body that was refused.
     if (why === "body" || why === "rate") reply.header("connection", "close");
     send(reply, refusal);
   });
@@ -269,12 +295,14 @@ function admitCallers(
 
 type Params = Readonly<Record<string, string>>;
 
+/** Returns the caller of a request if it may use the route, or else the refusal. */
 type Admit = (
-  who: Pick<Knock, "headers" | "method" | "peer" | "tls"> & { readonly follower?: string },
+  sender: Pick<Knock, "headers" | "method" | "peer" | "tls"> & { readonly follower?: string },
   row: Partial<RouteRow>,
   params?: Params,
 ) => Caller | Refused;
 
+/** Wraps the gate, and also counts, audits and logs its refusals. */
 export function createAdmission(
   address: string,
   { access = null, log, onRefused, onChange, socketPath = null }: AppOptions,
@@ -282,20 +310,24 @@ export function createAdmission(
   const gate = createGate({
     address,
     socketPath,
-    credentials: access ?? NOBODY,
+    credentials: access ?? NO_CREDENTIALS,
     requestsPerSecond: access?.requestsPerSecond ?? (() => 1),
     isOpen: access?.isOpen ?? (() => false),
     rules: access?.rules ?? (() => DEFAULT_RULES),
   });
   // A client that is refused all day long must not fill the disk.
-  const lines = createPace({ rate: () => LINES.perSecond, size: () => LINES.atOnce });
-  return (who, row, params = {}) => {
+  const logPace = createPace({
+    rate: () => REFUSAL_LOG_RATE.perSecond,
+    size: () => REFUSAL_LOG_RATE.atOnce,
+  });
+
+  return (sender, row, params = {}) => {
     const { role = null, otherwise, body = null, upload, openAs, rights } = row;
-    const { headers, peer, follower } = who;
+    const { headers, peer, follower } = sender;
     const authorization = headers["authorization"] as string | undefined;
     const bodyMax = upload !== undefined ? Infinity : body === null ? 0 : jsonMaxOf(row);
     const admitted = gate({
-      ...who,
+      ...sender,
       authorization,
       apiKey: headers["x-api-key"]?.toString(),
       expectsApiKey: row.service === "powerdns",
@@ -306,6 +338,7 @@ export function createAdmission(
       otherwise: otherwise?.(),
     });
     if ("role" in admitted) return admitted;
+
     const { why, caller } = admitted;
     onRefused?.(why);
     if (caller !== undefined && row.id !== undefined && row.method !== "GET") {
@@ -314,8 +347,9 @@ export function createAdmission(
       const entry = auditEntry(request, admitted.reply, new Date());
       if (entry !== null) onChange?.(entry);
     }
-    if (lines.wait(peer) === 0) {
-      lines.take(peer);
+
+    if (logPace.wait(peer) === 0) {
+      logPace.take(peer);
       const { host, origin } = headers;
       log.warn({ why, peer, follower, host, origin }, "API request refused");
     }
@@ -337,17 +371,20 @@ function openGrpc({ onBreach = throwLater, ...recorder }: AppOptions, admit: Adm
   });
 }
 
-/** Without an address the connection has ended meanwhile, and nobody gets the reply. */
+/**
+ * The address is missing if the connection has ended meanwhile. The reply is then not delivered
+ * anyway.
+ */
 const peerOf = ({ ip }: FastifyRequest): string => plainAddress((ip as string | undefined) ?? "");
 
 const configOf = ({ routeOptions }: FastifyRequest): Partial<RouteRow> =>
   routeOptions.config as Partial<RouteRow>;
 
-const NOBODY: Credentials = { ofToken: () => null, ofCertificate: () => null };
+const NO_CREDENTIALS: Credentials = { ofToken: () => null, ofCertificate: () => null };
 
 function handleErrors(app: FastifyInstance, { log, onBreach = throwLater }: AppOptions): void {
   app.setErrorHandler((error, request, reply) => {
-    const refusal = refusalOf(error, configOf(request));
+    const refusal = errorToRefusal(error, configOf(request));
     if (refusal !== null) return send(reply, refusal);
     log.error({ err: error, path: request.url }, "API request failed");
     send(
@@ -372,7 +409,8 @@ function addRoute(
       send(reply, problemReply(400, document));
       return;
     }
-    const ask = {
+
+    const apiRequest = {
       query: request.query as Readonly<Record<string, unknown>>,
       params: request.params as Readonly<Record<string, string>>,
       accept: headers.accept ?? "",
@@ -384,26 +422,30 @@ function addRoute(
       prefer: headers["prefer"]?.toString(),
       isGone: () => request.raw.socket.destroyed,
       ...document,
-      ...(upload === undefined ? {} : { upload: uploadOf(request, reply) }),
+      ...(upload === undefined ? {} : { upload: openUpload(request, reply) }),
       ...(refusal && { refusal }),
     };
+
     const endTurn = takeTurn(request.raw);
-    const failed = (error: unknown): void => {
+    const onFailure = (error: unknown): void => {
       endTurn();
       reply.send(error);
     };
-    const broken = (err: unknown): void =>
+    const onBrokenReply = (err: unknown): void =>
       recorder.log.error({ err, path: request.url }, "API request failed");
     const hasProxy = Boolean(recorder.access?.rules().publicOrigin);
-    const answer = (outcome: Reply): void => {
+    const onReply = (outcome: Reply): void => {
       endTurn();
-      send(reply, hasProxy ? withRelativeLink(outcome, row.path) : outcome, broken);
+      send(reply, hasProxy ? withRelativeLink(outcome, row.path) : outcome, onBrokenReply);
     };
+
     if (refusal === undefined)
-      passOnOrCarryOut(row, recorder, ask, request.headers, answer, failed);
-    else carryOut(row, recorder, ask, answer, failed);
+      passOnOrCarryOut(row, recorder, apiRequest, request.headers, onReply, onFailure);
+    else carryOut(row, recorder, apiRequest, onReply, onFailure);
   };
+
   const bodyMax = body === null ? (row.bodyMax ?? 0) : jsonMaxOf(row);
+  // A large body is read only when the memory budget admits it.
   const onRequest = (request: FastifyRequest, reply: FastifyReply, done: () => void): void => {
     if (!hasLargeBody(request.raw, bodyMax)) return void done();
     const caller = callers.get(request) ?? SOCKET_OWNER;
@@ -419,29 +461,30 @@ function addRoute(
       (error) => request.raw.socket.destroyed || reply.send(error),
     );
   };
+
   app.route({
     method: row.method,
     url: row.path,
     config: { ...row },
     ...(body === null ? {} : { bodyLimit: jsonMaxOf(row) }),
     onRequest,
-    // Without a promise: most routes wait for nothing.
+    // The handler returns no promise, because most routes are synchronous.
     handler: (request, reply) => {
-      const isTaken = queueWork(row.id, () => {
+      const isQueued = queueWork(row.id, () => {
         // A change is made even if its client has not waited for the reply.
         if (row.method !== "GET" || !request.raw.socket.destroyed) serve(request, reply);
       });
-      if (!isTaken) send(reply, BUSY);
+      if (!isQueued) send(reply, BUSY);
     },
   });
 }
 
-function uploadOf({ body }: FastifyRequest, reply: FastifyReply): Readable {
+function openUpload({ body }: FastifyRequest, reply: FastifyReply): Readable {
   liftTimeLimit(reply.raw);
   return (body as Readable | undefined) ?? Readable.from([]);
 }
 
-/** The document of a body, or why it is not valid JSON. */
+/** Parses a body. Returns a string with the reason if it is not valid JSON. */
 function readJson(text: unknown): { readonly body?: unknown } | string {
   if (typeof text !== "string") return {};
   try {
@@ -452,76 +495,95 @@ function readJson(text: unknown): { readonly body?: unknown } | string {
 }
 
 /**
- * Written past fastify, which would look for schemas and hooks that there are none of. `broken` gets the
- * failure of a reply that has begun.
+ * Writes a reply directly, bypassing fastify, which would look for schemas and hooks although there
+ * are none. `onBroken` gets the failure of a streamed reply that has begun.
  */
-function send(reply: FastifyReply, given: Reply, broken?: (error: unknown) => void): FastifyReply {
+function send(
+  reply: FastifyReply,
+  outcome: Reply,
+  onBroken?: (error: unknown) => void,
+): FastifyReply {
   const { raw } = reply.hijack();
   if (raw.headersSent || raw.destroyed) {
-    given.release?.();
+    outcome.release?.();
     return reply;
   }
-  const { status, media, body, headers, pieces } = inDialect(reply.request.url, given);
-  // Fastify sets it, too, when it stops to read a body.
-  const last = reply.hasHeader("connection") ? { connection: "close" } : {};
+
+  const { status, media, body, headers, pieces } = inDialect(reply.request.url, outcome);
+  // Fastify also sets this header when it stops reading a body.
+  const closing = reply.hasHeader("connection") ? { connection: "close" } : {};
   const common = {
     "cache-control": "no-store",
     "x-content-type-options": "nosniff",
     ...headers,
-    ...last,
+    ...closing,
   };
+
   if (pieces !== undefined) {
     sendPieces(raw, status, { "content-type": media, ...common }, pieces)
-      .catch(broken)
-      .finally(given.release);
+      .catch(onBroken)
+      .finally(outcome.release);
     return reply;
   }
+
   const size = Buffer.byteLength(body);
   const content = status === 204 ? {} : { "content-type": media, "content-length": size };
   raw.writeHead(status, { ...content, ...common });
-  // Where all characters are ASCII both are the same, and this is quicker.
+  // For ASCII text both encodings give the same octets, and latin1 is quicker.
   raw.end(body, size === body.length ? "latin1" : "utf8");
   return reply;
 }
 
-/** The path is not ours, or it is and the method is not. */
+/** Answers 404 for an unknown path, or 405 if only the method is wrong. */
 function answerUnknown(request: FastifyRequest, reply: FastifyReply): FastifyReply {
   const path = request.url.split("?", 1)[0]!;
   const signInPaths = [SIGN_IN_PATH, OIDC_PATH, CALLBACK_PATH];
-  const texts = [OPENAPI_PATH, ...signInPaths, ...pageRows.map((row) => row.path)];
-  const methods = [...served, ...texts.map((one) => ({ path: one, method: "GET" as const }))]
-    .filter((row) => patternOf(row.path).test(path))
+  const pagePaths = [OPENAPI_PATH, ...signInPaths, ...pageRows.map((row) => row.path)];
+  const methods = [
+    ...servedRoutes,
+    ...pagePaths.map((pagePath) => ({ path: pagePath, method: "GET" as const })),
+  ]
+    .filter((row) => pathToRegExp(row.path).test(path))
     .flatMap((row) => (row.method === "GET" ? ["GET", "HEAD"] : [row.method]));
+
   if (methods.length === 0) {
     return send(
       reply,
       problemReply(404, `${path} does not exist. ${OPENAPI_PATH} lists all paths.`),
     );
   }
+
   const allow = methods.join(", ");
   const refusal = problemReply(405, `${path} allows ${allow}, not ${request.method}.`);
   return send(reply, { ...refusal, headers: { allow } });
 }
 
-function patternOf(path: string): RegExp {
+function pathToRegExp(path: string): RegExp {
   const escaped = path.replaceAll(/[.]/g, "\\$&").replaceAll(/:\w+/g, "[^/]+");
   return new RegExp(`^${escaped}$`);
 }
 
-/** What fastify refused itself, such as a body; null if the failure is ours. */
-function refusalOf(error: unknown, row: Partial<RouteRow>): Reply | null {
+/**
+ * Returns the reply for a request that fastify itself refused, such as for its body; null if the
+ * error is the server's own failure.
+ */
+function errorToRefusal(error: unknown, row: Partial<RouteRow>): Reply | null {
   const { statusCode, message } = error as { statusCode?: number; message?: string };
   if (statusCode === undefined || statusCode < 400 || statusCode >= 500) return null;
   if (statusCode !== 415 && statusCode !== 413) {
     return problemReply(statusCode, message ?? "The request is not valid.");
   }
+
   if (!row.body) return problemReply(statusCode, NO_BODY);
   return statusCode === 413
     ? bodyTooLarge(jsonMaxOf(row))
     : problemReply(415, "The body must be JSON, with Content-Type: application/json.");
 }
 
-/** Octets that are no HTTP: the parser has no request, so the reply is written by hand. */
+/**
+ * Answers data that is not valid HTTP. There is no request object, so the reply is written directly
+ * to the socket.
+ */
 function answerGarbage(error: Error & { code?: string }, socket: Socket): void {
   if (error.code === "ERR_HTTP_REQUEST_TIMEOUT" && isUnhurried(socket)) return;
   if (error.code === "ECONNRESET" || !socket.writable) {

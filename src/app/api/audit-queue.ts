@@ -12,7 +12,10 @@ export interface AuditQueue {
   failure(): string | null;
 }
 
-/** Of each series, so that refusals cannot displace changes. Older ones are only in the log of the server. */
+/**
+ * Waiting entries of each series of the audit log, so that refusals cannot displace changes. Older
+ * entries remain only in the log of the server.
+ */
 const WAITING_MAX = 1000;
 const RETRY_MS = 2000;
 
@@ -20,6 +23,7 @@ export function createAuditQueue(file: AuditFile, log: Log): AuditQueue {
   const waiting: AuditDocument[] = [];
   let failure: string | null = null;
   let timer: NodeJS.Timeout | undefined;
+
   const flush = (): void => {
     clearTimeout(timer);
     try {
@@ -30,14 +34,15 @@ export function createAuditQueue(file: AuditFile, log: Log): AuditQueue {
       timer = setTimeout(flush, RETRY_MS).unref();
     }
   };
+
   return {
-    append(given) {
-      const entry = boundEntry(given);
+    append(fullEntry) {
+      const entry = boundEntry(fullEntry);
       waiting.push(entry);
 
       const series = chooseSeries(entry);
-      const alike = waiting.filter((other) => chooseSeries(other) === series);
-      if (alike.length > WAITING_MAX) waiting.splice(waiting.indexOf(alike[0]!), 1);
+      const sameSeries = waiting.filter((other) => chooseSeries(other) === series);
+      if (sameSeries.length > WAITING_MAX) waiting.splice(waiting.indexOf(sameSeries[0]!), 1);
 
       flush();
       if (failure !== null)

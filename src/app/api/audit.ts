@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The audit log entry of a request that may have changed something.
+ * Builds the audit log entry of a request that may have changed something.
  *
  * The client is identified by the name that it claims, and by its token or certificate. The name
  * can be trusted only as far as the token or certificate.
@@ -22,7 +22,7 @@ export interface AuditedRequest {
   readonly params: Readonly<Record<string, string>>;
   readonly query: Fields;
   readonly body?: unknown;
-  /** The header of that name; undefined without. */
+  /** The header with the user name that the client claims; undefined if absent. */
   readonly user: string | undefined;
   readonly caller: Caller;
   /** Address of the client; null over the control socket. */
@@ -31,7 +31,10 @@ export interface AuditedRequest {
   readonly follower?: string | undefined;
 }
 
-/** Null for what changed nothing, since nothing was to be changed. The log cuts an entry that is too long. */
+/**
+ * Returns null for a dry run or a report, which change nothing. The log cuts an entry that is too
+ * long.
+ */
 export function auditEntry(request: AuditedRequest, reply: Reply, at: Date): AuditDocument | null {
   const { operation, row, params, caller, peer, follower } = request;
   const { author: _author, dryRun, ...query } = pickKnown(request.query, row?.query);
@@ -54,14 +57,16 @@ export function auditEntry(request: AuditedRequest, reply: Reply, at: Date): Aud
     operation,
     parameters,
     status: reply.status,
-    detail: reply.status < 400 ? warningsOf(reply) : detailOf(reply),
+    detail: reply.status < 400 ? joinWarnings(reply) : readProblemDetail(reply),
   };
 }
 
 /** The name that the client gives for its user; "" if it gives none. */
 export function readClaimedUser({ query, user }: Pick<AuditedRequest, "query" | "user">): string {
   const { author } = query;
-  return fitClaim(typeof author === "string" && author !== "" ? author : decoded(user ?? ""));
+  return fitClaim(
+    typeof author === "string" && author !== "" ? author : decodeLeniently(user ?? ""),
+  );
 }
 
 /** Other keys are refused or ignored. In an entry they would look like a part of the change. */
@@ -94,7 +99,7 @@ function outlineItem(item: unknown): string {
   return names.length > 0 ? names.join(" ") : JSON.stringify(item);
 }
 
-function decoded(text: string): string {
+function decodeLeniently(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch {
@@ -102,11 +107,11 @@ function decoded(text: string): string {
   }
 }
 
-function warningsOf({ document }: Reply): string {
+function joinWarnings({ document }: Reply): string {
   const { warnings = [] } = (document ?? {}) as { readonly warnings?: readonly string[] };
   return warnings.join("; ");
 }
 
-function detailOf({ body }: Reply): string {
+function readProblemDetail({ body }: Reply): string {
   return (JSON.parse(body) as { readonly detail: string }).detail;
 }

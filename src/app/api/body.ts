@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Limits the parts of a request body before its schema sees it.
+ * Limits the depth and the number of values of a JSON request body before its schema checks it.
  *
  * A mebibyte of empty objects has a million errors, and describing them takes seconds on the thread
  * that also does failover. No valid body of that size comes near these limits.
@@ -18,8 +18,10 @@ export function whyTooComplex(body: unknown): string | null {
   let objects = 0;
   let values = 0;
   let level = [body].filter(isContainer);
+
   for (let depth = 1; level.length > 0; depth += 1) {
     if (depth > DEPTH_MAX) return `The body is nested more than ${DEPTH_MAX} levels deep.`;
+
     const below: object[] = [];
     for (const container of level) {
       const parts = Array.isArray(container) ? container : Object.values(container);

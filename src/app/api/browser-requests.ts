@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reports how the requests for measuring in browsers were answered. Most are refused before they reach a
- * route, and browsers ignore the replies, so only the API can notice that a web server is set up wrongly.
+ * Reports the outcome of the requests by which browsers measure latencies: for the script, the
+ * targets and the report. Most failures are refused before they reach a route, and browsers ignore
+ * the replies, so only the API can notice that a web server is set up wrongly.
  */
 
 import type { FastifyInstance, FastifyRequest } from "fastify";

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Handles one request, over any protocol, and logs what it changed. */
+/**
+ * Runs the handler of one API request, for REST and gRPC alike, and logs and audits what it
+ * changed. On a follower it can first pass the request on to the cluster.
+ */
 
 import { nameWithFollower } from "../../base/common/follower-text.ts";
 import { handleIf } from "../../runtime/http/condition.ts";
@@ -13,6 +16,7 @@ import { auditEntry, readClaimedUser } from "./audit.ts";
 import { whyTooComplex } from "./body.ts";
 import { replyToRefusal } from "./request-budget.ts";
 
+/** The state that handlers use, and the places where their changes are recorded. */
 export interface Recorder {
   readonly view: ControlView;
   readonly log: ApiLog;
@@ -20,93 +24,108 @@ export interface Recorder {
   readonly onChange?: (entry: AuditDocument) => void;
 }
 
+/** One API request, independent of its protocol. */
 export interface Ask extends Omit<RouteRequest, "caller" | "role" | "rights" | "session"> {
   readonly query: Readonly<Record<string, unknown>>;
   readonly caller: Caller;
-  /** What the client calls its user; undefined without a word of it. */
+  /** The user name that the client claims; undefined if it gives none. */
   readonly user: string | undefined;
   /** The follower that has passed the request on, as its certificate names it. */
   readonly follower?: string;
-  /** The budget of memory has refused the request before its body was read. */
+  /** Set if the memory budget refused the request before its body was read. */
   readonly refusal?: Reply;
 }
 
 /**
- * Calls `then` with the reply, at once if the route does not wait for anything: that is most of them, and
- * some are asked thousands of times a second. `failed` gets what the route or `then` throws.
+ * Runs a request and calls `onReply`. It uses callbacks so that a synchronous route is answered at
+ * once: most routes are, and some are requested thousands of times a second. `onFailure` gets what
+ * the route or `onReply` throws.
  */
 export function carryOut(
   row: RouteRow,
   recorder: Recorder,
-  ask: Ask,
-  then: (reply: Reply) => void,
-  failed: (error: unknown) => void,
+  request: Ask,
+  onReply: (reply: Reply) => void,
+  onFailure: (error: unknown) => void,
 ): void {
   try {
-    const tooComplex = ask.body === undefined ? null : whyTooComplex(ask.body);
+    const tooComplex = request.body === undefined ? null : whyTooComplex(request.body);
     if (tooComplex !== null) {
-      then(problemReply(413, tooComplex));
+      onReply(problemReply(413, tooComplex));
       return;
     }
-    const reply = row.method === "GET" ? handle(row, recorder, ask) : change(row, recorder, ask);
-    if (reply instanceof Promise) reply.then(then).catch(failed);
-    else then(reply);
+
+    const reply =
+      row.method === "GET"
+        ? runHandler(row, recorder, request)
+        : runAndAuditChange(row, recorder, request);
+    if (reply instanceof Promise) reply.then(onReply).catch(onFailure);
+    else onReply(reply);
   } catch (error) {
-    failed(error);
+    onFailure(error);
   }
 }
 
 export interface Passer extends Recorder {
   readonly access?: Credentials | null;
-  /** Of a follower: gives the reply of its cluster; null if there is none. */
-  readonly passOn?: (row: RouteRow, ask: Ask, token: string) => Promise<Reply | null>;
+  /**
+   * Set on a follower: passes a request to its cluster, and returns the reply, or null if there is
+   * none.
+   */
+  readonly passOn?: (row: RouteRow, request: Ask, token: string) => Promise<Reply | null>;
 }
 
 /** As `carryOut`, unless a follower can pass the request on with the token in its `headers`. */
 export function passOnOrCarryOut(
   row: RouteRow,
   passer: Passer,
-  ask: Ask,
+  request: Ask,
   headers: Readonly<Record<string, unknown>>,
-  then: (reply: Reply) => void,
-  failed: (error: unknown) => void,
+  onReply: (reply: Reply) => void,
+  onFailure: (error: unknown) => void,
 ): void {
   const { access, passOn } = passer;
-  const here = (): void => carryOut(row, passer, ask, then, failed);
-  const token = row.isPassedOn && passOn && access && knownToken(headers, access);
-  if (!token) here();
+  const runLocally = (): void => carryOut(row, passer, request, onReply, onFailure);
+  const token = row.isPassedOn && passOn && access && findValidToken(headers, access);
+  if (!token) runLocally();
   else
-    passOn(row, ask, token)
-      .then((passed) => (passed ? then(passed) : here()))
-      .catch(failed);
+    passOn(row, request, token)
+      .then((passed) => (passed ? onReply(passed) : runLocally()))
+      .catch(onFailure);
 }
 
-/** Anything else may be the password of a proxy. */
-function knownToken(headers: Readonly<Record<string, unknown>>, access: Credentials) {
-  const [authorization, apiKey] = ["authorization", "x-api-key"].map((one) =>
-    headers[one]?.toString(),
+/**
+ * Returns the request's token only if it is valid here. Anything else may be the password of a
+ * proxy, and is not passed on.
+ */
+function findValidToken(headers: Readonly<Record<string, unknown>>, access: Credentials) {
+  const [authorization, apiKey] = ["authorization", "x-api-key"].map((name) =>
+    headers[name]?.toString(),
   );
   const token = tokenIn({ authorization, apiKey, tls: null }, access);
   return token !== undefined && access.ofToken(token) !== null ? token : undefined;
 }
 
-function handle(row: RouteRow, { view }: Recorder, ask: Ask): Reply | Promise<Reply> {
-  const { name, role, rights, session } = ask.caller;
-  const user = row.method === "GET" ? undefined : readClaimedUser(ask);
-  const caller = nameWithFollower(name, ask.follower);
-  const asked = { ...ask, caller, user, role, rights, session };
-  const refusal = refuseCaller(row, ask.caller, ask.params) ?? ask.refusal;
+function runHandler(row: RouteRow, { view }: Recorder, request: Ask): Reply | Promise<Reply> {
+  const { name, role, rights, session } = request.caller;
+  const user = row.method === "GET" ? undefined : readClaimedUser(request);
+  const caller = nameWithFollower(name, request.follower);
+  const routeRequest = { ...request, caller, user, role, rights, session };
+  const refusal = refuseCaller(row, request.caller, request.params) ?? request.refusal;
   if (refusal !== undefined) return refusal;
 
   try {
-    const reply = handleIf(row, view, asked);
+    const reply = handleIf(row, view, routeRequest);
     return reply instanceof Promise ? reply.catch(replyToRefusal) : reply;
   } catch (error) {
     return replyToRefusal(error);
   }
 }
 
-/** The refusal of a caller that lacks the route's right in the zone of its path. Null if it has it. */
+/**
+ * Returns a refusal if the caller lacks the right that the route needs in the zone of its path, and
+ * otherwise null.
+ */
 export function refuseCaller(
   row: RouteRow,
   { name, rights }: Caller,
@@ -116,18 +135,19 @@ export function refuseCaller(
   return refuse?.({ caller: name, rights }, params["zone"] ?? "") ?? null;
 }
 
-async function change(row: RouteRow, recorder: Recorder, ask: Ask): Promise<Reply> {
+async function runAndAuditChange(row: RouteRow, recorder: Recorder, request: Ask): Promise<Reply> {
   const { log, onChange } = recorder;
   const at = new Date();
-  const outcome = await handle(row, recorder, ask);
+  const outcome = await runHandler(row, recorder, request);
   if (outcome.isRoutine) return outcome;
+
   if (!REPORTS.has(row.id)) log.info({ operation: row.id, status: outcome.status }, "API request");
-  const entry = auditEntry({ ...ask, row, operation: row.id }, outcome, at);
+  const entry = auditEntry({ ...request, row, operation: row.id }, outcome, at);
   if (entry !== null) onChange?.(entry);
   return outcome;
 }
 
-/** What the API logs; a pino logger is one. */
+/** The logger of the API. A pino logger fits. */
 export interface ApiLog {
   info(fields: object, message: string): void;
   warn(fields: object, message: string): void;

@@ -11,20 +11,26 @@ import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 
 export function boundConnections(server: Server, connectionsMax: number): void {
-  /** The last reply of each, null before the first; the most recently active connection is last. */
+  /**
+   * The last reply of each connection, or null before its first. The most recently active
+   * connection is last.
+   */
   const replies = new Map<Socket, ServerResponse | null>();
   server.on("connection", (socket: Socket) => {
     replies.set(socket, null);
     socket.once("close", () => replies.delete(socket));
     if (replies.size <= connectionsMax) return;
-    for (const [one, reply] of replies) {
-      // A route is still at work for it. The new connection itself ends the search at the latest.
+
+    for (const [candidate, reply] of replies) {
+      // A route is still working for this connection. The new connection itself ends the search at
+      // the latest.
       if (reply !== null && !reply.writableEnded) continue;
-      replies.delete(one);
-      one.destroy();
+      replies.delete(candidate);
+      candidate.destroy();
       return;
     }
   });
+
   server.on("request", ({ socket }: IncomingMessage, reply: ServerResponse) => {
     if (replies.delete(socket)) replies.set(socket, reply);
   });

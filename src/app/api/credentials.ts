@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Certificate, authorities and tokens of the API, as the configuration and its files have them now.
+ * Loads the API's certificate, client authorities and tokens from the configuration and its files,
+ * and finds the caller that a token, certificate or session belongs to.
  *
  * Invariants
  *   R1  A file that cannot be read changes nothing: the certificate, the authorities and the tokens
@@ -36,14 +37,17 @@ import { findSignInUrl } from "./sign-in.ts";
 const API_KEY_NAME = "api.key";
 
 export interface ApiCredentials extends Access {
-  /** Reads what a configuration names; to be called when it or one of the files has changed. */
+  /**
+   * Loads the files that a configuration names. Call it when the configuration or one of the files
+   * has changed.
+   */
   read(access: ApiAccess | undefined): void;
   certificate(): ApiCertificate;
 }
 
 export interface ApiCredentialsOptions {
   readonly stateFolder: string;
-  /** Of this node: the first of the names in its own certificate. */
+  /** The name of this server: the first name in its self-signed certificate. */
   readonly name: string;
   readonly cluster?: ClusterConfig | null | undefined;
   readonly stored?: StoredTokens | undefined;
@@ -54,17 +58,17 @@ export interface ApiCredentialsOptions {
   };
 }
 
-interface Own {
+interface ServerCertificate {
   readonly loaded: LoadedTls;
   readonly selfSigned: boolean;
 }
 
 export function createApiCredentials(options: ApiCredentialsOptions): ApiCredentials {
   const { log, stored, sessions } = options;
-  const tokenOf = createTokens();
+  const readTokenFile = createTokens();
   let access = NO_ACCESS;
   let rules = DEFAULT_RULES;
-  let own: Own | null = null;
+  let certificate: ServerCertificate | null = null;
   let authorities: Uint8Array | null = null;
   let tls: TlsOptions | null = null;
   let tokens: readonly { readonly hash: Uint8Array; readonly caller: Caller }[] = [];
@@ -72,40 +76,52 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
   const readCertificate = (): void => {
     const loaded = access.files === null ? null : loadTls(access.files);
     const { names = [] } = access;
-    let next: Own | null = null;
-    // Why it cannot be used stands among the faults of the configuration.
+    let next: ServerCertificate | null = null;
+
+    // If the configured certificate cannot be used, the faults of the configuration give the
+    // reason. A self-signed one is needed if there is none yet, or if none is configured and the
+    // present one does not fit.
     if (loaded !== null && typeof loaded !== "string") next = { loaded, selfSigned: false };
     else if (
-      own === null ||
-      (loaded === null && !(own.selfSigned && coversAll(own.loaded, names)))
+      certificate === null ||
+      (loaded === null && !(certificate.selfSigned && coversAll(certificate.loaded, names)))
     ) {
-      next = { loaded: ownCertificate(options, names), selfSigned: true };
+      next = { loaded: loadOrCreateSelfSigned(options, names), selfSigned: true };
     }
-    if (next === null || next.loaded.fingerprint === own?.loaded.fingerprint) return;
-    own = next;
+
+    if (next === null || next.loaded.fingerprint === certificate?.loaded.fingerprint) return;
+    certificate = next;
     const { fingerprint } = next.loaded;
     log.info({ fingerprint, selfSigned: next.selfSigned }, "certificate of the API");
   };
+
   const readAuthorities = (): void => {
-    const read = access.clientCa === "" ? null : readRegular(access.clientCa, PEM_SIZE_MAX);
-    if (typeof read !== "string") authorities = read;
+    const content = access.clientCa === "" ? null : readRegular(access.clientCa, PEM_SIZE_MAX);
+    if (typeof content !== "string") authorities = content;
   };
+
   return {
     read(next = NO_ACCESS) {
-      const before = own;
-      const trusted = authorities;
+      const formerCertificate = certificate;
+      const formerAuthorities = authorities;
       access = next;
-      rules = rulesOf(next);
+      rules = accessToRules(next);
       readCertificate();
       readAuthorities();
-      if (tls === null || own !== before || !isSame(trusted, authorities)) {
-        tls = tlsOf(own!.loaded, authorities);
+
+      if (
+        tls === null ||
+        certificate !== formerCertificate ||
+        !areSameOctets(formerAuthorities, authorities)
+      ) {
+        tls = buildTlsOptions(certificate!.loaded, authorities);
       }
+
       tokens = access.tokens.flatMap(({ id, role, rights, sha256, file }) => {
-        const token = file === "" ? null : tokenOf(file);
+        const token = file === "" ? null : readTokenFile(file);
         if (token instanceof Error) return [];
         const hash = token === null ? Buffer.from(sha256, "hex") : hashOf(token);
-        return [{ hash, caller: callerOf(`token ${id}`, role, rights) }];
+        return [{ hash, caller: createCaller(`token ${id}`, role, rights) }];
       });
     },
     tls: () => tls!,
@@ -118,34 +134,39 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
     ofSession: (request) => (sessions ? findSessionCaller(sessions, request) : null),
     ofToken(token) {
       const hash = hashOf(token);
-      let found: Caller | null = null;
-      // To the end, whichever it is (R2).
-      for (const one of tokens) if (timingSafeEqual(one.hash, hash)) found = one.caller;
-      return found ?? (stored ? storedCaller(stored, hash.toString("hex")) : null);
+      let caller: Caller | null = null;
+      // All tokens are compared, even after a match, so that the time reveals nothing (R2).
+      for (const configured of tokens)
+        if (timingSafeEqual(configured.hash, hash)) caller = configured.caller;
+      return caller ?? (stored ? findStoredCaller(stored, hash.toString("hex")) : null);
     },
     ofCertificate(names) {
-      const found = access.clients.find(({ name }) => names.includes(name));
-      return found ? callerOf(`certificate ${found.name}`, found.role, found.rights) : null;
+      const client = access.clients.find(({ name }) => names.includes(name));
+      return client ? createCaller(`certificate ${client.name}`, client.role, client.rights) : null;
     },
     certificate() {
-      const { fingerprint, expiresAt } = own!.loaded;
-      return { fingerprint, selfSigned: own!.selfSigned, expiresAt: expiresAt.toISOString() };
+      const { fingerprint, expiresAt } = certificate!.loaded;
+      return {
+        fingerprint,
+        selfSigned: certificate!.selfSigned,
+        expiresAt: expiresAt.toISOString(),
+      };
     },
   };
 }
 
-function callerOf(name: string, role: Caller["role"], rights: Caller["rights"]): Caller {
+function createCaller(name: string, role: Caller["role"], rights: Caller["rights"]): Caller {
   return rights === undefined ? { name, role } : { name, role, rights };
 }
 
-function storedCaller({ valid }: StoredTokens, hash: string): Caller | null {
+function findStoredCaller({ valid }: StoredTokens, hash: string): Caller | null {
   const row = valid(hash);
   if (row === null) return null;
   const stored = { isValid: () => valid(hash) !== null };
-  return { ...callerOf(`token ${row.name}`, row.role, row.rights), stored };
+  return { ...createCaller(`token ${row.name}`, row.role, row.rights), stored };
 }
 
-function rulesOf(access: ApiAccess): AccessRules {
+function accessToRules(access: ApiAccess): AccessRules {
   const { loopbackRole = "operate", publicOrigin = "" } = access;
   return {
     loopbackRole: loopbackRole === "none" ? null : loopbackRole,
@@ -158,12 +179,15 @@ function rulesOf(access: ApiAccess): AccessRules {
 
 const hashOf = (token: string): Buffer => createHash("sha256").update(token).digest();
 
-function isSame(one: Uint8Array | null, other: Uint8Array | null): boolean {
-  return one === other || (one !== null && other !== null && Buffer.compare(one, other) === 0);
+function areSameOctets(a: Uint8Array | null, b: Uint8Array | null): boolean {
+  return a === b || (a !== null && b !== null && Buffer.compare(a, b) === 0);
 }
 
-/** A client without a certificate may have a token, so both are checked for each request. */
-function tlsOf({ options }: LoadedTls, authorities: Uint8Array | null): TlsOptions {
+/**
+ * The handshake accepts clients without a valid certificate, because they may have a token. Both
+ * are checked for each request.
+ */
+function buildTlsOptions({ options }: LoadedTls, authorities: Uint8Array | null): TlsOptions {
   const common = { ...options, ALPNProtocols: ["http/1.1"] };
   if (authorities === null) return common;
   return { ...common, ca: Buffer.from(authorities), requestCert: true, rejectUnauthorized: false };
@@ -174,10 +198,11 @@ function coversAll({ options }: LoadedTls, names: readonly string[]): boolean {
 }
 
 /**
- * The one in the state folder, or a new one: at the first start, and when the old one has expired or lacks
- * one of `names`. Clients trust that very file, so no other change of the machine replaces it.
+ * Returns the self-signed certificate in the state folder. A new one is made at the first start,
+ * and when the old one has expired or lacks one of `names`. Clients trust that very file, so no
+ * other change of the machine replaces it.
  */
-function ownCertificate(
+function loadOrCreateSelfSigned(
   { stateFolder, name, cluster, log }: ApiCredentialsOptions,
   names: readonly string[],
 ): LoadedTls {
@@ -195,7 +220,9 @@ function ownCertificate(
       return saved;
   }
 
-  const pem = makeSelfSigned(ownNames(name, names, findOwnAddress({ name, cluster })?.address));
+  const pem = makeSelfSigned(
+    listMachineNames(name, names, findOwnAddress({ name, cluster })?.address),
+  );
   try {
     writePieces(files.key, [Buffer.from(pem.key)]);
     writePieces(files.certificate, [Buffer.from(pem.certificate)], 0o644);
@@ -203,18 +230,19 @@ function ownCertificate(
     const text = "the certificate of the API could not be saved, and lasts until the next start";
     log.error({ reason: reasonOf(error) }, text);
   }
+
   const loaded = loadPem(Buffer.from(pem.certificate), Buffer.from(pem.key));
   if (typeof loaded === "string") throw new Error(loaded);
   return loaded;
 }
 
-/** What clients may call this machine. */
-function ownNames(
+/** Lists the names and addresses by which clients may reach this machine. */
+function listMachineNames(
   name: string,
   configured: readonly string[],
   advertised = "localhost",
 ): readonly string[] {
-  const hosts = [name, hostname(), "localhost"].filter((one) => /^[\w.-]{1,253}$/.test(one));
+  const hosts = [name, hostname(), "localhost"].filter((host) => /^[\w.-]{1,253}$/.test(host));
   const addresses = Object.values(networkInterfaces()).flatMap((list) =>
     (list ?? []).map(({ address }) => address.replace(/%.*/, "")),
   );

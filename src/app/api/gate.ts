@@ -9,8 +9,8 @@
  *   T1  A network that has sent too many wrong tokens gets the same refusal for every short token,
  *       right or wrong, so guessing one takes longer than any token is in use. A valid token that is
  *       too long to be guessed still passes: other clients may share the address.
- *   T2  A caller with rights passes only to routes that declare that they ask for them. So a new route
- *       is closed to it until somebody has thought about it.
+ *   T2  A caller that is limited by rights passes only to routes that declare that they check them.
+ *       So a new route is closed to it by default.
  */
 
 import {
@@ -53,39 +53,43 @@ export interface GateOptions {
   readonly address: string;
   readonly socketPath: string | null;
   readonly credentials: Credentials;
-  /** For each address of other machines. */
+  /** The limit for each remote address. */
   readonly requestsPerSecond: () => number;
   /** Whether routes of this kind need no credentials. */
   readonly isOpen?: (what: OpenKind) => boolean;
   readonly rules?: () => AccessRules;
 }
 
+/** A request that asks for admission, with the needs of its route. */
 export interface Knock extends GuardedRequest, Proof {
   readonly peer: string;
-  /** Of the route; null if there is none at this path. */
+  /** The role that the route needs; null if there is no route at this path. */
   readonly role: Role | null;
   /** Octets of a body that the route takes; 0 if it has none. */
   readonly bodyMax?: number;
-  /** Of a route that the operator may open to all. */
+  /** Set for a route that the operator may open to all. */
   readonly openAs?: OpenKind | undefined;
-  /** Of the route. */
+  /** The rights that the route checks; absent if it checks none. */
   readonly rights?: RouteRow["rights"];
-  /** What somebody without that role can do instead; "" for nothing. */
+  /** Advice for a caller without that role; "" for none. */
   readonly otherwise?: string;
 }
 
 export interface Refused {
   readonly why: Refusal;
   readonly reply: Reply;
-  /** Of a refusal for lack of rights, which the audit log gets. */
+  /** Set if the caller was refused for lack of rights, for the audit log. */
   readonly caller?: Caller;
 }
 
-export type Gate = (knock: Knock) => Caller | Refused;
+export type Gate = (request: Knock) => Caller | Refused;
 
-/** Octets of a body that are read before it is refused, of a route that wants none. */
+/** Octets of a body that are tolerated on a route that takes none. */
 export const BODY_MAX = 1024;
-/** Wrong tokens at once, and one more in so many seconds: a misspelt one in a scraper passes. */
+/**
+ * Wrong tokens that are allowed at once, and the seconds until one more is. So a scraper with a
+ * misspelt token is not locked out.
+ */
 const GUESSES = { atOnce: 10, secs: 6 } as const;
 /** Characters of a token that is too long to be guessed: 80 bits in hexadecimal. */
 const LONG_TOKEN = 20;
@@ -95,51 +99,72 @@ export function createGate(options: GateOptions): Gate {
   const isLocal = isLoopbackAddress(address);
   const requests = createPace({ rate: requestsPerSecond, size: () => 2 * requestsPerSecond() });
   const guesses = createPace({ rate: () => 1 / GUESSES.secs, size: () => GUESSES.atOnce });
-  return (knock) => {
-    const { peer } = knock;
+
+  return (request) => {
+    const { peer } = request;
     const rules = options.rules?.() ?? DEFAULT_RULES;
     if (!isLocal) {
       const wait = requests.wait(peer);
-      if (wait > 0) return refuse("rate", tooMany("Too many requests.", wait));
+      if (wait > 0) return refuse("rate", tooManyReply("Too many requests.", wait));
       requests.take(peer);
     }
-    const strange = isLocal
-      ? (refuseStranger(knock, address, rules.publicOrigin) ?? refuseMistaken(knock, socketPath))
-      : refuseOrigin(knock, rules.publicOrigin);
-    if (strange !== null) return refuse("origin", strange);
-    const tooLarge = refuseBody(knock);
+
+    const wrongOrigin = isLocal
+      ? (refuseStranger(request, address, rules.publicOrigin) ??
+        refuseMistaken(request, socketPath))
+      : refuseOrigin(request, rules.publicOrigin);
+    if (wrongOrigin !== null) return refuse("origin", wrongOrigin);
+
+    const tooLarge = refuseBody(request);
     if (tooLarge !== null) return refuse("body", tooLarge);
-    const signedIn = credentials.ofSession?.(knock);
-    const proof = signedIn ? { ...knock, signedIn } : knock;
+
+    const signedIn = credentials.ofSession?.(request);
+    const proof = signedIn ? { ...request, signedIn } : request;
     const caller = identify(proof, credentials, isLocal ? rules : null);
-    const hasToken = (knock.authorization ?? knock.apiKey) !== undefined;
-    const isPublic = knock.openAs !== undefined && isOpen(knock.openAs);
+    const hasToken = (request.authorization ?? request.apiKey) !== undefined;
+    const isPublic = request.openAs !== undefined && isOpen(request.openAs);
+
     if (!isLocal && hasToken) {
       const wait = guesses.wait(peer);
-      const passes = "role" in caller && (tokenIn(knock, credentials) ?? "").length >= LONG_TOKEN;
-      if (wait > 0 && !passes) return refuse("token", tooMany("Too many wrong tokens.", wait));
+      const isLongValidToken =
+        "role" in caller && (tokenIn(request, credentials) ?? "").length >= LONG_TOKEN;
+      if (wait > 0 && !isLongValidToken)
+        return refuse("token", tooManyReply("Too many wrong tokens.", wait));
     }
+
     if (!("role" in caller)) {
       // A local proxy may send a password of its own with each request.
-      const mayIgnoreToken = isLocal && knock.openAs === "sign-in";
+      const mayIgnoreToken = isLocal && request.openAs === "sign-in";
       if (isPublic && (!hasToken || mayIgnoreToken)) return ANONYMOUS_CALLER;
       if (caller.isGuess) guesses.take(peer);
-      const reply = askForCredentials(knock, caller.detail, rules);
+      const reply = askForCredentials(request, caller.detail, rules);
       return refuse(caller.isGuess ? "token" : "credentials", reply);
     }
-    if (caller.rights !== undefined && knock.role !== null && knock.rights === undefined) {
-      const detail = `The ${caller.name} is limited to zones, and may not use this route.`;
-      return isPublic
-        ? ANONYMOUS_CALLER
-        : { ...refuse("rights", problemReply(403, detail)), caller };
-    }
-    const mayReaderReport = !rules.hasReporter && caller.name !== "" && caller.stored === undefined;
-    const needed = knock.role === "report" && mayReaderReport ? "read" : knock.role;
-    if (needed === null || includesRole(caller.role, needed)) return caller;
-    const who = caller.name === "" ? "requests without a token have" : `${caller.name} has`;
-    const detail = `This needs the role ${knock.role}, but ${who} the role ${caller.role}.`;
-    return refuse("role", problemReply(403, `${detail} ${knock.otherwise ?? ""}`.trim()));
+
+    return authorize(request, caller, rules, isPublic);
   };
+}
+
+/** Checks the rights and the role of an identified caller. `isPublic`: the route is open to all. */
+function authorize(
+  request: Knock,
+  caller: Caller,
+  rules: AccessRules,
+  isPublic: boolean,
+): Caller | Refused {
+  // A route that checks no rights is closed to a caller that is limited by them (T2).
+  if (caller.rights !== undefined && request.role !== null && request.rights === undefined) {
+    const detail = `The ${caller.name} is limited to zones, and may not use this route.`;
+    return isPublic ? ANONYMOUS_CALLER : { ...refuse("rights", problemReply(403, detail)), caller };
+  }
+
+  const mayReaderReport = !rules.hasReporter && caller.name !== "" && caller.stored === undefined;
+  const neededRole = request.role === "report" && mayReaderReport ? "read" : request.role;
+  if (neededRole === null || includesRole(caller.role, neededRole)) return caller;
+
+  const who = caller.name === "" ? "requests without a token have" : `${caller.name} has`;
+  const detail = `This needs the role ${request.role}, but ${who} the role ${caller.role}.`;
+  return refuse("role", problemReply(403, `${detail} ${request.otherwise ?? ""}`.trim()));
 }
 
 const refuse = (why: Refusal, reply: Reply): Refused => ({ why, reply });
@@ -157,13 +182,16 @@ export function bodyTooLarge(bodyMax: number): Reply {
   return problemReply(413, `The body has more than ${bodyMax} bytes.`);
 }
 
-function tooMany(text: string, waitSecs: number): Reply {
+function tooManyReply(text: string, waitSecs: number): Reply {
   const secs = Math.ceil(waitSecs);
   const reply = problemReply(429, `${text} Try again in ${secs} s.`);
   return { ...reply, headers: { "retry-after": String(secs) } };
 }
 
-/** A browser may have a client certificate, and would use it for any page. */
+/**
+ * Refuses requests from web pages of other origins. A browser may have a client certificate, and
+ * would use it for any page.
+ */
 function refuseOrigin({ headers }: GuardedRequest, publicOrigin: string): Reply | null {
   const { origin, host } = headers;
   if (publicOrigin !== "" && origin === publicOrigin) return null;
@@ -174,17 +202,20 @@ function refuseOrigin({ headers }: GuardedRequest, publicOrigin: string): Reply 
   );
 }
 
-function askForCredentials(knock: Knock, detail: string, { signInUrl }: AccessRules): Reply {
-  const { document } = problemReply(401, detail, isBrowser(knock) ? [tokenAdvice()] : undefined);
+function askForCredentials(request: Knock, detail: string, { signInUrl }: AccessRules): Reply {
+  const { document } = problemReply(401, detail, isBrowser(request) ? [tokenAdvice()] : undefined);
   const problem: Problem = { ...(document as Problem), ...(signInUrl && { signInUrl }) };
-  const headers = { "www-authenticate": challenge(knock) };
+  const headers = { "www-authenticate": buildChallenge(request) };
   return { ...jsonReply(problem, 401), media: PROBLEM_MEDIA, headers };
 }
 
 const isBrowser = ({ headers }: Knock): boolean => String(headers["accept"]).includes("text/html");
 
-/** A person with a browser is asked for a password, which is the token; programs know what to do. */
-function challenge(knock: Knock): string {
-  if (isBrowser(knock)) return 'Basic realm="azimuth"';
-  return `Bearer realm="azimuth"${knock.authorization === undefined ? "" : ', error="invalid_token"'}`;
+/**
+ * A browser gets a Basic challenge, so that it prompts for the token as a password. Other clients
+ * get a Bearer challenge.
+ */
+function buildChallenge(request: Knock): string {
+  if (isBrowser(request)) return 'Basic realm="azimuth"';
+  return `Bearer realm="azimuth"${request.authorization === undefined ? "" : ', error="invalid_token"'}`;
 }

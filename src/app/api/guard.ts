@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Protects a server without a password: only programs on this machine may use it, but not web pages
- * from other sites.
+ * Protects the API on a loopback address, where it needs no password: programs on this machine may
+ * use it, but web pages from other sites may not.
  *
  * A loopback address cannot be reached from the network, but from a browser on the same machine.
  * Two checks refuse foreign pages:
@@ -29,8 +29,8 @@ export interface GuardedRequest {
 }
 
 /**
- * Why a request that came in by TCP is refused, or null. `address` is the listener's own, and
- * `publicOrigin` that of the operator's proxy, or "".
+ * Checks the headers Host (G1) and Origin (G2) of a request over TCP. Returns the refusal, or null.
+ * `address` is the listener's own, and `publicOrigin` that of the operator's proxy, or "".
  */
 export function refuseStranger(
   request: GuardedRequest,
@@ -38,17 +38,18 @@ export function refuseStranger(
   publicOrigin = "",
 ): Reply | null {
   const host = request.headers["host"];
-  const ofProxy = publicOrigin === "" ? null : hostOf(new URL(publicOrigin).host);
-  const isProxy = typeof host === "string" && hostOf(host) === ofProxy;
-  if (typeof host === "string" && !isProxy && !isOurs(hostOf(host), address)) {
+  const proxyHost = publicOrigin === "" ? null : parseHost(new URL(publicOrigin).host);
+  const isProxy = typeof host === "string" && parseHost(host) === proxyHost;
+  if (typeof host === "string" && !isProxy && !isLocalHost(parseHost(host), address)) {
     const advice = `Use localhost or ${address}, or set node.apiAccess.publicUrl.`;
     return problemReply(421, `The host ${JSON.stringify(host)} is not allowed. ${advice}`);
   }
+
   if (request.method === "GET" || request.method === "HEAD") return null;
   const origin = request.headers["origin"];
-  const own = isProxy ? [] : [`http://${String(host)}`, `https://${String(host)}`];
-  if (publicOrigin !== "") own.push(publicOrigin);
-  if (origin !== undefined && !own.includes(String(origin))) {
+  const allowedOrigins = isProxy ? [] : [`http://${String(host)}`, `https://${String(host)}`];
+  if (publicOrigin !== "") allowedOrigins.push(publicOrigin);
+  if (origin !== undefined && !allowedOrigins.includes(String(origin))) {
     return problemReply(
       403,
       `Web pages from the origin ${JSON.stringify(origin)} are not allowed to change anything. If that is the address of the console, set node.apiAccess.publicUrl.`,
@@ -57,10 +58,11 @@ export function refuseStranger(
   return null;
 }
 
-/** G3 */
+/** Refuses a request that names the control socket of another server (G3). */
 export function refuseMistaken(request: GuardedRequest, socketPath: string | null): Reply | null {
-  const meant = request.headers[SOCKET_HEADER];
-  if (meant === undefined || meant === encodeURIComponent(socketPath ?? "")) return null;
+  const intendedSocket = request.headers[SOCKET_HEADER];
+  if (intendedSocket === undefined || intendedSocket === encodeURIComponent(socketPath ?? ""))
+    return null;
   return problemReply(421, "The request is meant for another server, which does not listen here.");
 }
 
@@ -71,12 +73,12 @@ export function isLoopbackAddress(text: string): boolean {
   return address.family === 4 ? address.octets[0] === 127 : addressText(address.octets) === "::1";
 }
 
-function isOurs(host: string, address: string): boolean {
+function isLocalHost(host: string, address: string): boolean {
   return host === "localhost" || host === address || isLoopbackAddress(host);
 }
 
 /** The host of `host:port` in lower case, without port, brackets and final dot. */
-function hostOf(text: string): string {
+function parseHost(text: string): string {
   const match = /^(?:\[([^\]]*)\]|([^:[\]]*))(?::\d{1,5})?$/.exec(text);
   return (match?.[1] ?? match?.[2] ?? "").toLowerCase().replace(/\.$/, "");
 }

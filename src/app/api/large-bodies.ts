@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Holds a large body of REST back until its request has its turn in the budget of memory. It stays unread meanwhile,
- * so a hundred waiting imports take no more memory than their sockets.
+ * Leaves a large REST body unread until the memory budget admits its request. So a hundred waiting
+ * imports take no more memory than their sockets. An admitted request has a turn: memory that is
+ * reserved until the turn is ended.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
@@ -23,26 +24,26 @@ export interface LargeBody {
 /** The functions that end the turns of requests whose handlers have not begun. */
 const turns = new WeakMap<IncomingMessage, () => void>();
 
-/** Connections with a file or a large body. The usual limit of time does not apply to them. */
-const unhurried = new WeakSet<Socket>();
+/** Connections with a file or a large body. The usual request timeout does not apply to them. */
+const exemptSockets = new WeakSet<Socket>();
 
-export const isUnhurried = (socket: Socket): boolean => unhurried.has(socket);
+export const isUnhurried = (socket: Socket): boolean => exemptSockets.has(socket);
 
 export function liftTimeLimit(response: ServerResponse): void {
   const { socket } = response.req;
-  unhurried.add(socket);
-  response.once("close", () => unhurried.delete(socket));
+  exemptSockets.add(socket);
+  response.once("close", () => exemptSockets.delete(socket));
 }
 
-/** False also for a body over `bodyMax`, which is refused for that. */
+/** False also for a body over `bodyMax`, which is refused for its size anyway. */
 export function hasLargeBody(request: IncomingMessage, bodyMax: number): boolean {
   const size = readBodySize(request);
   return size === null ? bodyMax > LARGE_BODY_SIZE : size > LARGE_BODY_SIZE && size <= bodyMax;
 }
 
 /**
- * Resolves with the refusal, or with null when the body may be read. A caller without the right waits for nothing.
- * Rejects if the client goes away.
+ * Resolves with the refusal, or with null when the body may be read. A caller without the right is
+ * refused at once. Rejects if the client goes away.
  */
 export async function admitLargeBody(body: LargeBody): Promise<Reply | null> {
   const { row, caller, params, response } = body;
@@ -56,7 +57,10 @@ export async function admitLargeBody(body: LargeBody): Promise<Reply | null> {
   return refusal;
 }
 
-/** For the handler, which ends the turn itself: a change goes on after its client has left. */
+/**
+ * Hands the turn to the handler, which ends it with the returned function, because a change
+ * continues after its client has left.
+ */
 export function takeTurn(request: IncomingMessage): () => void {
   const end = turns.get(request) ?? (() => {});
   turns.delete(request);
@@ -70,15 +74,15 @@ function readBodySize({ headers }: IncomingMessage): number | null {
 
 async function awaitTurn({ row, params, response }: LargeBody): Promise<void> {
   const request = response.req;
-  const gone = new AbortController();
+  const clientGone = new AbortController();
   response.once("close", () => {
-    gone.abort();
+    clientGone.abort();
     takeTurn(request)();
   });
 
   const size = readBodySize(request);
-  const end = await awaitRequestTurn({ row, params, size, signal: gone.signal });
-  if (gone.signal.aborted) end();
+  const end = await awaitRequestTurn({ row, params, size, signal: clientGone.signal });
+  if (clientGone.signal.aborted) end();
   else turns.set(request, end);
 }
 

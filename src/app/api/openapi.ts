@@ -14,7 +14,7 @@ import { PROBLEM_MEDIA } from "../../runtime/http/problem.ts";
 import { PLAIN_MEDIA, type ReplyRow, type RouteRow } from "../../runtime/http/route.ts";
 import { documentShapes, routes } from "./routes.ts";
 
-/** Rises in its second part with every addition; the first part is that of the paths. */
+/** The second part rises with every addition. The first part is the version in the paths. */
 const API_VERSION = "1.7";
 
 type Json = Readonly<Record<string, unknown>>;
@@ -30,7 +30,7 @@ export function openApiDocument(): Json {
   const paths: Record<string, Record<string, Json>> = {};
   for (const row of routes) {
     const path = row.path.replaceAll(/:(\w+)/g, "{$1}");
-    paths[path] = { ...paths[path], [row.method.toLowerCase()]: operation(row) };
+    paths[path] = { ...paths[path], [row.method.toLowerCase()]: describeOperation(row) };
   }
   return {
     openapi: "3.1.1",
@@ -46,10 +46,16 @@ export function openApiDocument(): Json {
   };
 }
 
-function operation(row: RouteRow): Json {
+function describeOperation(row: RouteRow): Json {
   const condition = row.replies.some(({ status }) => status === 412) ? [IF_MATCH] : [];
   const creation = row.canCreateOnly ? [IF_NONE_MATCH] : [];
-  const parameters = [...pathParameters(row), ...queryParameters(row), ...condition, ...creation];
+  const parameters = [
+    ...listPathParameters(row),
+    ...listQueryParameters(row),
+    ...condition,
+    ...creation,
+  ];
+
   const problems: readonly ReplyRow[] = [
     { status: 400, doc: "The request is not valid.", body: { one: "Problem" } },
     {
@@ -60,23 +66,25 @@ function operation(row: RouteRow): Json {
     { status: 403, doc: `The role \`${row.role}\` is needed.`, body: { one: "Problem" } },
     { status: 429, doc: "Too many requests or wrong tokens.", body: { one: "Problem" } },
   ];
+
   const rows = [...row.replies, ...problems];
   return {
     operationId: row.id,
     summary: row.doc,
     tags: [row.service ?? "server"],
-    // What is in the lists are the roles that are needed. Loopback addresses need nothing, up to `operate`.
+    // Each list names the role that is needed. On a loopback address, roles up to `operate` need no
+    // credentials.
     security: [
       ...(row.role === "admin" ? [] : [{}]),
       { token: [row.role] },
       { certificate: [row.role] },
     ],
     ...(parameters.length === 0 ? {} : { parameters }),
-    ...(row.body === null ? {} : { requestBody: requestBody(row.body) }),
-    ...(row.upload === undefined ? {} : { requestBody: fileBody(row.upload) }),
+    ...(row.body === null ? {} : { requestBody: describeRequestBody(row.body) }),
+    ...(row.upload === undefined ? {} : { requestBody: describeFileBody(row.upload) }),
     responses: {
-      ...Object.fromEntries(rows.map((each) => [String(each.status), response(each)])),
-      default: response({ status: 0, doc: "Any other error.", body: { one: "Problem" } }),
+      ...Object.fromEntries(rows.map((reply) => [String(reply.status), describeResponse(reply)])),
+      default: describeResponse({ status: 0, doc: "Any other error.", body: { one: "Problem" } }),
     },
   };
 }
@@ -97,17 +105,17 @@ const IF_NONE_MATCH: Json = {
   description: "`*`: the change is made only if none of its sets exists yet.",
 };
 
-function requestBody(body: z.ZodObject): Json {
+function describeRequestBody(body: z.ZodObject): Json {
   const { $schema: _, ...schema } = z.toJSONSchema(body, { io: "input" });
   const required = !body.safeParse({}).success;
   return { required, content: { "application/json": { schema } } };
 }
 
-function fileBody(description: string): Json {
+function describeFileBody(description: string): Json {
   return { description, required: true, content: { "application/octet-stream": {} } };
 }
 
-function pathParameters(row: RouteRow): readonly Json[] {
+function listPathParameters(row: RouteRow): readonly Json[] {
   return Object.entries(row.params).map(([name, description]) => ({
     name,
     in: "path",
@@ -117,7 +125,7 @@ function pathParameters(row: RouteRow): readonly Json[] {
   }));
 }
 
-function queryParameters(row: RouteRow): readonly Json[] {
+function listQueryParameters(row: RouteRow): readonly Json[] {
   const { properties = {}, required = [] } = z.toJSONSchema(row.query, { io: "input" });
   return Object.entries(properties).map(([name, property]) => {
     const { description, ...schema } = property as Json;
@@ -125,12 +133,16 @@ function queryParameters(row: RouteRow): readonly Json[] {
   });
 }
 
-function response(row: ReplyRow): Json {
+function describeResponse(row: ReplyRow): Json {
   const { body, doc } = row;
   if (typeof body === "string") {
     return { description: doc, content: { [body]: { schema: { type: "string" } } } };
   }
-  const schema = "one" in body ? refer(body.one) : { type: "array", items: refer(body.list) };
+
+  const schema =
+    "one" in body
+      ? schemaReference(body.one)
+      : { type: "array", items: schemaReference(body.list) };
   const media = "one" in body && body.one === "Problem" ? PROBLEM_MEDIA : "application/json";
   const content: Record<string, Json> = { [media.split(";")[0]!]: { schema } };
   if ("one" in body && body.one === "Condition" && row.status !== 422) {
@@ -139,7 +151,7 @@ function response(row: ReplyRow): Json {
   return { description: doc, content };
 }
 
-const refer = (name: string): Json => ({ $ref: `#/components/schemas/${name}` });
+const schemaReference = (name: string): Json => ({ $ref: `#/components/schemas/${name}` });
 
 function componentSchemas(): Json {
   return Object.fromEntries(

@@ -8,15 +8,15 @@
 import { parseAddress } from "../../steering/geo/prefix.ts";
 
 export interface Pace {
-  /** Seconds until there is something in the bucket; 0 if there is. Takes nothing. */
+  /** Returns the seconds until the bucket has a token; 0 if it has one. It takes none. */
   wait(peer: string): number;
   take(peer: string): void;
 }
 
 export interface PaceOptions {
-  /** What comes in each second. */
+  /** Tokens that are added each second. */
   readonly rate: () => number;
-  /** What a full bucket holds. */
+  /** Tokens in a full bucket. */
   readonly size: () => number;
   /** Seconds, of any clock that only goes forward. */
   readonly now?: () => number;
@@ -27,23 +27,25 @@ const NETWORKS_MAX = 10_000;
 
 export function createPace({ rate, size, now = seconds }: PaceOptions): Pace {
   const buckets = new Map<string, { left: number; at: number }>();
-  const leftOf = (network: string): number => {
-    const found = buckets.get(network);
-    return found === undefined
+  const countTokens = (network: string): number => {
+    const bucket = buckets.get(network);
+    return bucket === undefined
       ? size()
-      : Math.min(size(), found.left + (now() - found.at) * rate());
+      : Math.min(size(), bucket.left + (now() - bucket.at) * rate());
   };
+
   return {
     wait(peer) {
-      const left = leftOf(networkOf(peer));
+      const left = countTokens(networkOf(peer));
       return left >= 1 ? 0 : (1 - left) / rate();
     },
     take(peer) {
       const network = networkOf(peer);
-      const left = Math.max(0, leftOf(network) - 1);
-      // The last one in is the last one out.
+      const left = Math.max(0, countTokens(network) - 1);
+      // Inserting it again keeps the map in the order of last use.
       buckets.delete(network);
       buckets.set(network, { left, at: now() });
+
       if (buckets.size <= NETWORKS_MAX) return;
       for (const [oldest] of buckets) {
         buckets.delete(oldest);
@@ -53,7 +55,10 @@ export function createPace({ rate, size, now = seconds }: PaceOptions): Pace {
   };
 }
 
-/** Without the form in which a socket for both families gives IPv4 addresses. */
+/**
+ * Turns an IPv4-mapped address (`::ffff:192.0.2.1`), as a dual-stack socket reports it, into plain
+ * IPv4.
+ */
 export function plainAddress(peer: string): string {
   return peer.replace(/^::ffff:(?=[\d.]+$)/i, "");
 }

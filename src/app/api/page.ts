@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Serves the console: static files that get their data from the API. Also the script that measures
- * latencies on pages of the operator.
+ * Serves the console, whose static files get their data from the API, and the script that measures
+ * latencies on the operator's web pages.
  *
  * Invariants
  *   W1  The browser runs only these files, and sends data only to this server: the
  *       Content-Security-Policy allows no other server and no inline scripts.
  *   W2  Nothing is loaded from other servers, so that the page works without the Internet.
- *   W3  A file is loaded and compressed when somebody first asks for it.
+ *   W3  A file is loaded and compressed at its first request.
  *   W4  The server runs without the files. A checkout has them only after a build, which needs the
  *       development dependencies.
  *
@@ -20,6 +20,7 @@ import type { IncomingHttpHeaders } from "node:http";
 export interface PageRow {
   readonly path: string;
   readonly media: string;
+  /** The export of gen/page.ts that has the content. */
   readonly text: keyof typeof import("./gen/page.ts");
   /** The console offers the sign-in, so its files are needed without a session. */
   readonly openAs?: "sign-in";
@@ -53,7 +54,7 @@ interface File {
 
 const files = new Map<PageRow, File>();
 
-/** Null in a checkout whose console is not built (W4). */
+/** Returns null in a checkout whose console is not built, since the server runs without it (W4). */
 async function loadText(row: PageRow): Promise<string | null> {
   try {
     return (await import("./gen/page.ts"))[row.text];
@@ -63,9 +64,9 @@ async function loadText(row: PageRow): Promise<string | null> {
   }
 }
 
-async function fileOf(row: PageRow): Promise<File | null> {
-  const known = files.get(row);
-  if (known !== undefined) return known;
+async function loadFile(row: PageRow): Promise<File | null> {
+  const cached = files.get(row);
+  if (cached !== undefined) return cached;
   const text = await loadText(row);
   if (text === null) return null;
 
@@ -90,9 +91,15 @@ const NOT_BUILT = `The console is not built in this checkout. DNS and the API wo
 To build it, run "npm ci" without --omit=dev and --ignore-scripts, and restart the server.
 `;
 
-/** A browser keeps the file, and asks each time whether an upgrade has changed it. */
-export async function pageReply(row: PageRow, asked: IncomingHttpHeaders): Promise<PageReply> {
-  const file = await fileOf(row);
+/**
+ * Serves one file. A browser caches it, and checks by its ETag each time whether an upgrade has
+ * changed it.
+ */
+export async function pageReply(
+  row: PageRow,
+  requestHeaders: IncomingHttpHeaders,
+): Promise<PageReply> {
+  const file = await loadFile(row);
   if (file === null) {
     const headers = { "content-type": "text/plain; charset=utf-8", "cache-control": "no-store" };
     return { status: 503, headers, body: Buffer.from(NOT_BUILT) };
@@ -108,8 +115,13 @@ export async function pageReply(row: PageRow, asked: IncomingHttpHeaders): Promi
     vary: "accept, accept-encoding",
     etag: tag,
   };
-  if (asked["if-none-match"]?.includes(tag)) return { status: 304, headers, body: undefined };
-  if (!/\bgzip\b(?!\s*;\s*q=0(?:\.0*)?\s*(?:,|$))/i.test(String(asked["accept-encoding"])))
-    return { status: 200, headers, body: plain };
+  if (requestHeaders["if-none-match"]?.includes(tag))
+    return { status: 304, headers, body: undefined };
+
+  // `gzip;q=0` means that the client refuses gzip.
+  const acceptsGzip = /\bgzip\b(?!\s*;\s*q=0(?:\.0*)?\s*(?:,|$))/i.test(
+    String(requestHeaders["accept-encoding"]),
+  );
+  if (!acceptsGzip) return { status: 200, headers, body: plain };
   return { status: 200, headers: { ...headers, "content-encoding": "gzip" }, body: packed };
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Requests that a follower passes on to its cluster (src/cluster/follow/passed.ts). The server
- * that gets one admits it like a request from another machine, so it needs a token that is valid there.
+ * Sends and answers the API requests that a follower passes on to its cluster
+ * (src/cluster/follow/passed.ts). The receiving server admits one like a request from another
+ * machine, so it needs a token that is valid there.
  */
 import { getCluster } from "../../cluster/access.ts";
 import { type Arrived, openPassedLine, type PassedRequest } from "../../cluster/follow/passed.ts";
@@ -12,38 +13,45 @@ import { type Ask, carryOut } from "./carry-out.ts";
 import { plainAddress } from "./pace.ts";
 import { routes } from "./routes.ts";
 
-/** For the gate: no loopback address, whose clients need no token. */
-const ELSEWHERE = "0.0.0.0";
+/** The gate is given an address that is not loopback, because loopback clients need no token. */
+const NON_LOOPBACK = "0.0.0.0";
 
-type Parts = Pick<Ask, "params" | "body" | "ifMatch">;
+type PassedFields = Pick<Ask, "params" | "body" | "ifMatch">;
 
-/** Answers the requests of followers, and returns what a follower passes its own on with. */
+/**
+ * Answers the requests of followers, and returns the function with which a follower passes on its
+ * own.
+ */
 export function openPassedOn(
   stateFolder: string,
   options: Omit<AppOptions, "address">,
 ): NonNullable<AppOptions["passOn"]> {
-  const admit = createAdmission(ELSEWHERE, { ...options, address: ELSEWHERE });
+  const admit = createAdmission(NON_LOOPBACK, { ...options, address: NON_LOOPBACK });
   const answer = async ({ operation, token, text, from, follower }: Arrived<PassedRequest>) => {
     const row = routes.find(({ id, isPassedOn }) => isPassedOn && id === operation);
     if (row === undefined) throw new Error("a follower cannot forward this request");
+
     const peer = plainAddress(from);
     const headers = { authorization: `Bearer ${token}`, "content-length": `${text.length}` };
     const caller = admit({ headers, method: row.method, peer, tls: null, follower }, row);
+
     const {
       status,
       media,
       body,
-      headers: more,
+      headers: replyHeaders,
     } = "role" in caller
-      ? await run(row, options, { peer, caller, follower }, text)
-      : refusalOf(caller.reply, options);
-    return { status, media, body, ...(more && { headers: more }) } satisfies Reply;
+      ? await runPassedRequest(row, options, { peer, caller, follower }, text)
+      : adaptRefusal(caller.reply, options);
+    return { status, media, body, ...(replyHeaders && { headers: replyHeaders }) } satisfies Reply;
   };
+
   const line = openPassedLine<PassedRequest>(stateFolder, "request", answer);
   return async ({ id: operation }, { params, body, ifMatch }, token) => {
-    // It may be connected to a server that has no majority.
+    // The follower may be connected to a server that has no majority.
     if (getCluster(options.view).role() === "alone") return null;
-    const text = JSON.stringify({ params, body, ifMatch } satisfies Parts);
+
+    const text = JSON.stringify({ params, body, ifMatch } satisfies PassedFields);
     const reply = await line.ask({ kind: "request", operation, token, text }).catch(() => null);
     const passed = reply as Reply | null;
     // gRPC makes its message from the document. These routes reply with JSON alone.
@@ -51,15 +59,15 @@ export function openPassedOn(
   };
 }
 
-function run(
+function runPassedRequest(
   row: RouteRow,
   options: Omit<AppOptions, "address">,
-  who: Pick<Ask, "peer" | "caller" | "follower">,
+  sender: Pick<Ask, "peer" | "caller" | "follower">,
   text: string,
 ): Promise<Reply> {
-  const { params, body, ifMatch } = JSON.parse(text) as Parts;
-  const ask = {
-    ...who,
+  const { params, body, ifMatch } = JSON.parse(text) as PassedFields;
+  const request = {
+    ...sender,
     params: pickPathParams(row, params),
     body,
     ifMatch,
@@ -67,16 +75,25 @@ function run(
     accept: "",
     user: undefined,
   };
-  return new Promise((resolve, reject) => carryOut(row, options, ask, resolve, reject));
+  return new Promise((resolve, reject) => carryOut(row, options, request, resolve, reject));
 }
 
-/** No router has parsed them, and the audit log takes them for the path. */
-function pickPathParams(row: RouteRow, sent: Parts["params"] | undefined): Parts["params"] {
+/**
+ * Keeps only the route's own path parameters, because no router has checked them, and the audit log
+ * trusts them as the path.
+ */
+function pickPathParams(
+  row: RouteRow,
+  sent: PassedFields["params"] | undefined,
+): PassedFields["params"] {
   return Object.fromEntries(Object.keys(row.params).map((name) => [name, `${sent?.[name] ?? ""}`]));
 }
 
-/** The follower knows the token, so the client is to try another server, not another token. */
-function refusalOf(reply: Reply, { view }: Pick<AppOptions, "view">): Reply {
+/**
+ * Turns a 401 into a 503. The follower has accepted the token, so the client should try another
+ * server, not another token.
+ */
+function adaptRefusal(reply: Reply, { view }: Pick<AppOptions, "view">): Reply {
   if (reply.status !== 401) return reply;
   return problemReply(
     503,

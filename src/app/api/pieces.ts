@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends a reply that is made while it is sent, such as a zone of a million records. It is never in
- * memory as a whole, and other work goes on between its pieces.
+ * Streams a reply that is generated piece by piece, such as a zone of a million records. It is
+ * never in memory as a whole, and other work runs between its pieces.
  */
 import type { OutgoingHttpHeaders, ServerResponse } from "node:http";
 import { finishInSlices } from "../../runtime/http/work-queue.ts";
 
 /** Characters that are written at once. A shorter reply has a Content-Length. */
 const WRITE_SIZE = 256 * 1024;
-/** A client that reads nothing for so long loses its connection: its reply keeps a copy of a zone. */
+/**
+ * A client that reads nothing for this long loses its connection, because its reply keeps a copy of
+ * a zone in memory.
+ */
 const STALL_MS = 30_000;
 
 /** If a piece cannot be made, it ends the connection and rejects. */
@@ -21,13 +24,13 @@ export async function sendPieces(
   const iterator = pieces[Symbol.iterator]();
   try {
     while (!response.destroyed) {
-      const { text, isLast } = await finishInSlices(gather(iterator));
+      const { text, isLast } = await finishInSlices(gatherPieces(iterator));
       if (!response.headersSent) {
         const length = isLast ? { "content-length": Buffer.byteLength(text) } : {};
         response.writeHead(status, { ...headers, ...length });
       }
       if (isLast || response.req.method === "HEAD") return void response.end(text);
-      if (!response.write(text)) await drained(response);
+      if (!response.write(text)) await waitForDrain(response);
     }
   } catch (error) {
     response.destroy();
@@ -35,7 +38,9 @@ export async function sendPieces(
   }
 }
 
-function* gather(pieces: Iterator<string>): Generator<void, { text: string; isLast: boolean }> {
+function* gatherPieces(
+  pieces: Iterator<string>,
+): Generator<void, { text: string; isLast: boolean }> {
   let text = "";
   while (text.length < WRITE_SIZE) {
     const step = pieces.next();
@@ -46,7 +51,7 @@ function* gather(pieces: Iterator<string>): Generator<void, { text: string; isLa
   return { text, isLast: false };
 }
 
-function drained(response: ServerResponse): Promise<void> {
+function waitForDrain(response: ServerResponse): Promise<void> {
   return new Promise((resolve) => {
     if (response.destroyed) return resolve();
     const timer = setTimeout(() => response.destroy(), STALL_MS);

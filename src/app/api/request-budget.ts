@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Gives a request with a large body its turn in the budget of memory, and words the refusals of that budget. */
+/**
+ * Reserves memory from the server's memory budget for a request with a large body, and turns the
+ * budget's refusals into HTTP replies.
+ */
 
 import { estimateRequest } from "../../base/system/budget/estimates.ts";
 import { findRefusal } from "../../base/system/budget/room.ts";
@@ -7,15 +10,18 @@ import { beginWork, REQUEST_WAIT_MS } from "../../base/system/budget/work.ts";
 import { codeReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
 import type { RouteRow } from "../../runtime/http/route.ts";
 
-/** Smaller bodies never wait, so drains, reports and challenges pass a queue of imports. Octets. */
+/**
+ * Bodies up to this size never wait, so drains, reports and challenges overtake a queue of imports.
+ * Octets.
+ */
 export const LARGE_BODY_SIZE = 16 * 1024;
 
 export interface LargeRequest {
   readonly row: RouteRow;
   readonly params: Readonly<Record<string, string>>;
-  /** Octets; null if the client has not said. */
+  /** Octets; null if the client has not declared the size. */
   readonly size: number | null;
-  /** Ends the wait. */
+  /** Aborts the wait. */
   readonly signal?: AbortSignal;
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * All routes, one row each: those of the features, and the few that concern the whole server. The
- * server, the OpenAPI document and the gRPC service are made from them.
+ * Lists all routes of the API: those of the features, and the few that concern the whole server.
+ * The HTTP server, the OpenAPI document and the gRPC service are built from this list.
  *
  * A handler gets a service and a checked query, and returns a reply. It does not depend on the HTTP
  * server, so tests can call it without a socket.
@@ -115,8 +115,8 @@ export const routes: readonly RouteRow[] = [
     method: "POST",
     role: "admin",
     path: "/api/v1/stop",
-    // A user of the socket may send signals too; loopback is open to every user.
-    // With a state folder that cannot be written there is no socket: a signal is left.
+    // A user of the socket may send signals too, whereas loopback is open to every user. If the
+    // state folder cannot be written there is no socket, and only a signal works.
     otherwise: () =>
       `The server can also be stopped over its control socket, or by SIGTERM to process ${process.pid}.`,
     doc: "Stops the server. It sends the answers in progress and saves its table.",
@@ -143,19 +143,20 @@ export const routes: readonly RouteRow[] = [
       ),
     ],
     handle: async (view) => {
-      const done = await view.reload();
-      if (done.ok) return jsonReply(done);
-      if (done.isPending)
+      const result = await view.reload();
+      if (result.ok) return jsonReply(result);
+      if (result.isPending)
         return problemReply(
           422,
           "The reload has not ended yet. It continues in the background.",
-          done.reasons,
+          result.reasons,
         );
-      const detail = done.inForce
+
+      const detail = result.inForce
         ? "The configuration is in force, but some of its files cannot be used. Their previous versions, if any, stay in service."
         : "The configuration was refused. The previous one stays in service.";
-      const warnings = (done.warnings ?? []).map((one) => `warning: ${one}`);
-      return problemReply(422, detail, [...done.reasons, ...warnings]);
+      const warnings = (result.warnings ?? []).map((warning) => `warning: ${warning}`);
+      return problemReply(422, detail, [...result.reasons, ...warnings]);
     },
   }),
 ];

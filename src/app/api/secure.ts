@@ -24,17 +24,21 @@ export interface SecureOptions {
   readonly tls: () => TlsOptions;
   /** Whether plain HTTP is served as well, or only gets a hint to use TLS. */
   readonly plain: boolean;
-  /** Gets the first octets of a request that has got this hint, and the address of its sender. */
+  /**
+   * Gets the first octets of a request that was answered with this hint, and the address of its
+   * sender.
+   */
   readonly onPlainRefused?: (octets: Buffer, peer: string) => void;
   /** Gets connections that use HTTP/2. */
   readonly http2: (socket: Socket) => void;
+  /** Limits of the connections that are not identified yet: their number, and their time. */
   readonly waitingMax: number;
   readonly waitMs: number;
 }
 
 /** First octet of a record with a handshake. */
 const HANDSHAKE = 22;
-/** How a client of HTTP/2 begins that knows the server (RFC 9113 §3.4). */
+/** The start of the preface of an HTTP/2 connection without TLS (RFC 9113 §3.4). */
 const PREFACE = "PRI ";
 /** In the order in which the server chooses. */
 const ALPNProtocols = ["http/1.1", "h2"];
@@ -42,30 +46,36 @@ const ALPNProtocols = ["http/1.1", "h2"];
 /** Adds TLS to `server`. The returned function closes connections that have not reached it yet. */
 export function acceptTls(server: Server, options: SecureOptions): () => void {
   // The HTTP server's own listeners, and those that were added to count connections.
-  const serve = server.listeners("connection") as ((socket: Socket) => void)[];
-  const hand = (socket: Socket): void => {
-    for (const one of serve) one.call(server, socket);
+  const httpListeners = server.listeners("connection") as ((socket: Socket) => void)[];
+  const passToHttp = (socket: Socket): void => {
+    for (const listener of httpListeners) listener.call(server, socket);
   };
   server.removeAllListeners("connection");
+
   const waiting = new Map<string, Socket>();
   let inUse: { readonly options: TlsOptions; readonly server: TlsServer } | null = null;
-  const tlsServer = (): TlsServer => {
+  const currentTlsServer = (): TlsServer => {
     const wanted = options.tls();
     if (inUse?.options !== wanted) {
-      const made = createServer({ ...wanted, ALPNProtocols, handshakeTimeout: options.waitMs });
-      made.on("secureConnection", (socket) => {
-        waiting.delete(idOf(socket));
+      const tlsServer = createServer({
+        ...wanted,
+        ALPNProtocols,
+        handshakeTimeout: options.waitMs,
+      });
+      tlsServer.on("secureConnection", (socket) => {
+        waiting.delete(connectionId(socket));
         if (socket.alpnProtocol === "h2") options.http2(socket);
-        else hand(socket);
+        else passToHttp(socket);
       });
       // A client that refuses the certificate, or supports no allowed version.
-      made.on("tlsClientError", (_, socket) => socket.destroy());
-      inUse = { options: wanted, server: made };
+      tlsServer.on("tlsClientError", (_, socket) => socket.destroy());
+      inUse = { options: wanted, server: tlsServer };
     }
     return inUse.server;
   };
+
   server.on("connection", (socket: Socket) => {
-    const id = idOf(socket);
+    const id = connectionId(socket);
     waiting.set(id, socket);
     const timer = setTimeout(() => socket.destroy(), options.waitMs);
     socket.once("close", () => {
@@ -73,23 +83,26 @@ export function acceptTls(server: Server, options: SecureOptions): () => void {
       waiting.delete(id);
     });
     socket.on("error", () => socket.destroy());
+
     socket.once("readable", () => {
       const octets = socket.read() as Buffer | null;
       // The end of a connection that never sent anything.
       if (octets === null) return void socket.destroy();
+
       // The TLS server has the same limit for the handshake.
       clearTimeout(timer);
       if (octets[0] === HANDSHAKE) {
         socket.unshift(octets);
-        tlsServer().emit("connection", socket);
+        currentTlsServer().emit("connection", socket);
         return;
       }
+
       waiting.delete(id);
       if (options.plain) {
         socket.unshift(octets);
         const isHttp2 = octets.toString("latin1", 0, PREFACE.length) === PREFACE;
         if (isHttp2) options.http2(socket);
-        else hand(socket);
+        else passToHttp(socket);
       } else {
         options.onPlainRefused?.(octets, socket.remoteAddress ?? "");
         socket.end(
@@ -97,13 +110,19 @@ export function acceptTls(server: Server, options: SecureOptions): () => void {
         );
       }
     });
+
     if (waiting.size <= options.waitingMax) return;
     for (const [, oldest] of waiting) return void oldest.destroy();
   });
+
   return () => {
     for (const [, socket] of waiting) socket.destroy();
   };
 }
 
-/** Equal for a connection and what is made of it by TLS, which are two sockets for Node. */
-const idOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
+/**
+ * It is the same for a TCP connection and for the TLS socket on top of it, which are two objects in
+ * Node.
+ */
+const connectionId = ({ remoteAddress, remotePort }: Socket): string =>
+  `${remoteAddress} ${remotePort}`;

@@ -39,50 +39,64 @@ export interface ApiOptions {
   readonly onBrowserRequest?: NonNullable<AppOptions["onBrowserRequest"]>;
   readonly onChange?: (entry: AuditDocument) => void;
   readonly passOn?: NonNullable<AppOptions["passOn"]>;
-  /** Gets why a listener could not be opened; the others are kept then. */
+  /**
+   * Gets the reason why a listener could not be opened. If it is set, the other listeners stay
+   * open.
+   */
   readonly onMissing?: MissingListener;
-  /** Gets a breach of a route after its request was answered; throws it to the thread unless given. */
+  /**
+   * Gets a breach (a broken invariant) after its request was answered. By default the breach is
+   * thrown uncaught in the thread.
+   */
   readonly onBreach?: (error: Breach) => void;
 }
 
-/** Returns what is to be called when the listener has been opened after all. */
+/** Returns the function to call when a retry has opened the listener. */
 export type MissingListener = (reason: string) => () => void;
 
 export interface Api {
-  /** `http://127.0.0.1:8443` and `unix:/var/lib/azimuth/control.sock`, as far as asked for. */
+  /**
+   * The open listeners, such as `http://127.0.0.1:8443` and `unix:/var/lib/azimuth/control.sock`.
+   */
   readonly addresses: readonly string[];
   /** Stops listening and cuts connections; may be called twice. */
   close(): Promise<void>;
 }
 
-/** Opens one listener and returns its address. It puts the app into `made`, also if it then fails. */
-type Opener = (made: FastifyInstance[]) => Promise<string>;
+/**
+ * Opens one listener and returns its address. It adds its app to `created` even if it then fails,
+ * so that the app can be closed.
+ */
+type Opener = (created: FastifyInstance[]) => Promise<string>;
 
 /**
- * Opens the listeners. Rejects with an error whose message is for people if one cannot be opened:
- * an address that others can reach, a taken port or socket, a path that is too long.
+ * Opens the listeners. If one cannot be opened, it rejects with a message for the operator: a
+ * public address without credentials, a port or socket in use, or a path that is too long.
  */
 export async function startApi(options: ApiOptions): Promise<Api> {
   const apps: FastifyInstance[] = [];
   const addresses: string[] = [];
   const closing = new AbortController();
   const retries: Promise<void>[] = [];
+
   const close = async () => {
     closing.abort();
     await Promise.allSettled(retries);
     await Promise.all(apps.splice(0).map((app) => app.close()));
   };
+
   const { listen, socketPath, onMissing } = options;
   const attempt = async (opener: Opener): Promise<void> => {
-    const made: FastifyInstance[] = [];
+    const created: FastifyInstance[] = [];
     try {
-      addresses.push(await opener(made));
-      apps.push(...made);
+      addresses.push(await opener(created));
+      apps.push(...created);
     } catch (error) {
-      await made[0]?.close();
+      await created[0]?.close();
       throw error;
     }
   };
+
   const retry = async (opener: Opener, onOpen: () => void): Promise<void> => {
     while (!closing.signal.aborted) {
       try {
@@ -94,14 +108,16 @@ export async function startApi(options: ApiOptions): Promise<Api> {
       }
     }
   };
+
   const open = (opener: Opener): Promise<void> =>
     attempt(opener).catch((error) => {
       if (onMissing === undefined) throw error;
       retries.push(retry(opener, onMissing(reasonOf(error))));
     });
+
   try {
-    if (listen !== null) await open((made) => openTcp(options, listen, made));
-    if (socketPath !== null) await open((made) => openSocket(options, socketPath, made));
+    if (listen !== null) await open((created) => openTcp(options, listen, created));
+    if (socketPath !== null) await open((created) => openSocket(options, socketPath, created));
   } catch (error) {
     await close();
     throw error;
@@ -120,6 +136,7 @@ async function openTcp(
       `the API cannot listen on ${host} without certificates and tokens, only on loopback addresses such as 127.0.0.1`,
     );
   }
+
   const app = createApp({ ...options, address: host });
   apps.push(app);
   try {
@@ -131,21 +148,25 @@ async function openTcp(
   }
 }
 
-/** `::` is every address of both families; on a machine without IPv6 those of the other are left. */
+/**
+ * Listens and returns the URL. `::` covers both families; on a machine without IPv6 it falls back
+ * to 0.0.0.0.
+ */
 async function listenOn(app: FastifyInstance, host: string, port: number): Promise<string> {
   // Fastify names the first address of the machine instead of a wildcard.
-  const urlOf = (at: string): string => {
+  const buildUrl = (address: string): string => {
     const { port: bound } = app.server.address() as { readonly port: number };
-    return `http://${at.includes(":") ? `[${at}]` : at}:${bound}`;
+    return `http://${address.includes(":") ? `[${address}]` : address}:${bound}`;
   };
+
   try {
     await app.listen({ host, port });
-    return urlOf(host);
+    return buildUrl(host);
   } catch (error) {
     const { code = "" } = error as NodeJS.ErrnoException;
     if (host !== "::" || !["EAFNOSUPPORT", "EADDRNOTAVAIL"].includes(code)) throw error;
     await app.listen({ host: "0.0.0.0", port });
-    return urlOf("0.0.0.0");
+    return buildUrl("0.0.0.0");
   }
 }
 
@@ -162,8 +183,8 @@ async function openSocket(
   } catch (error) {
     throw new Error(`cannot listen on ${path}: ${(error as Error).message}`);
   }
-  // Between listening and this line the umask rules, which on every common system lets nobody else
-  // write; a umask of one's own would be shared with the other threads, and worker threads have none.
+  // Until this line the umask applies, which on every common system lets no other user write. It is
+  // not changed for the call, because all threads share it, and worker threads cannot set it.
   chmodSync(path, 0o600);
   return `unix:${path}`;
 }

@@ -223,7 +223,10 @@ function describeUpdate(
   };
 }
 
-/** Loads come every few seconds, so only one that begins or ends a drain gets an entry. */
+/**
+ * Returns an audit entry for a load report that a follower passed on. Loads come every few seconds,
+ * so only one that begins or ends a drain gets an entry.
+ */
 function describePassedDrain({ passedDrain, figures }: LoadReading): AuditDocument[] {
   if (passedDrain === undefined) return [];
 

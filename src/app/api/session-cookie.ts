@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The cookies of a sign-in, and the rule for when a session counts.
+ * Reads and writes the cookies of a sign-in, and decides whether a request may use its session.
  *
  * `SameSite` is not enough: for a browser, wiki.example.org and ns1.example.org are the same site.
  *
@@ -69,9 +69,9 @@ export function writeCookie(
   config: OidcConfig,
   kind: CookieKind,
   value: string,
-  lifeSecs: number,
+  maxAgeSecs: number,
 ): string {
-  const attributes = ["Path=/", `Max-Age=${lifeSecs}`, "HttpOnly", `SameSite=${SAME_SITE[kind]}`];
+  const attributes = ["Path=/", `Max-Age=${maxAgeSecs}`, "HttpOnly", `SameSite=${SAME_SITE[kind]}`];
   if (isSecure(config)) attributes.push("Secure");
   return [`${nameCookie(config, kind)}=${value}`, ...attributes].join("; ");
 }

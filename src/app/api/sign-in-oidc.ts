@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The two steps of a browser that signs in by OpenID Connect: to the provider, and back from it.
+ * Handles the two requests of a browser that signs in by OpenID Connect: the redirect to the
+ * provider, and the callback from it.
  *
- * Anybody may take them. So the server remembers nothing between the two: a cookie has the seed of the
- * flow, and ties the provider's reply to the browser that asked for it.
+ * Both need no credentials, so the server stores nothing between them. A cookie holds the random
+ * seed of the flow, and ties the provider's reply to the browser that began it.
  */
 import { randomBytes } from "node:crypto";
 import { explainNoRole } from "../../features/sessions/person.ts";
@@ -40,22 +41,28 @@ interface Context extends Pick<Recorder, "onChange"> {
   readonly config: OidcConfig;
 }
 
-/** For a password and a second factor. */
+/** Time allowed for a sign-in: enough for a password and a second factor. */
 const FLOW_SECS = 600;
 const SEED_OCTETS = 32;
 /** Characters of the view that the console returns to. It has to fit into the cookie. */
 const VIEW_MAX = 512;
-/** Steps that wait for the provider at a time, so that connections are left for tokens. */
+/**
+ * Requests that may wait for the provider at a time, so that connections are left for clients with
+ * tokens.
+ */
 const WAITING_MAX = 32;
-/** Lines of the log about failures of one network: ten, then one in a minute. */
-const LINES = { atOnce: 10, perSecond: 1 / 60 } as const;
+/** Limits the log lines about failures of one network: ten, then one a minute. */
+const FAILURE_LOG_RATE = { atOnce: 10, perSecond: 1 / 60 } as const;
 
 const loadProvider = () => import("../../features/sessions/provider.ts");
 
 /** Returns the handler of both paths. */
 export function createOidcSignIn(options: SignInOptions) {
   const { sessions, log } = options;
-  const lines = createPace({ rate: () => LINES.perSecond, size: () => LINES.atOnce });
+  const logPace = createPace({
+    rate: () => FAILURE_LOG_RATE.perSecond,
+    size: () => FAILURE_LOG_RATE.atOnce,
+  });
   let waiting = 0;
 
   return async (path: string, visit: Visit): Promise<SignInReply> => {
@@ -77,8 +84,8 @@ export function createOidcSignIn(options: SignInOptions) {
       if (!(error instanceof SignInFailure)) throw error;
 
       const { peer } = visit;
-      if (lines.wait(peer) === 0) {
-        lines.take(peer);
+      if (logPace.wait(peer) === 0) {
+        logPace.take(peer);
         log.warn({ peer, reason: error.message }, "sign-in failed");
       }
       return showFailure(config, error);
@@ -144,7 +151,7 @@ function redirect(location: string, cookies: readonly string[]): SignInReply {
   };
 }
 
-/** The text may quote the provider. */
+/** Builds the error page. The message is escaped, because it may quote the provider. */
 function showFailure(config: OidcConfig, { status, message }: SignInFailure): Reply {
   const link = (path: string): string => escapeHtml(resolveInConsole(config, path));
   const page = `<!doctype html>

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Makes a browser ask for a token. On a loopback address no other request does, since it is served
- * without one. The browser then sends the token with all requests to this folder (RFC 7617 §2.2).
+ * The route /sign-in makes a browser prompt for a token. On a loopback address no other route does,
+ * since they are served without one. The browser then sends the token with all requests below the
+ * same path (RFC 7617 §2.2).
  *
  * The paths for OpenID Connect are named here too, and served by sign-in-oidc.ts.
  */
@@ -23,18 +24,22 @@ export function resolveInConsole({ consoleUrl }: OidcConfig, path: string): stri
 export const findSignInUrl = (config: OidcConfig | null | undefined): string | undefined =>
   config ? resolveInConsole(config, OIDC_PATH) : undefined;
 
-/** `wanted`: the query parameter `role`. The browser asks until the token has it, or the person gives up. */
-export function signInReply(caller: Caller, wanted: unknown): Reply {
-  const role = roles.find((one) => one === wanted) ?? "read";
+/**
+ * `requestedRole` is the query parameter `role`. The browser prompts until the token has that role,
+ * or the user gives up.
+ */
+export function signInReply(caller: Caller, requestedRole: unknown): Reply {
+  const role = roles.find((candidate) => candidate === requestedRole) ?? "read";
   if (caller.name !== "" && includesRole(caller.role, role)) {
-    // The browser keeps the fragment, which is the view.
+    // The browser keeps the URL's fragment, which selects the view of the console.
     return { ...textReply("", 303), headers: { location: "./" } };
   }
+
   const reply = textReply(`${tokenAdvice(role === "read" ? "admin" : role)}\n`, 401);
   return { ...reply, headers: { "www-authenticate": 'Basic realm="azimuth"' } };
 }
 
-/** A browser shows it when its question for a password is cancelled. */
+/** A browser shows this text when its password prompt is cancelled. */
 export function tokenAdvice(role: Role = "admin"): string {
   return `To get a token, run \`azimuth token add NAME --role ${role}\` on a server. Then load this page again, and give any user name with the token as the password.`;
 }

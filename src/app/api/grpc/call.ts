@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the methods of gRPC share: their options, one call, and the status of a refusal. */
+/**
+ * The types that all gRPC methods share (options, one call, one method), and the translation of an
+ * HTTP problem into a gRPC status.
+ */
 import type { Writable } from "node:stream";
 import type { Metadata } from "@grpc/grpc-js";
 import type { Problem, Reply } from "../../../runtime/http/problem.ts";
@@ -9,7 +12,7 @@ import type { Passer } from "../carry-out.ts";
 import type { Knock, Refused } from "../gate.ts";
 
 export interface GrpcOptions extends Passer {
-  /** The gate of REST. */
+  /** The same access check as for REST (gate.ts). */
   admit(
     request: Pick<Knock, "headers" | "method" | "peer" | "tls">,
     row: Partial<RouteRow>,
@@ -29,7 +32,7 @@ export interface Call {
   readonly metadata: Metadata;
   /** The messages of the reply. Ending it sends the status OK. */
   readonly replies: Writable;
-  /** Sends the head of the reply; a first message does that as well. */
+  /** Sends the headers of the reply. The first message does that as well. */
   begin(etag?: string): void;
   /** Ends the call with the text of a problem document. */
   refuse(problem: Reply): void;
@@ -38,7 +41,7 @@ export interface Call {
 }
 
 export interface GrpcMethod {
-  /** What the gate needs to know. */
+  /** The route's fields that the access check needs. */
   readonly row: Partial<RouteRow>;
   /** Whether the client may send any number of messages, and not exactly one. */
   readonly takesStream?: true;
@@ -73,10 +76,10 @@ export function statusOf({ status, document }: Reply): { code: number; details: 
 
 /** The detail, as many reasons as fit, and the number of the others. */
 export function statusText(detail: string, reasons: readonly string[]): string {
-  let text = shortened(detail);
+  let text = shortenLine(detail);
   let size = wireSize(text);
   for (const [i, reason] of reasons.entries()) {
-    const line = shortened(`\n${reason}`);
+    const line = shortenLine(`\n${reason}`);
     size += wireSize(line);
     if (size > STATUS_TEXT_MAX) return `${text}\nand ${reasons.length - i} more`;
     text += line;
@@ -86,8 +89,10 @@ export function statusText(detail: string, reasons: readonly string[]): string {
 
 const wireSize = (text: string): number => encodeURI(text).length;
 
-/** Cut between two characters at half of the limit. The library throws at a lone surrogate. */
-function shortened(line: string): string {
+/**
+ * Cuts a line between two characters, at half of the limit. The library throws on a lone surrogate.
+ */
+function shortenLine(line: string): string {
   let text = "";
   let size = 0;
   for (const character of line.toWellFormed()) {

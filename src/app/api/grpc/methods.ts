@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The methods of gRPC: one for each route, Watch, health and reflection. */
+/**
+ * Builds the gRPC methods: one for each REST route, whose handler it runs, and Watch, health and
+ * reflection.
+ */
 
 import { PROBLEM_MEDIA, problemReply, type Reply } from "../../../runtime/http/problem.ts";
 import type { RouteRow } from "../../../runtime/http/route.ts";
@@ -21,15 +24,19 @@ import { createWatches } from "./watch.ts";
 export function createMethods(options: GrpcOptions): ReadonlyMap<string, GrpcMethod> {
   const proto = protoFile();
   const methods = new Map<string, GrpcMethod>();
-  const own = `/${PROTO_PACKAGE}.${PROTO_SERVICE}`;
+  const servicePath = `/${PROTO_PACKAGE}.${PROTO_SERVICE}`;
+
   for (const method of proto.methods) {
     const handle = (call: Call, octets: Buffer): void => {
-      if (octets.length <= LARGE_BODY_SIZE) run(options, method, call, octets);
+      if (octets.length <= LARGE_BODY_SIZE) runMethod(options, method, call, octets);
       else runInTurn(options, method, call, octets).catch(call.fail);
     };
-    methods.set(`${own}/${method.name}`, { row: method.row, handle });
+    methods.set(`${servicePath}/${method.name}`, { row: method.row, handle });
   }
-  methods.set(`${own}/Watch`, { row: proto.watch.row, handle: watchMethod(options, proto.watch) });
+  methods.set(`${servicePath}/Watch`, {
+    row: proto.watch.row,
+    handle: watchMethod(options, proto.watch),
+  });
 
   const isReady = (): boolean => options.view.ready().ok;
   const row = { role: "read", openAs: "health" } as const;
@@ -42,11 +49,12 @@ export function createMethods(options: GrpcOptions): ReadonlyMap<string, GrpcMet
 }
 
 function watchMethod({ view }: GrpcOptions, { input, output }: ProtoMethod): GrpcMethod["handle"] {
-  const watches = createWatches(view, (one) => encodeMessage(output, { ...one }));
+  const watches = createWatches(view, (transition) => encodeMessage(output, { ...transition }));
   return (call, octets) => {
     const request = decodeMessage(input, octets);
-    if (request === null) return call.refuse(notA(input));
+    if (request === null) return call.refuse(invalidMessageReply(input));
     if (watches.isFull()) return call.refuse(problemReply(429, "Too many Watch streams are open."));
+
     call.begin();
     const after = (request["after"] as number | undefined) ?? null;
     watches.start(call.replies, after, call.caller.stored?.isValid);
@@ -66,36 +74,39 @@ function reflectionMethod(reflect: (octets: Buffer) => Buffer | null): GrpcMetho
   };
 }
 
-const notA = ({ name }: ProtoMessage): Reply =>
+const invalidMessageReply = ({ name }: ProtoMessage): Reply =>
   problemReply(400, `The message is not a valid ${name}.`);
 
-/** A large message is decoded only when it has its turn in the budget of memory. */
+/** Decodes and runs a large message only when the memory budget admits it. */
 async function runInTurn(options: GrpcOptions, method: ProtoMethod, call: Call, octets: Buffer) {
   const request = { row: method.row, params: {}, size: octets.length };
+  // `turn` is a refusal, or the function that releases the reserved memory.
   const turn = await awaitRequestTurn(request).catch(replyToRefusal);
   if (typeof turn !== "function") return call.refuse(turn);
 
   if (call.replies.destroyed) return turn();
   call.replies.once("close", turn);
-  run(options, method, call, octets);
+  runMethod(options, method, call, octets);
 }
 
-function run(options: GrpcOptions, method: ProtoMethod, call: Call, octets: Buffer): void {
+function runMethod(options: GrpcOptions, method: ProtoMethod, call: Call, octets: Buffer): void {
   const { row, input } = method;
   const { metadata, caller, peer } = call;
   const request = decodeMessage(input, octets);
   if (request === null) {
-    call.refuse(notA(input));
+    call.refuse(invalidMessageReply(input));
     return;
   }
+
   const missing = Object.keys(row.params).filter((name) => request[name] === undefined);
   if (missing.length > 0) {
     const reasons = missing.map((name) => `${name}: is missing`);
     call.refuse(problemReply(400, "The message is not valid.", reasons));
     return;
   }
-  const ask = {
-    ...partsOf(row, request),
+
+  const apiRequest = {
+    ...splitRequestFields(row, request),
     accept: "",
     peer,
     caller,
@@ -104,38 +115,41 @@ function run(options: GrpcOptions, method: ProtoMethod, call: Call, octets: Buff
     ifNoneMatch: metadata.get("if-none-match")[0]?.toString(),
     prefer: metadata.get("prefer").join(),
   };
+
   passOnOrCarryOut(
     row,
     options,
-    ask,
+    apiRequest,
     metadata.getMap(),
-    (reply) => answer(call, method, reply),
+    (reply) => sendReply(call, method, reply),
     call.fail,
   );
 }
 
-/** Which fields of a request REST has in its path, its query and its body. */
-function partsOf(row: RouteRow, request: Record<string, unknown>) {
+/** Splits the fields of a message into those that REST has in its path, its query and its body. */
+function splitRequestFields(row: RouteRow, request: Record<string, unknown>) {
   const hasParams = Object.keys(row.params).length > 0;
   if (!hasParams && row.body === null) return { params: {}, query: request };
-  const of = (isMeant: (key: string) => boolean): Record<string, unknown> =>
-    Object.fromEntries(Object.entries(request).filter(([key]) => isMeant(key)));
-  const ofBody = (key: string): boolean => row.body !== null && key in row.body.shape;
+
+  const pickFields = (isWanted: (key: string) => boolean): Record<string, unknown> =>
+    Object.fromEntries(Object.entries(request).filter(([key]) => isWanted(key)));
+  const isBodyField = (key: string): boolean => row.body !== null && key in row.body.shape;
   return {
-    params: of((key) => key in row.params) as Record<string, string>,
-    query: of((key) => !(key in row.params) && !ofBody(key)),
-    ...(row.body === null ? {} : { body: of(ofBody) }),
+    params: pickFields((key) => key in row.params) as Record<string, string>,
+    query: pickFields((key) => !(key in row.params) && !isBodyField(key)),
+    ...(row.body === null ? {} : { body: pickFields(isBodyField) }),
   };
 }
 
-function answer(call: Call, { output }: ProtoMethod, reply: Reply): void {
+function sendReply(call: Call, { output }: ProtoMethod, reply: Reply): void {
   if (reply.media === PROBLEM_MEDIA) {
     call.refuse(reply);
     return;
   }
+
   const { document = { text: reply.body } } = reply;
-  const whole = Array.isArray(document) ? { items: document, next: reply.next } : document;
-  const message = encodeMessage(output, whole as Readonly<Record<string, unknown>>);
+  const fields = Array.isArray(document) ? { items: document, next: reply.next } : document;
+  const message = encodeMessage(output, fields as Readonly<Record<string, unknown>>);
   call.begin(reply.headers?.["etag"]);
   call.replies.write(message);
   call.replies.end();

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The messages and methods as a FileDescriptorProto, from which clients such as grpcurl learn the
- * methods of a server.
+ * Encodes the API's messages and methods as a FileDescriptorProto, which gRPC reflection sends to
+ * clients such as grpcurl.
  *
  * https://github.com/protocolbuffers/protobuf/blob/main/src/google/protobuf/descriptor.proto
  */
@@ -92,11 +92,11 @@ export function protoDescriptor({ messages, methods, watch }: ProtoFile): Buffer
     service: [
       {
         name: PROTO_SERVICE,
-        method: [...methods, watch].map((one) => ({
-          name: one.name,
-          inputType: fullName(one.input.name),
-          outputType: fullName(one.output.name),
-          serverStreaming: one === watch,
+        method: [...methods, watch].map((rpc) => ({
+          name: rpc.name,
+          inputType: fullName(rpc.input.name),
+          outputType: fullName(rpc.output.name),
+          serverStreaming: rpc === watch,
         })),
       },
     ],
@@ -107,40 +107,48 @@ function describeMessage({ name, fields }: ProtoMessage): object {
   const maps = fields.filter(({ label }) => label === "map");
   const optional = fields.filter(({ label }) => label === "optional");
   const entryName = (key: string): string => `${key[0]!.toUpperCase()}${key.slice(1)}Entry`;
+
   return {
     name,
-    field: fields.map((one) => {
-      const isMap = one.label === "map";
-      const typeName = isMap ? { typeName: fullName(`${name}.${entryName(one.name)}`) } : {};
-      const type = isMap ? { type: MESSAGE, ...typeName } : typeOf(one);
-      const label = isMap || one.label === "repeated" ? REPEATED : OPTIONAL;
-      const own = { name: one.name, jsonName: one.name, number: one.number, label, ...type };
-      if (one.label !== "optional") return own;
-      return { ...own, oneofIndex: optional.indexOf(one), proto3Optional: true };
+    field: fields.map((protoField) => {
+      const isMap = protoField.label === "map";
+      const typeName = isMap ? { typeName: fullName(`${name}.${entryName(protoField.name)}`) } : {};
+      const type = isMap ? { type: MESSAGE, ...typeName } : describeType(protoField);
+      const label = isMap || protoField.label === "repeated" ? REPEATED : OPTIONAL;
+      const descriptor = {
+        name: protoField.name,
+        jsonName: protoField.name,
+        number: protoField.number,
+        label,
+        ...type,
+      };
+      if (protoField.label !== "optional") return descriptor;
+      return { ...descriptor, oneofIndex: optional.indexOf(protoField), proto3Optional: true };
     }),
-    nestedType: maps.map((one) => ({
-      name: entryName(one.name),
+    nestedType: maps.map((mapField) => ({
+      name: entryName(mapField.name),
       field: [
         { name: "key", jsonName: "key", number: 1, label: OPTIONAL, type: TYPES.string },
-        { name: "value", jsonName: "value", number: 2, label: OPTIONAL, ...typeOf(one) },
+        { name: "value", jsonName: "value", number: 2, label: OPTIONAL, ...describeType(mapField) },
       ],
       options: { mapEntry: true },
     })),
-    oneofDecl: optional.map((one) => ({ name: `_${one.name}` })),
+    oneofDecl: optional.map((optionalField) => ({ name: `_${optionalField.name}` })),
   };
 }
 
-function typeOf({ type }: ProtoField): { readonly type: number; readonly typeName?: string } {
+function describeType({ type }: ProtoField): { readonly type: number; readonly typeName?: string } {
   if (typeof type === "string") return { type: TYPES[type] };
   return { type: MESSAGE, typeName: fullName(type.name) };
 }
 
 /** grpc/health/v1/health.proto, as far as it is served. */
 export function healthDescriptor(): Buffer {
-  const whole = (name: string): string => `.grpc.health.v1.${name}`;
-  const one = { number: 1, label: OPTIONAL };
-  const words = ["UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"];
-  const statusType = whole("HealthCheckResponse.ServingStatus");
+  const healthName = (name: string): string => `.grpc.health.v1.${name}`;
+  const firstField = { number: 1, label: OPTIONAL };
+  const statuses = ["UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"];
+  const statusType = healthName("HealthCheckResponse.ServingStatus");
+
   return encodeMessage(file, {
     name: "grpc/health/v1/health.proto",
     package: "grpc.health.v1",
@@ -148,13 +156,15 @@ export function healthDescriptor(): Buffer {
     messageType: [
       {
         name: "HealthCheckRequest",
-        field: [{ ...one, name: "service", jsonName: "service", type: TYPES.string }],
+        field: [{ ...firstField, name: "service", jsonName: "service", type: TYPES.string }],
       },
       {
         name: "HealthCheckResponse",
-        field: [{ ...one, name: "status", jsonName: "status", type: ENUM, typeName: statusType }],
+        field: [
+          { ...firstField, name: "status", jsonName: "status", type: ENUM, typeName: statusType },
+        ],
         enumType: [
-          { name: "ServingStatus", value: words.map((name, number) => ({ name, number })) },
+          { name: "ServingStatus", value: statuses.map((name, number) => ({ name, number })) },
         ],
       },
     ],
@@ -163,8 +173,8 @@ export function healthDescriptor(): Buffer {
         name: "Health",
         method: ["Check", "Watch"].map((name) => ({
           name,
-          inputType: whole("HealthCheckRequest"),
-          outputType: whole("HealthCheckResponse"),
+          inputType: healthName("HealthCheckRequest"),
+          outputType: healthName("HealthCheckResponse"),
           serverStreaming: name === "Watch",
         })),
       },

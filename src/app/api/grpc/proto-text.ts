@@ -1,16 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The messages and methods as a file for compilers of Protocol Buffers: azimuth.proto. */
+/**
+ * Prints the API's messages and methods as the file azimuth.proto, from which clients can be
+ * generated.
+ */
 import { PROTO_PACKAGE, PROTO_SERVICE, type ProtoFile, type ProtoMessage } from "./proto.ts";
 
 export function protoText({ messages, methods, watch }: ProtoFile): string {
   const names = new Set(methods.map(({ name }) => name));
-  // Within a service a name is first looked for among its methods.
-  const typeOf = ({ name }: ProtoMessage): string =>
+  // Within a service, a name is resolved among its methods first. So a message that has the name of
+  // a method needs its full name.
+  const outputTypeName = ({ name }: ProtoMessage): string =>
     names.has(name) ? `.${PROTO_PACKAGE}.${name}` : name;
   const service = methods.flatMap(({ name, row, input, output }) => [
     ...commentLines(row.doc),
-    `  rpc ${name}(${input.name}) returns (${typeOf(output)});`,
+    `  rpc ${name}(${input.name}) returns (${outputTypeName(output)});`,
   ]);
+
   return [
     "// SPDX-License-Identifier: Apache-2.0",
     "// Generated from src/app/api by scripts/gen.ts. Not edited.",
@@ -31,9 +36,9 @@ export function protoText({ messages, methods, watch }: ProtoFile): string {
 function messageLines({ name, fields }: ProtoMessage): readonly string[] {
   const lines = fields.flatMap(({ name: key, number, type, label, doc }) => {
     const kind = typeof type === "string" ? type : type.name;
-    const whole = label === "map" ? `map<string, ${kind}>` : kind;
+    const fieldType = label === "map" ? `map<string, ${kind}>` : kind;
     const prefix = label === "repeated" || label === "optional" ? `${label} ` : "";
-    return [...commentLines(doc), `  ${prefix}${whole} ${key} = ${number};`];
+    return [...commentLines(doc), `  ${prefix}${fieldType} ${key} = ${number};`];
   });
   return lines.length === 0 ? ["", `message ${name} {}`] : ["", `message ${name} {`, ...lines, "}"];
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The API in Protocol Buffers, made from the same rows as its JSON: a method for each route that
- * takes no file, a message for each shape.
+ * Derives the API's Protocol Buffers definition from the same routes and zod schemas as its JSON: a
+ * method for each route that takes no file, and a message for each schema.
  *
  * Numbers of fields must never change, whatever order the keys of a shape have. So they are kept in
  * gen/proto-fields.ts, to which `npm run gen` only appends.
@@ -21,9 +21,9 @@ export interface ProtoField {
   readonly name: string;
   readonly number: number;
   readonly type: ProtoScalar | ProtoMessage;
-  /** optional: zero is told from not set. map: its keys are strings. */
+  /** `optional`: zero is distinguished from not set. `map`: its keys are strings. */
   readonly label: "plain" | "optional" | "repeated" | "map";
-  /** Its document must have it. */
+  /** The JSON schema requires this key. */
   readonly isRequired?: boolean;
   /** A string with the JSON text of any value. */
   readonly isJson?: true;
@@ -46,7 +46,7 @@ export interface ProtoMethod {
 export const PROTO_PACKAGE = "azimuth.v1";
 export const PROTO_SERVICE = "Azimuth";
 
-/** What zod writes, as far as the shapes have it. */
+/** The part of zod's JSON Schema output that the API's schemas use. */
 interface Schema {
   readonly type?: string | readonly string[];
   readonly description?: string;
@@ -61,7 +61,7 @@ interface Schema {
 export interface ProtoFile {
   readonly messages: readonly ProtoMessage[];
   readonly methods: readonly ProtoMethod[];
-  /** Streams what the route of its row lists. */
+  /** The streaming method. It sends the items that the route of its row lists. */
   readonly watch: ProtoMethod;
 }
 
@@ -70,101 +70,131 @@ const WATCH_DOC =
 const AFTER_DOC =
   "First send the changes with a larger `sequence` than this, as far as they are kept.";
 
-/** `fieldsOf` gives the fields of a message in the order of their numbers. */
+/**
+ * Builds all messages and methods. `fieldsOf` returns the field names of a message in the order of
+ * their numbers.
+ */
 export function protoFile(
-  fieldsOf: (message: string, names: readonly string[]) => readonly string[] = keptFields,
+  fieldsOf: (message: string, names: readonly string[]) => readonly string[] = listRecordedFields,
 ): ProtoFile {
   const messages = new Map<string, ProtoMessage>();
-  const messageOf = (name: string, schema: Schema, isInput = false): ProtoMessage => {
-    const known = messages.get(name);
-    if (known !== undefined) return known;
+  const defineMessage = (name: string, schema: Schema, isInput = false): ProtoMessage => {
+    const existing = messages.get(name);
+    if (existing !== undefined) return existing;
+
     const properties = Object.entries(schema.properties ?? {});
     const order = fieldsOf(
       name,
       properties.map(([key]) => key),
     );
-    const fields = properties.map(([key, each]): ProtoField => {
-      const { label, of } = labelOf(each);
-      const isJson = each["x-json"];
-      const type = isJson ? "string" : (scalarOf(of) ?? messageOf(name + capital(key), of));
+
+    const fields = properties.map(([key, property]): ProtoField => {
+      const { label, of: valueSchema } = chooseLabel(property);
+      const isJson = property["x-json"];
+      const type = isJson
+        ? "string"
+        : (findScalarType(valueSchema) ?? defineMessage(name + capitalize(key), valueSchema));
       const isOptional = isInput && label === "plain" && typeof type === "string";
       const number = order.indexOf(key) + 1;
-      const doc = each.description ?? "";
+      const doc = property.description ?? "";
       const isRequired = schema.required?.includes(key) ?? false;
       const field = { name: key, number, type, isRequired, doc, ...(isJson && { isJson }) };
       return { ...field, label: isOptional ? "optional" : label };
     });
+
     const message = { name, fields: fields.toSorted((a, b) => a.number - b.number) };
     messages.set(name, message);
     return message;
   };
-  for (const [name, shape] of Object.entries(documentShapes)) messageOf(name, schemaOf(shape));
-  const listOf = (of: string): ProtoMessage => {
-    const name = `${of}List`;
-    const items = { name: "items", number: 1, type: messages.get(of)!, doc: "" };
+
+  for (const [name, shape] of Object.entries(documentShapes))
+    defineMessage(name, zodToSchema(shape));
+
+  const defineListMessage = (itemName: string): ProtoMessage => {
+    const name = `${itemName}List`;
+    const items = { name: "items", number: 1, type: messages.get(itemName)!, doc: "" };
     const doc = "Cursor of the next part; empty for the last one.";
     const next = { name: "next", number: 2, type: "string", label: "plain", doc } as const;
     const list = messages.get(name) ?? { name, fields: [{ ...items, label: "repeated" }, next] };
     messages.set(name, list);
     return list;
   };
-  const text = messageOf("Text", { properties: { text: { type: "string" } } });
-  // A message holds no whole database.
+
+  const text = defineMessage("Text", { properties: { text: { type: "string" } } });
+  // Routes that take a file are left out, because a message cannot hold a whole database.
   const callable = routes.filter(({ upload }) => upload === undefined);
   const methods = callable.map((row) => {
-    const name = capital(row.id);
+    const name = capitalize(row.id);
     const { body } = row.replies[0]!;
-    const one = (): ProtoMessage =>
+    const findSingleOutput = (): ProtoMessage =>
       typeof body === "string" ? text : messages.get((body as { one: string }).one)!;
-    const output = typeof body !== "string" && "list" in body ? listOf(body.list) : one();
-    return { name, row, input: messageOf(`${name}Request`, inputOf(row), true), output };
+    const output =
+      typeof body !== "string" && "list" in body
+        ? defineListMessage(body.list)
+        : findSingleOutput();
+    return {
+      name,
+      row,
+      input: defineMessage(`${name}Request`, buildInputSchema(row), true),
+      output,
+    };
   });
+
   const after: Schema = { type: "integer", description: AFTER_DOC };
   const watch: ProtoMethod = {
     name: "Watch",
     output: messages.get("Transition")!,
     row: { ...routes.find(({ id }) => id === "listTransitions")!, doc: WATCH_DOC },
-    input: messageOf("WatchRequest", { properties: { after } }, true),
+    input: defineMessage("WatchRequest", { properties: { after } }, true),
   };
-  const all = [...methods, watch].flatMap(({ input, output }) => [
-    ...reached(input),
-    ...reached(output),
+
+  const usedMessages = [...methods, watch].flatMap(({ input, output }) => [
+    ...listReachableMessages(input),
+    ...listReachableMessages(output),
   ]);
-  return { messages: [...new Set(all)], methods, watch };
+  return { messages: [...new Set(usedMessages)], methods, watch };
 }
 
-function* reached(message: ProtoMessage): Generator<ProtoMessage> {
+function* listReachableMessages(message: ProtoMessage): Generator<ProtoMessage> {
   yield message;
-  for (const { type } of message.fields) if (typeof type !== "string") yield* reached(type);
+  for (const { type } of message.fields)
+    if (typeof type !== "string") yield* listReachableMessages(type);
 }
 
-function keptFields(message: string, names: readonly string[]): readonly string[] {
+function listRecordedFields(message: string, names: readonly string[]): readonly string[] {
   return protoFields[message] ?? names;
 }
 
-/** Parameters of path and query, and keys of the body: no route has two of the same name. */
-function inputOf({ params, query, body }: RouteRow): Schema {
-  const ofPath = Object.entries(params).map(([name, description]) => {
+/**
+ * Merges the parameters of path and query, and the keys of the body. No route has two of the same
+ * name.
+ */
+function buildInputSchema({ params, query, body }: RouteRow): Schema {
+  const pathFields = Object.entries(params).map(([name, description]) => {
     return [name, { type: "string", description }] as const;
   });
-  const others = [query, ...(body === null ? [] : [body])].map(schemaOf);
+  const others = [query, ...(body === null ? [] : [body])].map(zodToSchema);
   return {
-    properties: Object.assign(Object.fromEntries(ofPath), ...others.map((one) => one.properties)),
-    required: others.flatMap((one) => one.required ?? []),
+    properties: Object.assign(
+      Object.fromEntries(pathFields),
+      ...others.map((schema) => schema.properties),
+    ),
+    required: others.flatMap((schema) => schema.required ?? []),
   };
 }
 
-function schemaOf(shape: z.ZodType): Schema {
+function zodToSchema(shape: z.ZodType): Schema {
   return z.toJSONSchema(shape, { io: "output" }) as Schema;
 }
 
-function labelOf(schema: Schema): { readonly label: ProtoField["label"]; readonly of: Schema } {
+/** Returns the label of a field, and in `of` the schema of its single value. */
+function chooseLabel(schema: Schema): { readonly label: ProtoField["label"]; readonly of: Schema } {
   const { type, anyOf, items, additionalProperties: values, properties } = schema;
   if (Array.isArray(type)) {
-    return { label: "optional", of: { type: type.find((one) => one !== "null") } };
+    return { label: "optional", of: { type: type.find((name) => name !== "null") } };
   }
-  const some = anyOf?.find((one) => one.type !== "null");
-  if (some !== undefined) return { label: "optional", of: some };
+  const nonNull = anyOf?.find((variant) => variant.type !== "null");
+  if (nonNull !== undefined) return { label: "optional", of: nonNull };
   if (items !== undefined) return { label: "repeated", of: items };
   if (properties === undefined && typeof values === "object") return { label: "map", of: values };
   return { label: "plain", of: schema };
@@ -178,10 +208,10 @@ const SCALARS: Readonly<Record<string, ProtoScalar>> = {
 };
 
 /** Null for a message. */
-function scalarOf({ type }: Schema): ProtoScalar | null {
+function findScalarType({ type }: Schema): ProtoScalar | null {
   return typeof type === "string" ? (SCALARS[type] ?? null) : null;
 }
 
-function capital(text: string): string {
+function capitalize(text: string): string {
   return text[0]!.toUpperCase() + text.slice(1);
 }

@@ -14,18 +14,22 @@ import type { ProtoField, ProtoMessage, ProtoScalar } from "./proto.ts";
 type Document = Record<string, unknown>;
 
 export function encodeMessage(message: ProtoMessage, document: Readonly<Document>): Buffer {
-  const type = typeOf(message);
-  const octets = type.encode(type.fromObject(withJson(message, document, JSON.stringify))).finish();
+  const type = compileType(message);
+  const octets = type
+    .encode(type.fromObject(convertJsonFields(message, document, JSON.stringify)))
+    .finish();
   return Buffer.from(octets.buffer, octets.byteOffset, octets.length);
 }
 
-/** The document in these octets; null if they are no message of this kind (E1). */
+/**
+ * Returns the document in these octets, or null if they are not a valid message of this kind (E1).
+ */
 export function decodeMessage(message: ProtoMessage, octets: Uint8Array): Document | null {
-  const type = typeOf(message);
+  const type = compileType(message);
   try {
     const document = type.toObject(type.decode(octets), { longs: Number });
     fillRequired(message, document);
-    return withJson(message, document, JSON.parse);
+    return convertJsonFields(message, document, JSON.parse);
   } catch {
     return null;
   }
@@ -46,20 +50,21 @@ function hasJson(message: ProtoMessage): boolean {
   return jsonMessages.get(message)!;
 }
 
-/** Converts the fields that are JSON text in a message. */
-function withJson(
+/** Applies `convert` to every field, at any depth, that travels as JSON text. */
+function convertJsonFields(
   message: ProtoMessage,
   document: Readonly<Document>,
   convert: (value: string) => unknown,
 ): Document {
   if (!hasJson(message)) return document;
+
   const converted = { ...document };
   for (const { name, type, label, isJson } of message.fields) {
     const value = document[name];
     if (value === undefined) continue;
     if (isJson) converted[name] = convert(value as string);
     if (typeof type === "string" || value === null || label === "map") continue;
-    const inner = (part: unknown): Document => withJson(type, part as Document, convert);
+    const inner = (part: unknown): Document => convertJsonFields(type, part as Document, convert);
     converted[name] = Array.isArray(value) ? value.map(inner) : inner(value);
   }
   return converted;
@@ -74,7 +79,7 @@ const ZEROS: Readonly<Record<ProtoScalar, unknown>> = {
   bytes: Buffer.alloc(0),
 };
 
-/** E3 */
+/** Gives each missing required field its zero value, which proto3 does not send (E3). */
 function fillRequired({ fields }: ProtoMessage, document: Document): void {
   for (const { name, type, label, isRequired } of fields) {
     const value = document[name];
@@ -92,29 +97,30 @@ function fillRequired({ fields }: ProtoMessage, document: Document): void {
 
 const types = new WeakMap<ProtoMessage, protobuf.Type>();
 
-function typeOf(message: ProtoMessage): protobuf.Type {
-  const known = types.get(message);
-  if (known !== undefined) return known;
+function compileType(message: ProtoMessage): protobuf.Type {
+  const cached = types.get(message);
+  if (cached !== undefined) return cached;
+
   // The wire format is that of proto3, but a zero that is set is written and read: descriptors
   // and optional fields need that.
-  const nested = { [message.name]: { edition: "2023", ...definitionOf(message) } };
+  const nested = { [message.name]: { edition: "2023", ...defineType(message) } };
   const type = protobuf.Root.fromJSON({ nested }).lookupType(message.name);
   types.set(message, type);
   return type;
 }
 
 /** The type of each field is nested under a name of its own, since names of messages may repeat. */
-function definitionOf({ fields }: ProtoMessage): protobuf.IType {
+function defineType({ fields }: ProtoMessage): protobuf.IType {
   const nested = fields.flatMap(({ number, type }) =>
-    typeof type === "string" ? [] : [[`Field${number}`, definitionOf(type)] as const],
+    typeof type === "string" ? [] : [[`Field${number}`, defineType(type)] as const],
   );
   return {
-    fields: Object.fromEntries(fields.map((field) => [field.name, fieldOf(field)])),
+    fields: Object.fromEntries(fields.map((field) => [field.name, defineField(field)])),
     nested: Object.fromEntries(nested),
   };
 }
 
-function fieldOf({ number, type, label }: ProtoField): protobuf.IField | protobuf.IMapField {
+function defineField({ number, type, label }: ProtoField): protobuf.IField | protobuf.IMapField {
   const field = { id: number, type: typeof type === "string" ? type : `Field${number}` };
   if (label === "map") return { ...field, keyType: "string" };
   return label === "repeated" ? { ...field, rule: "repeated" } : field;

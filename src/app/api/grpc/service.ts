@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Serves the methods with @grpc/grpc-js, behind the same gate as REST. The library listens nowhere:
- * it is given connections whose TLS is already in place.
+ * Serves the methods with @grpc/grpc-js, behind the same access check as REST (gate.ts). The
+ * library does not listen itself: it is given connections whose TLS handshake is done.
  *
  * The library itself refuses unknown methods and requests that are not gRPC, without reading them.
  *
@@ -52,11 +52,14 @@ const SESSION_MB_MAX = 10;
 
 const TOO_SLOW = { code: status.DEADLINE_EXCEEDED, details: "The request did not arrive in time." };
 
-/** The result of the gate, by the metadata of a call, which both interceptor and handler get. */
+/**
+ * The caller that the interceptor admitted. The key is the call's metadata, which the handler gets
+ * too.
+ */
 const admitted = new WeakMap<Metadata, Pick<Call, "caller" | "peer">>();
 
-export function createGrpcService(options: GrpcOptions, socketOf: SocketFinder): GrpcService {
-  // It would print each malformed header of any client, with its value.
+export function createGrpcService(options: GrpcOptions, findSocket: SocketFinder): GrpcService {
+  // The library would print each malformed header of any client, with its value.
   setLogVerbosity(logVerbosity.NONE);
   const methods = createMethods(options);
   const server = new Server({
@@ -64,36 +67,45 @@ export function createGrpcService(options: GrpcOptions, socketOf: SocketFinder):
     "grpc.max_concurrent_streams": STREAMS_MAX,
     "grpc.max_receive_message_length": options.sizeMax,
     "grpc-node.max_session_memory": SESSION_MB_MAX,
-    interceptors: [({ path }, call) => guard(options, methods.get(path)!, call, socketOf)],
+    interceptors: [
+      ({ path }, call) => interceptCall(options, methods.get(path)!, call, findSocket),
+    ],
   });
+
   // Messages are decoded by the methods, in their turn in the work queue.
-  const same = (octets: Buffer): Buffer => octets;
+  const passThrough = (octets: Buffer): Buffer => octets;
   for (const [path, method] of methods) {
     // On the wire, a single reply is a stream of one message.
     const kind = method.takesStream ? "bidi" : "serverStream";
-    const handler = (stream: OneRequest | ManyRequests): void => serve(options, method, stream);
-    server.register(path, handler, same, same, kind);
+    const handler = (stream: OneRequest | ManyRequests): void => serveCall(options, method, stream);
+    server.register(path, handler, passThrough, passThrough, kind);
   }
+
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   return { serve: (socket) => injector.injectConnection(socket) };
 }
 
-/** R1: the library starts to read when the metadata is passed on. */
-function guard(
+/**
+ * Intercepts a call and checks its access. The library reads messages only after the metadata is
+ * passed on (R1).
+ */
+function interceptCall(
   { admit, timeoutMs }: GrpcOptions,
   { row, takesStream }: GrpcMethod,
   call: ServerInterceptingCallInterface,
-  socketOf: SocketFinder,
+  findSocket: SocketFinder,
 ): ServerInterceptingCall {
   refuseCompression(call);
   ignoreDeadline(call);
+
   let timer: NodeJS.Timeout | undefined;
   const onReceiveMetadata = (metadata: Metadata, pass: (metadata: Metadata) => void): void => {
     const ends = call.getConnectionInfo();
-    const socket = socketOf(ends);
+    const socket = findSocket(ends);
     const peer = plainAddress(ends.remoteAddress ?? "");
     const headers = { ...(metadata.getMap() as Record<string, string>), host: call.getHost() };
     const tls = socket instanceof TLSSocket ? socket : null;
+
     const caller = admit({ headers, method: "POST", peer, tls }, row);
     if (!("role" in caller)) call.sendStatus(statusOf(caller.reply));
     else {
@@ -102,6 +114,7 @@ function guard(
       pass(metadata);
     }
   };
+
   return new ServerInterceptingCall(call, {
     start: (next) =>
       next({
@@ -120,24 +133,28 @@ function guard(
 }
 
 /**
- * R3. The library has no option for it. With an encoding that it does not know, it refuses compressed
- * messages and takes the others, such as short ones of a client with gzip. The field is private, so
- * the version is pinned.
+ * Keeps the library from decompressing (R3). It has no option for that. With an encoding that it
+ * does not know, it refuses compressed messages and takes the others, such as short ones of a
+ * client with gzip. The field is private, so the library's version is pinned.
  */
 function refuseCompression(call: ServerInterceptingCallInterface): void {
   Reflect.set(call, "incomingEncoding", "any");
 }
 
 /**
- * R4. The library counts the milliseconds of a deadline in 32 bits, so one of more than 24 days may
- * end the call at once. Its timer is a private field too.
+ * Leaves the deadline to the client (R4). The library counts the milliseconds of a deadline in 32
+ * bits, so one of more than 24 days may end the call at once. Its timer is a private field too.
  */
 function ignoreDeadline(call: ServerInterceptingCallInterface): void {
   clearTimeout(Reflect.get(call, "deadlineTimer"));
 }
 
-function serve(options: GrpcOptions, method: GrpcMethod, stream: OneRequest | ManyRequests): void {
-  const call = callOf(options, stream);
+function serveCall(
+  options: GrpcOptions,
+  method: GrpcMethod,
+  stream: OneRequest | ManyRequests,
+): void {
+  const call = createCall(options, stream);
   const handle = (message: Buffer, next: () => void): void => {
     const isQueued = queueWork(method.row.id ?? stream.getPath(), () => {
       try {
@@ -148,10 +165,12 @@ function serve(options: GrpcOptions, method: GrpcMethod, stream: OneRequest | Ma
     });
     if (!isQueued) call.refuse(BUSY);
   };
+
   if ("request" in stream) {
     handle(stream.request, () => {});
     return;
   }
+
   call.begin();
   // The event `end` would come while the last message still waits for its turn.
   const messages = stream.iterator({ destroyOnReturn: false });
@@ -164,7 +183,7 @@ function serve(options: GrpcOptions, method: GrpcMethod, stream: OneRequest | Ma
   read();
 }
 
-function callOf({ onFailure }: GrpcOptions, stream: OneRequest | ManyRequests): Call {
+function createCall({ onFailure }: GrpcOptions, stream: OneRequest | ManyRequests): Call {
   const refuse: Call["refuse"] = (problem) => void stream.emit("error", statusOf(problem));
   return {
     ...admitted.get(stream.metadata)!,

@@ -12,7 +12,7 @@ import { healthDescriptor, protoDescriptor, protoMessage } from "./proto-descrip
 import { decodeMessage, encodeMessage } from "./protobuf.ts";
 
 export const HEALTH = "grpc.health.v1.Health";
-/** Equal but for their names; older clients know the second one only. */
+/** The two services differ only in name. Older clients know only the second. */
 export const REFLECTIONS = [
   "grpc.reflection.v1.ServerReflection",
   "grpc.reflection.v1alpha.ServerReflection",
@@ -26,14 +26,17 @@ const SERVING = 1;
 const NOT_SERVING = 2;
 const SERVICE_UNKNOWN = 3;
 
-/** From one check of the readiness to the next, for each watch. Milliseconds. */
+/** Interval at which each watch checks the readiness. */
 const WATCH_STEP_MS = 1000;
-/** At a time, of all clients. */
+/** Simultaneous watches of all clients. */
 const WATCHES_MAX = 256;
 const NO_REQUEST = problemReply(400, "The message is not a HealthCheckRequest.");
 
-/** The status of the service that a request names; null if it is no request. */
-function statusOf(octets: Buffer, isReady: () => boolean): (() => number) | null {
+/**
+ * Returns a function that gives the status of the service that a request names; null if the request
+ * cannot be decoded.
+ */
+function createStatusReader(octets: Buffer, isReady: () => boolean): (() => number) | null {
   const request = decodeMessage(healthRequest, octets);
   if (request === null) return null;
   const { service = "" } = request;
@@ -41,10 +44,10 @@ function statusOf(octets: Buffer, isReady: () => boolean): (() => number) | null
   return () => (isReady() ? SERVING : NOT_SERVING);
 }
 
-/** The method Check. */
+/** Returns the handler of the method Check. */
 export function checkHealth(isReady: () => boolean): GrpcMethod["handle"] {
   return ({ replies, refuse }, octets) => {
-    const status = statusOf(octets, isReady)?.();
+    const status = createStatusReader(octets, isReady)?.();
     if (status === undefined) return refuse(NO_REQUEST);
     if (status === SERVICE_UNKNOWN) return refuse(problemReply(404, "There is no such service."));
     replies.write(encodeMessage(healthResponse, { status }));
@@ -52,28 +55,34 @@ export function checkHealth(isReady: () => boolean): GrpcMethod["handle"] {
   };
 }
 
-/** The method Watch: it sends the status at once, and again when it changes. */
+/**
+ * Returns the handler of the method Watch, which sends the status at once, and again when it
+ * changes.
+ */
 export function watchHealth(isReady: () => boolean): GrpcMethod["handle"] {
   let watches = 0;
   let last = { at: Number.NEGATIVE_INFINITY, isReady: false };
   // All watches share one check, which takes long with many zones.
-  const wasReady = (): boolean => {
+  const isReadyCached = (): boolean => {
     const at = performance.now();
     if (at - last.at >= WATCH_STEP_MS / 2) last = { at, isReady: isReady() };
     return last.isReady;
   };
+
   return ({ replies, refuse }, octets) => {
-    const current = statusOf(octets, wasReady);
-    if (current === null) return refuse(NO_REQUEST);
+    const readStatus = createStatusReader(octets, isReadyCached);
+    if (readStatus === null) return refuse(NO_REQUEST);
     if (watches >= WATCHES_MAX)
       return refuse(problemReply(429, "Too many Watch streams of the health service are open."));
+
     let sent: number | null = null;
     const send = (): void => {
-      const status = current();
+      const status = readStatus();
       if (status === sent || !replies.writable) return;
       sent = status;
       replies.write(encodeMessage(healthResponse, { status }));
     };
+
     watches += 1;
     const timer = setInterval(send, WATCH_STEP_MS).unref();
     replies.once("close", () => {
@@ -110,7 +119,9 @@ const reflectionResponse = protoMessage("ServerReflectionResponse", {
 });
 const NOT_FOUND = 5;
 
-/** Answers each question of a reflection stream; null for one that cannot be read. */
+/**
+ * Returns a function that answers one reflection request, or returns null if it cannot be decoded.
+ */
 export function createReflection(proto: ProtoFile): (octets: Buffer) => Buffer | null {
   const files = [
     { name: "azimuth.proto", prefix: `${PROTO_PACKAGE}.`, octets: protoDescriptor(proto) },
@@ -120,6 +131,7 @@ export function createReflection(proto: ProtoFile): (octets: Buffer) => Buffer |
       octets: healthDescriptor(),
     },
   ];
+
   return (octets) => {
     const request = decodeMessage(reflectionRequest, octets);
     if (request === null) return null;
@@ -129,13 +141,16 @@ export function createReflection(proto: ProtoFile): (octets: Buffer) => Buffer |
       const service = [SERVICE, HEALTH].map((name) => ({ name }));
       return encodeMessage(reflectionResponse, { ...echo, services: { service } });
     }
+
     const { fileByFilename: file, fileContainingSymbol: symbol } = request;
-    const found = files.find(({ name, prefix }) => {
+    const descriptor = files.find(({ name, prefix }) => {
       return name === file || (typeof symbol === "string" && symbol.startsWith(prefix));
     });
     const error = { errorCode: NOT_FOUND, errorMessage: "there is no such file or symbol" };
     const reply =
-      found === undefined ? { error } : { files: { fileDescriptorProto: [found.octets] } };
+      descriptor === undefined
+        ? { error }
+        : { files: { fileDescriptorProto: [descriptor.octets] } };
     return encodeMessage(reflectionResponse, { ...echo, ...reply });
   };
 }

@@ -13,18 +13,20 @@
 import type { Writable } from "node:stream";
 import type { ControlView } from "../../../runtime/http/view.ts";
 
-/** At a time, of all clients. */
+/** Simultaneous watches of all clients. */
 const WATCHES_MAX = 100;
-/** Milliseconds. */
 const WATCH_MS_MAX = 3_600_000;
-/** As many as the ring has. */
+/** The size of the ring buffer of transitions. */
 const TRANSITIONS_MAX = 4096;
 
 type Transition = ReturnType<ControlView["transitions"]>[number];
 
 export interface Watches {
   isFull(): boolean;
-  /** `after`: the last change that the client has; null for only what comes from now on. */
+  /**
+   * `after` is the sequence number of the last change that the client has; null streams only future
+   * changes.
+   */
   start(stream: Writable, after: number | null, isAllowed?: () => boolean): void;
 }
 
@@ -37,21 +39,24 @@ export function createWatches(
     watches += 1;
     const newest = view.transitions(1).at(-1)?.sequence ?? 0;
     // A sequence number beyond the newest is from before a restart.
-    let sent = after === null ? newest : after > newest ? 0 : after;
+    let lastSent = after === null ? newest : after > newest ? 0 : after;
     let hasRoom = true;
+
     const send = (): void => {
       if (!hasRoom || !stream.writable) return;
       if (!isAllowed()) return void stream.end();
-      for (const transition of view.transitions(TRANSITIONS_MAX, sent)) {
-        sent = transition.sequence;
+      for (const transition of view.transitions(TRANSITIONS_MAX, lastSent)) {
+        lastSent = transition.sequence;
         hasRoom = stream.write(encode(transition));
         if (!hasRoom) return;
       }
     };
+
     stream.on("drain", () => {
       hasRoom = true;
       send();
     });
+
     const unsubscribe = view.onTransition(send);
     const timer = setTimeout(() => stream.end(), WATCH_MS_MAX).unref();
     stream.once("close", () => {
