@@ -22,52 +22,56 @@ interface Word {
   readonly doc: string;
 }
 
-/** What may follow `after`: a verb, a group of verbs, or nothing for the first word. */
-interface Place {
+/**
+ * The words and options that may follow `after`, which is a command, a group of commands, or "" for
+ * the first word.
+ */
+interface CompletionPoint {
   readonly after: string;
   readonly words: readonly Word[];
   readonly options: readonly OptionRow[];
 }
 
-function places({ verbs, groups }: Table): readonly Place[] {
+function listCompletionPoints({ verbs, groups }: Table): readonly CompletionPoint[] {
   const rows = verbs.map(({ name, summary, arguments: args, options }) => ({
     name,
     summary,
     options,
     values: args.flatMap((arg) => arg.values ?? []),
   }));
-  const firsts = [...rows.filter(({ name }) => !name.includes(" ")), ...groups];
-  const below = (group: string): Word[] =>
+  const topLevel = [...rows.filter(({ name }) => !name.includes(" ")), ...groups];
+  const listSubcommands = (group: string): Word[] =>
     rows.flatMap(({ name, summary }) => {
       const [first, second] = name.split(" ");
       return first === group && second !== undefined ? [{ word: second, doc: summary }] : [];
     });
+
   return [
     {
       after: "",
-      words: firsts.map(({ name, summary }) => ({ word: name, doc: summary })),
+      words: topLevel.map(({ name, summary }) => ({ word: name, doc: summary })),
       options: [
         { flags: "-h, --help", doc: "Print the help." },
         { flags: "-v, --version", doc: "Print the version." },
       ],
     },
-    ...groups.map(({ name }) => ({ after: name, words: below(name), options: [] })),
+    ...groups.map(({ name }) => ({ after: name, words: listSubcommands(name), options: [] })),
     ...rows.map(({ name, values, options }) => ({
       after: name,
-      words: [...values.map((word) => ({ word, doc: "" })), ...below(name)],
+      words: [...values.map((word) => ({ word, doc: "" })), ...listSubcommands(name)],
       options,
     })),
   ];
 }
 
-/** `-c, --config <file>` → its parts. */
-function partsOf({ flags }: OptionRow) {
+/** Splits flags such as `-c, --config <file>` into their parts. */
+function parseFlags({ flags }: OptionRow) {
   const [names = "", value = null] = flags.split(/ (?=[<[])/);
   const all = names.split(", ");
   return {
     all,
-    short: all.find((one) => /^-\w$/.test(one))?.slice(1) ?? null,
-    long: all.find((one) => one.startsWith("--"))?.slice(2) ?? null,
+    short: all.find((flag) => /^-\w$/.test(flag))?.slice(1) ?? null,
+    long: all.find((flag) => flag.startsWith("--"))?.slice(2) ?? null,
     takesValue: value?.startsWith("<") === true,
   };
 }
@@ -78,26 +82,26 @@ export function completionScript(shell: Shell, table: Table): string {
   return shell === "zsh" ? zshScript(table) : fishScript(table);
 }
 
-const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
+const shellQuote = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
-/** First words of verbs that have two. */
-function firstWords({ verbs }: Table): readonly string[] {
+/** Lists the first words of the commands that have two. */
+function listGroupWords({ verbs }: Table): readonly string[] {
   return [
     ...new Set(verbs.flatMap(({ name }) => (name.includes(" ") ? [name.split(" ")[0]!] : []))),
   ];
 }
 
 function bashScript(table: Table): string {
-  const cases = places(table).map(({ after, words, options }) => {
-    const flags = options.flatMap((one) => partsOf(one).all).join(" ");
+  const cases = listCompletionPoints(table).map(({ after, words, options }) => {
+    const flags = options.flatMap((option) => parseFlags(option).all).join(" ");
     const values = words.map(({ word }) => word).join(" ");
-    return `    ${quoted(after)}) words=${quoted(values)} options=${quoted(flags)} ;;`;
+    return `    ${shellQuote(after)}) words=${shellQuote(values)} options=${shellQuote(flags)} ;;`;
   });
   return `# bash completion for azimuth
 _azimuth() {
   local current="\${COMP_WORDS[COMP_CWORD]}" after="" words="" options=""
   [ "$COMP_CWORD" -gt 1 ] && after="\${COMP_WORDS[1]}"
-  [ "$COMP_CWORD" -gt 2 ] && case "$after" in ${firstWords(table).join("|")}) after="$after \${COMP_WORDS[2]}" ;; esac
+  [ "$COMP_CWORD" -gt 2 ] && case "$after" in ${listGroupWords(table).join("|")}) after="$after \${COMP_WORDS[2]}" ;; esac
   case "$after" in
 ${cases.join("\n")}
   esac
@@ -109,21 +113,21 @@ complete -o default -F _azimuth azimuth
 }
 
 function zshScript(table: Table): string {
-  const described = ({ word, doc }: Word): string =>
-    quoted(doc === "" ? word : `${word}:${doc.replaceAll(":", "\\:")}`);
-  const cases = places(table).map(({ after, words, options }) => {
-    const flags = options.flatMap((one) =>
-      partsOf(one).all.map((word) => described({ word, doc: one.doc })),
+  const describeWord = ({ word, doc }: Word): string =>
+    shellQuote(doc === "" ? word : `${word}:${doc.replaceAll(":", "\\:")}`);
+  const cases = listCompletionPoints(table).map(({ after, words, options }) => {
+    const flags = options.flatMap((option) =>
+      parseFlags(option).all.map((word) => describeWord({ word, doc: option.doc })),
     );
-    const values = words.map(described).join(" ");
-    return `    ${quoted(after)}) words_=(${values}) options_=(${flags.join(" ")}) ;;`;
+    const values = words.map(describeWord).join(" ");
+    return `    ${shellQuote(after)}) words_=(${values}) options_=(${flags.join(" ")}) ;;`;
   });
   return `#compdef azimuth
 _azimuth() {
   local after=""
   local -a words_ options_
   (( CURRENT > 2 )) && after="$words[2]"
-  (( CURRENT > 3 )) && case "$after" in ${firstWords(table).join("|")}) after="$after $words[3]" ;; esac
+  (( CURRENT > 3 )) && case "$after" in ${listGroupWords(table).join("|")}) after="$after $words[3]" ;; esac
   case "$after" in
 ${cases.join("\n")}
   esac
@@ -137,16 +141,16 @@ if [[ "$funcstack[1]" == _azimuth ]]; then _azimuth "$@"; else compdef _azimuth 
 }
 
 function fishScript(table: Table): string {
-  const lines = places(table).flatMap(({ after, words, options }) => {
-    const here = `complete -c azimuth -n ${quoted(`__azimuth_after ${quoted(after)}`)}`;
+  const lines = listCompletionPoints(table).flatMap(({ after, words, options }) => {
+    const prefix = `complete -c azimuth -n ${shellQuote(`__azimuth_after ${shellQuote(after)}`)}`;
     return [
       ...words.map(
-        ({ word, doc }) => `${here} -f -a ${word}${doc === "" ? "" : ` -d ${quoted(doc)}`}`,
+        ({ word, doc }) => `${prefix} -f -a ${word}${doc === "" ? "" : ` -d ${shellQuote(doc)}`}`,
       ),
-      ...options.map((one) => {
-        const { short, long, takesValue } = partsOf(one);
+      ...options.map((option) => {
+        const { short, long, takesValue } = parseFlags(option);
         const names = [short && `-s ${short}`, long && `-l ${long}`, takesValue && "-r"];
-        return `${here} ${names.filter(Boolean).join(" ")} -d ${quoted(one.doc)}`;
+        return `${prefix} ${names.filter(Boolean).join(" ")} -d ${shellQuote(option.doc)}`;
       }),
     ];
   });
@@ -155,7 +159,7 @@ function __azimuth_after
     set -l said (commandline -opc)
     set -e said[1]
     set -l after "$said[1]"
-    if test (count $said) -gt 1; and contains -- "$after" ${firstWords(table).join(" ")}
+    if test (count $said) -gt 1; and contains -- "$after" ${listGroupWords(table).join(" ")}
         set after "$said[1] $said[2]"
     end
     test "$after" = "$argv"

@@ -30,7 +30,7 @@ import {
 } from "../../runtime/terminal/verb-rows.ts";
 
 /** Imported on first use. */
-const own = {
+const handlers = {
   check: lazy(async () => (await import("../../reconciler/offline/offline.ts")).checkConfig),
   isCheckout: lazy(
     async () => (await import("../../reconciler/offline/checkout-check.ts")).isCheckout,
@@ -38,7 +38,7 @@ const own = {
   compile: lazy(async () => (await import("../../reconciler/offline/offline.ts")).compileConfig),
 };
 
-export type ConfigActions = typeof own;
+export type ConfigActions = typeof handlers;
 
 type CheckCall = Call<{ readonly checkout?: true }, ConfigActions>;
 
@@ -95,7 +95,7 @@ const verbs: readonly Verb<ConfigActions>[] = [
 
 export const configCommands: Commands = {
   heading: "Configuration",
-  verbs: withActions(own, verbs),
+  verbs: withActions(handlers, verbs),
 };
 
 const NAMED_MAX = 10;
@@ -104,39 +104,45 @@ const BETTER_MAP =
 
 async function runCheck(context: CheckCall, config: string): Promise<number> {
   const { terminal } = context;
-  const namesServer = Boolean(terminal.environment["AZIMUTH_SERVER"]);
+  const hasServerVariable = Boolean(terminal.environment["AZIMUTH_SERVER"]);
+  // A checkout is a working copy of a cluster's configuration, on a machine that may lack its
+  // secrets.
   const isCheckout =
-    context.options.checkout ?? (await context.actions.isCheckout(config, namesServer));
+    context.options.checkout ?? (await context.actions.isCheckout(config, hasServerVariable));
   const distrust = isCheckout
     ? { isCheckout, tokenFile: findTokenFile(terminal, {}) }
     : findDistrust(terminal);
 
   const report = await context.actions.check(config, isCheckout, distrust);
   if (context.json) {
-    const { faults, coarseMaps: _, ...found } = report;
-    terminal.out(jsonText({ ...faultsDocument(faults), ...found }));
+    const { faults, coarseMaps: _, ...details } = report;
+    terminal.out(jsonText({ ...faultsDocument(faults), ...details }));
   } else {
     const colour = isColoured(terminal, "out", context.color);
     terminal.out(reportFaults(report.faults, { colour, folder: terminal.folder }));
     if (report.signing !== undefined) {
       terminal.out((await import("./signing-text.ts")).signingText(report.signing));
     }
-    if (report.leftToServers?.length) {
-      const names = report.leftToServers.map((name) => name.replace(`${terminal.folder}/`, ""));
-      const list = printable(listText(names, NAMED_MAX));
-      const why = report.leftToServers.some((name) => terminal.exists(name))
-        ? "they are missing here, or not safe to use from a checkout"
-        : "this machine lacks them";
-      terminal.out(
-        `Not checked, because ${why}: ${list}. \`azimuth apply --dry-run\` checks them on the servers.\n`,
-      );
-    }
+    if (report.leftToServers?.length) printUncheckedFiles(context, report.leftToServers);
     terminal.out(summaryText(report));
-    // No finding: scripts may rely on a check without any.
+
+    // This is a hint and not a warning, because scripts may rely on a check without findings.
     if (report.coarseMaps !== undefined && terminal.errIsTerminal)
       terminal.err(`azimuth: map ${report.coarseMaps.join(", ")}: ${BETTER_MAP}\n`);
   }
-  return codeOf(report.faults);
+  return faultsToExitCode(report.faults);
+}
+
+/** Names the files of a checkout that only the servers can check. */
+function printUncheckedFiles({ terminal }: CheckCall, files: readonly string[]): void {
+  const names = files.map((name) => name.replace(`${terminal.folder}/`, ""));
+  const list = printable(listText(names, NAMED_MAX));
+  const why = files.some((name) => terminal.exists(name))
+    ? "they are missing here, or not safe to use from a checkout"
+    : "this machine lacks them";
+  terminal.out(
+    `Not checked, because ${why}: ${list}. \`azimuth apply --dry-run\` checks them on the servers.\n`,
+  );
 }
 
 async function runCompile(
@@ -155,16 +161,16 @@ async function runCompile(
       terminal.out(`${printable(file)}: ${octets} bytes, digest ${digest}\n`);
     }
   }
-  return written === null ? exitCodes.NEGATIVE : codeOf(faults);
+  return written === null ? exitCodes.NEGATIVE : faultsToExitCode(faults);
 }
 
-/** `Read 3 zones, 2 policies.`, and what the absence of faults means. */
+/** Counts what was read, and adds "No findings." if there are no faults. */
 function summaryText({ faults, summary }: CheckReport): string {
-  const counts = Object.entries(summary).map(([what, count]) => `${what} ${count}`);
+  const counts = Object.entries(summary).map(([kind, count]) => `${kind} ${count}`);
   const read = counts.length === 0 ? "" : `Read: ${counts.join(", ")}.\n`;
   return faults.length === 0 ? `${read}No findings.\n` : read;
 }
 
-function codeOf(faults: readonly Fault[]): number {
+function faultsToExitCode(faults: readonly Fault[]): number {
   return hasError(faults) ? exitCodes.NEGATIVE : exitCodes.GOOD;
 }

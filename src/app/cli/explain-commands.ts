@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth explain`: by a running server, from the configuration, or from a table of the past. */
+/**
+ * `azimuth explain`: shows which answer a client gets, and why. The answer comes from a running
+ * server, from the configuration (--offline), or from the table at another time (--at).
+ */
 
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import {
@@ -28,14 +31,14 @@ import { parseMoment } from "../../steering/resource/moment.ts";
 import { explainText } from "./explain-text.ts";
 
 /** Imported on first use. */
-const own = {
+const handlers = {
   explainOffline: lazy(
     async () => (await import("../../reconciler/offline/offline.ts")).explainConfig,
   ),
   explainPast: lazy(async () => (await import("../../reconciler/offline/offline.ts")).explainPast),
 };
 
-export type ExplainActions = typeof own;
+export type ExplainActions = typeof handlers;
 
 interface ExplainOptions {
   readonly client: string;
@@ -103,7 +106,7 @@ const verbs: readonly Verb<ExplainActions>[] = [
 
 export const explainCommands: Commands = {
   heading: "Clients and endpoints",
-  verbs: withActions(own, verbs),
+  verbs: withActions(handlers, verbs),
 };
 
 async function explain(call: Call<ExplainOptions, ExplainActions>): Promise<Outcome> {
@@ -116,11 +119,13 @@ async function explain(call: Call<ExplainOptions, ExplainActions>): Promise<Outc
     transport: options.tcp === true ? "tcp" : "udp",
     ...(options.region !== undefined && { region: options.region }),
   };
+
   if (options.at !== undefined) {
     const at = parseMoment(options.at)!;
     return explainLocally(call, (config) => actions.explainPast(config, query, at));
   }
   if (options.offline !== true) return withServer(call, (server) => runExplain(server, query));
+
   const { socket, server } = options;
   if (socket !== undefined || server !== undefined) {
     const other = socket === undefined ? "--server" : "--socket";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Explains one answer to people: first the endpoint that was picked, then the steps that led to it:
- * the client, its location in the map, the resulting plan, the result for each candidate, and the
- * reply.
+ * Formats the output of `azimuth explain`: first the endpoint that was picked, then the steps that
+ * led to it: the client, its location in the map, the resulting plan, the result for each
+ * candidate, and the reply.
  */
 import { describeScope } from "../../base/common/scope-text.ts";
 import {
@@ -26,54 +26,66 @@ const PROHIBITED_ROWS = [
   ["refused", cell("the zone's allowQuery does not admit this client")],
 ] as const;
 
-export function explainText(story: ExplainDocument, colour: boolean): string {
-  const { steering, hints } = story;
-  const isOwn = story.zone !== null && story.replyBase64 !== "";
-  const source = story.reflected && steering === null ? REFLECTED_ROWS : steeringRows(steering);
-  const rows = hints.length > 0 || !isOwn ? [] : story.prohibited ? PROHIBITED_ROWS : source;
-  const [question, ...request] = requestRows(story);
-  const pick = steering === null ? [] : pickRows(steering);
-  const parts = [listText([question!, ...pick, ...request, ...rows], colour)];
-  if (steering !== null) parts.push(...pickParts(steering, colour));
+export function explainText(explanation: ExplainDocument, colour: boolean): string {
+  const { steering, hints } = explanation;
+  const sourceRows = listSourceRows(explanation);
+  const [question, ...request] = listRequestRows(explanation);
+  const pick = steering === null ? [] : listPickRows(steering);
+  const parts = [listText([question!, ...pick, ...request, ...sourceRows], colour)];
+  if (steering !== null) parts.push(...formatPlanTables(steering, colour));
+
   for (const hint of hints) {
     const heading = ["hint", cell(hint.key, "bold")] as const;
-    const rows = [heading, ...pickRows(hint.steering), ...steeringRows(hint.steering)];
+    const rows = [heading, ...listPickRows(hint.steering), ...listSteeringRows(hint.steering)];
     parts.push(listText(rows, colour));
-    parts.push(...pickParts(hint.steering, colour));
+    parts.push(...formatPlanTables(hint.steering, colour));
   }
-  parts.push(replyText(story, colour));
-  parts.push(...(story.warnings ?? []).map((line) => `warning: ${printable(line)}\n`));
+
+  parts.push(formatReply(explanation, colour));
+  parts.push(...(explanation.warnings ?? []).map((line) => `warning: ${printable(line)}\n`));
   return parts.join("\n");
 }
 
-/** What became of the candidates of one plan. */
-function pickParts(steering: Steering, colour: boolean): string[] {
+/** Lists where the answer comes from. An answer with hints has such rows for each hint instead. */
+function listSourceRows(explanation: ExplainDocument): readonly (readonly [string, Cell])[] {
+  const { steering, hints } = explanation;
+  const isAnsweredHere = explanation.zone !== null && explanation.replyBase64 !== "";
+  if (hints.length > 0 || !isAnsweredHere) return [];
+  if (explanation.prohibited) return PROHIBITED_ROWS;
+  return explanation.reflected && steering === null ? REFLECTED_ROWS : listSteeringRows(steering);
+}
+
+/** Formats the tables of one plan: its shares, POPs, candidates and dropped endpoints. */
+function formatPlanTables(steering: Steering, colour: boolean): string[] {
   // The fixed addresses of an ALIAS are all in the reply.
   if (steering.map === "" || steering.candidates.some(({ pop }) => pop === "")) return [];
-  const parts = [candidatesText(steering, colour)];
+
+  const parts = [formatCandidateTable(steering, colour)];
   // A table of the past has the answer, but not its reasons.
-  if (steering.sites.length > 0) parts.unshift(sitesText(steering, colour));
-  if (steering.shares?.length) parts.unshift(sharesText(steering.shares, colour));
-  if (steering.dropped.length > 0) parts.push(droppedText(steering, colour));
+  if (steering.sites.length > 0) parts.unshift(formatPopTable(steering, colour));
+  if (steering.shares?.length) parts.unshift(formatSharesTable(steering.shares, colour));
+  if (steering.dropped.length > 0) parts.push(formatDroppedTable(steering, colour));
   return parts;
 }
 
-function requestRows(story: ExplainDocument): (readonly [string, Cell])[] {
-  const { question, client, subnet, zone } = story;
+function listRequestRows(explanation: ExplainDocument): (readonly [string, Cell])[] {
+  const { question, client, subnet, zone } = explanation;
   const from = subnet === "" ? client : `${client}, for the network ${subnet}`;
-  const source = story.synthesized ? ", synthesized from a wildcard" : "";
-  const where = zone === null ? "none on this server" : `${zone} serial ${story.serial}${source}`;
+  const source = explanation.synthesized ? ", synthesized from a wildcard" : "";
+  const where =
+    zone === null ? "none on this server" : `${zone} serial ${explanation.serial}${source}`;
   return [
     ["question", cell(`${question.name} ${question.type}`, "bold")],
     ["client", cell(from)],
     ["zone", cell(where)],
-    ["epoch", cell(story.epoch)],
+    ["epoch", cell(explanation.epoch)],
   ];
 }
 
-function steeringRows(steering: Steering | null): (readonly [string, Cell])[] {
+function listSteeringRows(steering: Steering | null): (readonly [string, Cell])[] {
   if (steering === null) return [["policy", cell("none: the answer comes from the zone file")]];
   if (steering.map === "") return [["policy", cell(steering.policy)]];
+
   const list = steering.list === undefined ? "" : `, listed in ${steering.list}`;
   const layer =
     steering.layer === "site"
@@ -81,13 +93,14 @@ function steeringRows(steering: Steering | null): (readonly [string, Cell])[] {
       : `${steering.layer}, a network of ${steering.networkBits} bits${list}`;
   const plan = `row ${steering.planRow}, ${steering.planState}`;
   const planStyle = steering.allDownRule ? "bad" : "plain";
+
   return [
     ["policy", cell(steering.policy)],
     ...(steering.branch === undefined ? [] : [["branch", cell(steering.branch, "bold")] as const]),
     ["map", cell(steering.map)],
     ["layer", cell(layer)],
     ["region", cell(steering.region, "bold")],
-    ...whyRows(steering),
+    ...listDetourRows(steering),
     ["scope", cell(describeScope(steering.scope, steering.scopeCause))],
     ["picker", cell(pickerText(steering))],
     ...(steering.shared === undefined
@@ -103,8 +116,8 @@ function steeringRows(steering: Steering | null): (readonly [string, Cell])[] {
   ];
 }
 
-/** Only if the clients of the region are not where the policy wants them. */
-function whyRows({ destination }: Steering): (readonly [string, Cell])[] {
+/** Returns a row only if the clients of the region are not sent where the policy prefers. */
+function listDetourRows({ destination }: Steering): (readonly [string, Cell])[] {
   const { why = "", detail = "" } = destination ?? {};
   if (!["failover", "load", "recovering", "all-down"].includes(why)) return [];
   return [["why", cell(detail || "a recovered POP gets its clients back gradually", "warn")]];
@@ -116,17 +129,23 @@ function pickerText({ picker, machines, bundled }: Steering): string {
   return `${picker}${used}${bundled ? ", from one fixed group of endpoints (a DNSSEC bundle)" : ""}`;
 }
 
-/** The share of each branch in the configuration and now. Families have a column each if they differ. */
-function sharesText(shares: NonNullable<Steering["shares"]>, colour: boolean): string {
+/**
+ * Formats each branch's configured and current share. Address families get a column each if their
+ * shares differ.
+ */
+function formatSharesTable(shares: NonNullable<Steering["shares"]>, colour: boolean): string {
   const percent = (part: number): Cell => cell(`${Number((100 * part).toFixed(2))} %`);
   const families = [
     ["A", "partV4"],
     ["AAAA", "partV6"],
     ["OTHER", "partOther"],
   ] as const;
-  const used = families.filter(([, key]) => shares.some((one) => one[key] > 0));
-  const isAlike = used.every(([, key]) => shares.every((one) => one[key] === one[used[0]![1]]));
+  const used = families.filter(([, key]) => shares.some((share) => share[key] > 0));
+  const isAlike = used.every(([, key]) =>
+    shares.every((share) => share[key] === share[used[0]![1]]),
+  );
   const shown = isAlike ? used.slice(0, 1) : used;
+
   return tableText(
     [
       { heading: " " },
@@ -138,12 +157,12 @@ function sharesText(shares: NonNullable<Steering["shares"]>, colour: boolean): s
       })),
       { heading: "WHY" },
     ],
-    shares.map((one) => [
-      cell(one.picked ? "*" : " ", "good"),
-      cell(one.branch, one.picked ? "bold" : "plain"),
-      percent(one.share),
-      ...shown.map(([, key]) => percent(one[key])),
-      cell(one.why, one.state === "up" ? "plain" : "warn"),
+    shares.map((share) => [
+      cell(share.picked ? "*" : " ", "good"),
+      cell(share.branch, share.picked ? "bold" : "plain"),
+      percent(share.share),
+      ...shown.map(([, key]) => percent(share[key])),
+      cell(share.why, share.state === "up" ? "plain" : "warn"),
     ]),
     colour,
   );
@@ -158,27 +177,33 @@ function sharedText({ by, pops }: NonNullable<Steering["shared"]>): string {
   return `${parts.join(", ")}, by ${by}${notes.join("")}`;
 }
 
-/** Endpoints of the groups that serve, those in the answer first. */
+/**
+ * The most candidates (endpoints of the serving groups) that are shown. Those in the answer come
+ * first.
+ */
 const CANDIDATES_SHOWN = 16;
 
-function candidatesText(steering: Steering, colour: boolean): string {
+function formatCandidateTable(steering: Steering, colour: boolean): string {
   if (steering.candidates.length === 0)
     return "The policy has no endpoint to choose from for this query.\n";
-  const placeOf = (each: Candidate): number => (each.picked ? 0 : each.kept ? 1 : 2);
-  const sorted = steering.candidates.toSorted((a, b) => placeOf(a) - placeOf(b));
+
+  const sortRank = (candidate: Candidate): number =>
+    candidate.picked ? 0 : candidate.kept ? 1 : 2;
+  const sorted = steering.candidates.toSorted((a, b) => sortRank(a) - sortRank(b));
   const more = sorted.length - CANDIDATES_SHOWN;
   const hasNotes = sorted.some(({ notes }) => notes.length > 0);
   const rows = sorted
     .slice(0, CANDIDATES_SHOWN)
-    .map((each) => [
-      cell(markOf(each), styleOf(each)),
-      cell(each.endpoint, each.picked ? "bold" : "plain"),
-      cell(each.pop),
-      cell(each.rank),
-      cell(each.weight),
-      cell(each.why, styleOf(each)),
-      cell(each.notes.join("; "), "dim"),
+    .map((candidate) => [
+      cell(markOf(candidate), styleOf(candidate)),
+      cell(candidate.endpoint, candidate.picked ? "bold" : "plain"),
+      cell(candidate.pop),
+      cell(candidate.rank),
+      cell(candidate.weight),
+      cell(candidate.why, styleOf(candidate)),
+      cell(candidate.notes.join("; "), "dim"),
     ]);
+
   const text = tableText(
     [
       { heading: " " },
@@ -204,31 +229,38 @@ function styleOf(candidate: Candidate): Style {
   return candidate.picked ? "good" : candidate.kept ? "plain" : "warn";
 }
 
-/** Endpoints that are no candidates: those that would be preferred come first. */
+/**
+ * The most endpoints that are shown as not being candidates. Those that would be preferred come
+ * first.
+ */
 const DROPPED_SHOWN = 8;
 
-function droppedText({ dropped }: Steering, colour: boolean): string {
+function formatDroppedTable({ dropped }: Steering, colour: boolean): string {
   const text = tableText(
     [{ heading: "NO CANDIDATE" }, { heading: "WHY" }],
-    dropped.slice(0, DROPPED_SHOWN).map((each) => [cell(each.endpoint), cell(each.why, "dim")]),
+    dropped.slice(0, DROPPED_SHOWN).map((entry) => [cell(entry.endpoint), cell(entry.why, "dim")]),
     colour,
   );
   const more = dropped.length - DROPPED_SHOWN;
   return more > 0 ? `${text}  and ${more} more\n` : text;
 }
 
-/** POPs that are shown behind the one that serves. */
+/** POPs that are shown after the last one that serves. */
 const SITES_BEHIND = 4;
 
-/** Where the client may be sent, in the order of trial: what was passed over, what serves, what is next. */
-function sitesText({ sites }: Steering, colour: boolean): string {
-  const last = sites.findLastIndex((site) => site.serves);
-  const shown = sites.slice(0, last + 1 + SITES_BEHIND);
+/**
+ * Formats the POPs to which the client may be sent, in the order in which they are tried: those
+ * that were skipped, those that serve, and the next ones.
+ */
+function formatPopTable({ sites }: Steering, colour: boolean): string {
+  const lastServing = sites.findLastIndex((site) => site.serves);
+  const shown = sites.slice(0, lastServing + 1 + SITES_BEHIND);
   const hasLatency = shown.some(({ latencyMs }) => latencyMs !== undefined);
+
   const rows = shown.map((site) => {
     const { living, endpoints, distanceKm, serves } = site;
-    const number = living === endpoints ? `all ${endpoints}` : `${living} of ${endpoints}`;
-    const health = `${number} ${site.status ?? "up"}`;
+    const upCount = living === endpoints ? `all ${endpoints}` : `${living} of ${endpoints}`;
+    const health = `${upCount} ${site.status ?? "up"}`;
     const by = site.policy === undefined ? "" : `policy ${site.policy}`;
     const leftOut = site.leftOut === true ? "left out by the policy's option skip" : "";
     const seenBy = site.unreached === true ? " (seen by browsers)" : "";
@@ -236,6 +268,7 @@ function sitesText({ sites }: Steering, colour: boolean): string {
     const rest = [site.standby ? "standby" : "", site.otherRow ? "last resort" : ""];
     const passed = site.belowMinUpRatio === true ? "its pool is below minUpRatio" : "";
     const marks = [by, leftOut, passed, downHere, ...rest];
+
     return [
       cell(serves ? "*" : living === 0 ? "-" : " ", serves ? "good" : "warn"),
       cell(site.pop ?? "all POPs", serves ? "bold" : "plain"),
@@ -246,6 +279,7 @@ function sitesText({ sites }: Steering, colour: boolean): string {
       cell([serves ? "serves" : "", ...marks].filter((mark) => mark !== "").join(", ")),
     ];
   });
+
   const text = tableText(
     [
       { heading: " " },
@@ -268,8 +302,8 @@ function latencyText({ latencyMs, latencyBy }: Steering["sites"][number]): strin
   return `${latencyMs} ms, by ${latencyBy}`;
 }
 
-function pickRows(steering: Steering): readonly (readonly [string, Cell])[] {
-  const picked = steering.candidates.filter((each) => each.picked);
+function listPickRows(steering: Steering): readonly (readonly [string, Cell])[] {
+  const picked = steering.candidates.filter((candidate) => candidate.picked);
   const names = picked
     .map(({ endpoint, pop }) => (pop === "" ? endpoint : `${endpoint} (${pop})`))
     .join(", ");
@@ -279,10 +313,10 @@ function pickRows(steering: Steering): readonly (readonly [string, Cell])[] {
   ];
 }
 
-function replyText(story: ExplainDocument, colour: boolean): string {
+function formatReply(explanation: ExplainDocument, colour: boolean): string {
   const heading = paint("reply", "dim", colour);
-  if (story.replyText.trim() === "") return `${heading}  no answer is sent\n`;
-  const lines = story.replyText.trimEnd().split("\n");
+  if (explanation.replyText.trim() === "") return `${heading}  no answer is sent\n`;
+  const lines = explanation.replyText.trimEnd().split("\n");
   return `${heading}\n${lines.map((line) => `  ${replyLine(line)}`.trimEnd()).join("\n")}\n`;
 }
 

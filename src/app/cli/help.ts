@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The help of the program as a whole, from the table of commands.
+ * Formats the help of the whole program from the table of commands.
  *
  * `azimuth --help` fits a screen of 24 lines by 80 columns: it describes the everyday commands, and only
  * names the others. `azimuth help all` describes them all.
@@ -23,20 +23,20 @@ An authoritative DNS server that sends each client to the nearest healthy edge.
 `;
 
 export function shortHelp(table: Table): string {
-  const all = firstWords(table);
-  const everyday = EVERYDAY.flatMap((word) => all.filter(({ name }) => name === word));
-  const others = all.map(({ name }) => name).filter((name) => !EVERYDAY.includes(name));
+  const entries = listTopLevelEntries(table);
+  const everyday = EVERYDAY.flatMap((word) => entries.filter(({ name }) => name === word));
+  const others = entries.map(({ name }) => name).filter((name) => !EVERYDAY.includes(name));
   return `${HEAD}
 Everyday commands ("azimuth help <command>" has the details):
-${listOf(everyday, everyday).trimEnd()}
+${formatEntries(everyday, everyday).trimEnd()}
 Other commands ("azimuth help all" describes them):
-${wrapped("  ", others.toSorted().join(" "))}`;
+${wrapText("  ", others.toSorted().join(" "))}`;
 }
 
 export function fullHelp(table: Table): string {
-  const all = firstWords(table);
-  const sections = [...Map.groupBy(all, ({ heading }) => heading)].map(
-    ([heading, rows]) => `\n${heading}:\n${listOf(rows, all)}`,
+  const entries = listTopLevelEntries(table);
+  const sections = [...Map.groupBy(entries, ({ heading }) => heading)].map(
+    ([heading, rows]) => `\n${heading}:\n${formatEntries(rows, entries)}`,
   );
   return `${HEAD}${sections.join("")}
 Options:
@@ -45,7 +45,7 @@ Options:
 `;
 }
 
-/** What follows the options in the help of a command, and the commands in the full help. */
+/** Formats the examples and exit codes that end the help of a command, and the full help. */
 export function helpFooter(
   examples: readonly ExampleRow[],
   exits: readonly (readonly [number, string])[],
@@ -61,22 +61,28 @@ interface Entry {
   readonly heading: string;
 }
 
-/** One entry stands for all commands with the same first word. */
-function firstWords({ verbs, groups }: Table): readonly Entry[] {
+/** Returns one entry for all commands with the same first word. */
+function listTopLevelEntries({ verbs, groups }: Table): readonly Entry[] {
   return [...Map.groupBy(verbs, ({ name }) => name.split(" ")[0]!)].map(([name, rows]) => {
     const { summary } = [...rows, ...groups].find((row) => row.name === name)!;
     return { name, summary, heading: rows[0]!.heading };
   });
 }
 
-/** The summaries start behind the longest name in `aligned`. */
-function listOf(rows: readonly Entry[], aligned: readonly Entry[]): string {
+/**
+ * Formats names and summaries in two columns. The summaries start after the longest name in
+ * `aligned`.
+ */
+function formatEntries(rows: readonly Entry[], aligned: readonly Entry[]): string {
   const width = Math.max(...aligned.map(({ name }) => name.length));
-  return rows.map(({ name, summary }) => wrapped(`  ${name.padEnd(width)}  `, summary)).join("");
+  return rows.map(({ name, summary }) => wrapText(`  ${name.padEnd(width)}  `, summary)).join("");
 }
 
-/** Further lines are indented as far as `start` reaches. */
-function wrapped(start: string, text: string): string {
+/**
+ * Wraps `text` at the screen width. The first line begins with `start`, and the others are indented
+ * equally far.
+ */
+function wrapText(start: string, text: string): string {
   const lines = text.match(new RegExp(`\\S.{0,${COLUMNS - start.length - 1}}(?= |$)`, "g")) ?? [];
   return `${start}${lines.join(`\n${" ".repeat(start.length)}`)}\n`;
 }

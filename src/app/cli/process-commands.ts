@@ -19,13 +19,16 @@ import { printable } from "../../runtime/terminal/table.ts";
 import { config, configArgument, exitCodes, ofServer } from "../../runtime/terminal/verb-rows.ts";
 import { serverIn, untilReleased } from "../../runtime/threads/claim.ts";
 
-/** The longest that `azimuth stop` waits: a large table is saved before the end. Milliseconds. */
+/**
+ * The longest time that `azimuth stop` waits. A server saves its table before it ends, which is
+ * slow for a large one.
+ */
 const END_WAIT_MS = 60_000;
 
 const loadSystemd = () => import("../../features/setup/systemd.ts");
 
-/** Tests replace them. */
-const own = {
+/** The actions that these commands use. Tests replace them. */
+const handlers = {
   agent: async (file: string | undefined) => {
     guardThread("main");
     return (await import("../../steering/agent/main.ts")).runAgent(file, writeStderr);
@@ -35,7 +38,7 @@ const own = {
   hasEnded: (socketPath: string) => untilReleased(dirname(socketPath), END_WAIT_MS),
 };
 
-export type ProcessActions = typeof own;
+export type ProcessActions = typeof handlers;
 
 const verbs: readonly Verb<ProcessActions>[] = [
   {
@@ -114,7 +117,7 @@ const verbs: readonly Verb<ProcessActions>[] = [
   },
 ];
 
-export const processCommands: Commands = { heading: "Run", verbs: withActions(own, verbs) };
+export const processCommands: Commands = { heading: "Run", verbs: withActions(handlers, verbs) };
 
 function runReload(context: ServerContext): Promise<number> {
   return ask(context, {

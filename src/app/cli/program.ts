@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The program `azimuth`: a parser made from the table of commands.
+ * Builds the `azimuth` command line parser from the table of commands (verbs), and runs it.
  *
  * The commands get the server as `Actions` and the process as `Terminal`, so tests can run the whole
  * command line.
@@ -27,8 +27,8 @@ import { helpFooter, shortHelp } from "./help.ts";
 import { commandSets, exitRows, verbGroups, verbs } from "./verbs.ts";
 
 /**
- * The program; `await createProgram(actions).parseAsync()` runs it on this process, sets the exit
- * code, and ends the process only for help, versions and usage errors.
+ * Creates the parser. `await createProgram(actions).parseAsync()` runs it on this process, sets the
+ * exit code, and ends the process only for help, versions and usage errors.
  */
 export function createProgram(actions: Actions, terminal: Terminal = processTerminal()): Command {
   const program = new Command("azimuth")
@@ -44,11 +44,13 @@ export function createProgram(actions: Actions, terminal: Terminal = processTerm
     .exitOverride((error) =>
       terminal.exit(error.exitCode === 0 ? exitCodes.GOOD : exitCodes.USAGE),
     );
-  // As some programs spell it.
+
+  // Some programs spell -v as -V, so that works too.
   program.addOption(new Option("-V").hideHelp()).on("option:V", () => {
     terminal.out(`${actions.version}\n`);
     terminal.exit(exitCodes.GOOD);
   });
+
   const groups = new Map<string, Command>();
   for (const row of verbs) {
     const [first, second] = row.name.split(" ") as [string, string?];
@@ -62,6 +64,7 @@ export function createProgram(actions: Actions, terminal: Terminal = processTerm
       addVerb(group.command(second), row, actions, terminal);
     }
   }
+
   // Last, because commands inherit the settings that the program has when they are added.
   return program.configureHelp({ formatHelp: () => shortHelp({ verbs, groups: verbGroups }) });
 }
@@ -78,19 +81,23 @@ export async function runProgram(
   let code: number = exitCodes.GOOD;
   const recording: Terminal = {
     ...terminal,
-    finish: (given) => {
-      code = given;
-      terminal.finish(given);
+    finish: (exitCode) => {
+      code = exitCode;
+      terminal.finish(exitCode);
     },
   };
-  let words = helpWords(args);
+
+  let words = rewriteHelpArgs(args);
   for (const { prepare } of commandSets) words = prepare?.(words) ?? words;
   await createProgram(actions, recording).parseAsync(words, { from: "user" });
   return code;
 }
 
-/** `help zone check` as `zone check --help`. The parser reports an unknown command. */
-function helpWords(args: readonly string[]): readonly string[] {
+/**
+ * Rewrites `help zone check` as `zone check --help`. An unknown command is left for the parser to
+ * report.
+ */
+function rewriteHelpArgs(args: readonly string[]): readonly string[] {
   const [first, ...rest] = args;
   const name = rest.join(" ");
   if (first !== "help" || name === "" || name === "all" || name.startsWith("-")) return args;
@@ -98,9 +105,9 @@ function helpWords(args: readonly string[]): readonly string[] {
   return isKnown ? [...rest, "--help"] : rest;
 }
 
-/** The first word of the verbs that have two. */
+/** Adds a group: the common first word of commands that have two words. */
 function addGroup(program: Command, name: string): Command {
-  const { summary, doc } = verbGroups.find((one) => one.name === name)!;
+  const { summary, doc } = verbGroups.find((group) => group.name === name)!;
   return program
     .command(name)
     .summary(summary)
@@ -111,12 +118,14 @@ function addGroup(program: Command, name: string): Command {
 
 function addVerb(command: Command, row: Verb, actions: Actions, terminal: Terminal): void {
   command.summary(row.summary).description(row.doc);
-  for (const each of row.arguments) command.addArgument(argumentOf(each));
-  for (const each of row.options) command.addOption(optionOf(each));
-  const codes = exitRows.map(([code, doc]) => [code, meaning(row, code, doc)] as const);
+  for (const argument of row.arguments) command.addArgument(createArgument(argument));
+  for (const option of row.options) command.addOption(createOption(option));
+
+  const codes = exitRows.map(([code, doc]) => [code, describeExitCode(row, code, doc)] as const);
   command.addHelpText("after", helpFooter(row.examples, codes));
+
   command.action(async () => {
-    // `fleet` takes the options of `fleet add`, too, wherever they stand.
+    // A parent command such as `fleet` also takes the options of `fleet add`, wherever they appear.
     const options = command.optsWithGlobals<Call["options"]>();
     const { json = false, color = "auto" } = options;
     const args = command.processedArgs.flat() as (string | undefined)[];
@@ -126,7 +135,7 @@ function addVerb(command: Command, row: Verb, actions: Actions, terminal: Termin
   });
 }
 
-/** Runs a verb and turns an exception into an exit code (C2). */
+/** Runs a command, and turns an exception into a message and an exit code (C2). */
 async function runVerb(verb: Verb, call: Call): Promise<Outcome> {
   try {
     return await verb.run(call);
@@ -135,40 +144,40 @@ async function runVerb(verb: Verb, call: Call): Promise<Outcome> {
   }
 }
 
-function argumentOf(row: ArgumentRow): Argument {
+function createArgument(row: ArgumentRow): Argument {
   const { doc, check, values } = row;
   const argument = new Argument(argumentText(row), doc);
   if (values !== undefined) {
     const message = `It must be one of ${values.join(", ")}.`;
-    argument.argParser(parserOf({ holds: (text) => values.includes(text), message }));
-  } else if (check !== undefined) argument.argParser(parserOf(check));
+    argument.argParser(checkToParser({ holds: (text) => values.includes(text), message }));
+  } else if (check !== undefined) argument.argParser(checkToParser(check));
   return argument;
 }
 
-function parserOf({ holds, message }: Check): (text: string) => string {
+function checkToParser({ holds, message }: Check): (text: string) => string {
   return (text) => {
     if (!holds(text)) throw new InvalidArgumentError(message);
     return text;
   };
 }
 
-function optionOf(row: OptionRow): Option {
+function createOption(row: OptionRow): Option {
   const option = new Option(row.flags, row.doc);
   if (row.default !== undefined) option.default(row.default);
   if (row.required === true) option.makeOptionMandatory();
-  // In this order: commander takes choices for a parser of their own.
-  if (row.check !== undefined) option.argParser(parserOf(row.check));
+  // The order matters, because commander implements choices as a parser of their own.
+  if (row.check !== undefined) option.argParser(checkToParser(row.check));
   if (row.choices !== undefined) option.choices(row.choices);
   return option;
 }
 
-/** What an exit code means at a verb. */
-function meaning({ negative, trouble }: VerbRow, code: number, doc: string): string {
-  if (code === exitCodes.NEGATIVE && negative !== null) return capital(negative);
+/** Returns the meaning of an exit code for one command. `doc` is its general meaning. */
+function describeExitCode({ negative, trouble }: VerbRow, code: number, doc: string): string {
+  if (code === exitCodes.NEGATIVE && negative !== null) return toSentence(negative);
   if (code !== exitCodes.USAGE || trouble === undefined) return doc;
-  return `${capital(trouble).slice(0, -1)}; or the command line is not valid.`;
+  return `${toSentence(trouble).slice(0, -1)}; or the command line is not valid.`;
 }
 
-function capital(text: string): string {
+function toSentence(text: string): string {
   return `${text[0]!.toUpperCase()}${text.slice(1)}.`;
 }

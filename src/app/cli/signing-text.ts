@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What `azimuth check` prints of the zones that are to be signed. */
+/**
+ * Formats the part of `azimuth check` about DNSSEC: the signatures, memory and time that signing
+ * each zone needs.
+ */
 import type {
   SigningCost,
   SigningReport,
@@ -7,25 +10,29 @@ import type {
 } from "../../reconciler/offline/signing-check.ts";
 import { termText } from "../../serving/sign/budget.ts";
 
-/** A server may sign tens of thousands. */
+/** Zones that are listed by name. A server may sign tens of thousands. */
 const ZONES_MAX = 20;
 
-/** The zones with the most signatures first. */
+/** Lists the zones with the most signatures first. */
 export function signingText({ zones, variantsMax }: SigningReport): string {
-  const sizeOf = ({ cost, steeredSignatures }: ZoneBudget) => cost?.signatures ?? steeredSignatures;
-  const sorted = zones.toSorted((a, b) => sizeOf(b) - sizeOf(a));
+  const countSignatures = ({ cost, steeredSignatures }: ZoneBudget) =>
+    cost?.signatures ?? steeredSignatures;
+  const sorted = zones.toSorted((a, b) => countSignatures(b) - countSignatures(a));
   const lines = ["Signing:", ...sorted.slice(0, ZONES_MAX).flatMap(zoneLines)];
+
   const rest = sorted.slice(ZONES_MAX);
   if (rest.length > 0) {
-    const sum = (of: keyof SigningCost) =>
-      rest.reduce((all, { cost }) => all + (cost?.[of] ?? 0), 0);
+    const sum = (key: keyof SigningCost) =>
+      rest.reduce((total, { cost }) => total + (cost?.[key] ?? 0), 0);
     const cost = { signatures: sum("signatures"), bytes: sum("bytes"), seconds: sum("seconds") };
     lines.push(`  ${rest.length} more, which --json lists: ${costText(cost)}`);
   }
+
   const bundled = [...new Set(zones.flatMap((zone) => zone.bundledPolicies))].sort();
   if (bundled.length > 0) {
     lines.push(`  Bundled policies, whose answers stay within a bundle: ${bundled.join(", ")}.`);
   }
+
   const steered = zones.reduce((sum, zone) => sum + zone.steeredSignatures, 0);
   if (steered > 0) {
     lines.push(`  Steered names need ${steered} signatures; variantsMax is ${variantsMax}.`);

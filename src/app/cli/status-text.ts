@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The state of a running server as text for people: the server as a whole, the last transitions and
- * the audit log. Programs use `--json`; these forms may change with every version.
+ * Formats the output of `azimuth status`, `azimuth transitions` and `azimuth audit` for people.
+ * Programs use `--json`, because these texts may change with every version.
  */
 import { nameWithFollower } from "../../base/common/follower-text.ts";
 import { countsCell, faultLines, state } from "../../runtime/terminal/state-text.ts";
@@ -25,16 +25,17 @@ const STALE_NAMED_MAX = 5;
 
 export function statusText(status: StatusDocument, colour: boolean): string {
   const usedShare = Math.ceil((100 * status.tableOctetsUsed) / status.tableOctetsMax);
-  const memory = `${mib(status.tableOctetsUsed)} of ${mib(status.tableOctetsMax)} MiB, ${usedShare} %`;
+  const memory = `${formatMiB(status.tableOctetsUsed)} of ${formatMiB(status.tableOctetsMax)} MiB, ${usedShare} %`;
   const table = `revision ${status.revision}, epoch ${status.epoch}, ${status.source}`;
   const program = `version ${status.version}, pid ${status.pid}, kernel ${status.kernel}`;
+
   const head = listText(
     [
       ["server", cell(status.name, "bold")],
       ["program", cell(program)],
       ["started", cell(status.startedAt)],
-      ["live", condition(status.live)],
-      ["ready", condition(status.ready)],
+      ["live", conditionCell(status.live)],
+      ["ready", conditionCell(status.ready)],
       ["table", cell(table)],
       ["digest", cell(status.digest === "" ? "none yet" : status.digest)],
       ["memory", cell(memory)],
@@ -51,6 +52,7 @@ export function statusText(status: StatusDocument, colour: boolean): string {
     ],
     colour,
   );
+
   const threads = tableText(
     [
       { heading: "THREAD" },
@@ -73,7 +75,7 @@ export function statusText(status: StatusDocument, colour: boolean): string {
   return `${head}\n${threads}${faultLines("faults of the last reload", status.faults, colour)}`;
 }
 
-/** Only if there are any. */
+/** Returns a row only if there are drops. */
 function dropRows(drops: number): (readonly [string, Cell])[] {
   const text = `${drops} datagrams, because socket buffers were full`;
   return drops === 0 ? [] : [["dropped", cell(text, "warn")]];
@@ -86,10 +88,13 @@ function overloadRows(overload: OverloadStatus | null): (readonly [string, Cell]
   const networks = `${regularNetworks} regular ${regularNetworks === 1 ? "network" : "networks"}`;
   const priority = refusal === null ? `${networks}, valid cookies` : `not in force: ${refusal}`;
   if (last === null) return [["priority", cell(priority)]];
+
   const { since, until, dropped } = last;
   const span = until === null ? `since ${since}` : `from ${since} to ${until}`;
   const causesCell = (causes: typeof last.zones): Cell =>
-    cell(causes.map((one) => `${one.name} ${one.queriesPerSecond}/s`).join(", ") || "unknown");
+    cell(
+      causes.map((cause) => `${cause.name} ${cause.queriesPerSecond}/s`).join(", ") || "unknown",
+    );
   return [
     ["priority", cell(priority)],
     ["overload", cell(`${span}, ${dropped} queries dropped`, until === null ? "bad" : "plain")],
@@ -98,23 +103,28 @@ function overloadRows(overload: OverloadStatus | null): (readonly [string, Cell]
   ];
 }
 
-/** `announced since 2026-12-20T11:00:00.000Z`, and why if that is not plain. */
+/**
+ * Returns a row such as `announced since 2026-12-20T11:00:00.000Z`, with the reason if there is
+ * one.
+ */
 function anycastRows(anycast: AnycastStatus | null): (readonly [string, Cell])[] {
   if (anycast === null) return [];
-  const { state: now, reason, since } = anycast;
-  const style = now === "announced" && reason === "" ? "good" : "warn";
-  return [["anycast", cell(`${now} since ${since}${reason === "" ? "" : `: ${reason}`}`, style)]];
+  const { state: announcement, reason, since } = anycast;
+  const style = announcement === "announced" && reason === "" ? "good" : "warn";
+  return [
+    ["anycast", cell(`${announcement} since ${since}${reason === "" ? "" : `: ${reason}`}`, style)],
+  ];
 }
 
 /** `resolver 10.0.0.1:53   open, answered 7, failed 5: it did not answer` */
-function upstreamRow(one: UpstreamStatus): readonly [string, Cell] {
-  const { upstream, state: now, answered, failed, error } = one;
+function upstreamRow(status: UpstreamStatus): readonly [string, Cell] {
+  const { upstream, state: breakerState, answered, failed, error } = status;
   const reason = error === null ? "" : `: ${error}`;
-  const text = `${now}, answered ${answered}, failed ${failed}${reason}`;
-  return [`resolver ${upstream}`, cell(text, now === "closed" ? "good" : "warn")];
+  const text = `${breakerState}, answered ${answered}, failed ${failed}${reason}`;
+  return [`resolver ${upstream}`, cell(text, breakerState === "closed" ? "good" : "warn")];
 }
 
-/** The fingerprint is what a client compares when it meets a self-signed certificate. */
+/** Shows the fingerprint too, which a user compares to trust a self-signed certificate. */
 function apiRows(api: NonNullable<StatusDocument["api"]> | null): (readonly [string, Cell])[] {
   if (api === null) return [];
   const { fingerprint, selfSigned, expiresAt } = api.certificate;
@@ -126,16 +136,21 @@ function apiRows(api: NonNullable<StatusDocument["api"]> | null): (readonly [str
   ];
 }
 
-/** Answers at XDP, if they are wanted: where, how many, and why others went to the sockets. */
+/**
+ * If XDP is configured, shows for each interface how many queries it answered, and why it passed
+ * others to the sockets.
+ */
 function xdpRows(xdp: XdpDocument | null): readonly (readonly [string, Cell])[] {
   if (xdp === null) return [];
   if (xdp.refusal !== null) return [["xdp", cell(`not in use: ${xdp.refusal}`, "bad")]];
-  const rows = xdp.interfaces.map((one): [string, Cell] => [
-    `xdp ${one.name}`,
-    one.refusal === null
-      ? cell(`mode ${xdp.mode}, ${outcomesText(one)}`, "good")
-      : cell(`not in use: ${one.refusal}`, "bad"),
+
+  const rows = xdp.interfaces.map((xdpInterface): [string, Cell] => [
+    `xdp ${xdpInterface.name}`,
+    xdpInterface.refusal === null
+      ? cell(`mode ${xdp.mode}, ${outcomesText(xdpInterface)}`, "good")
+      : cell(`not in use: ${xdpInterface.refusal}`, "bad"),
   ]);
+
   if (typeof xdp.recentPart !== "number") return rows;
   return [
     ...rows,
@@ -145,9 +160,9 @@ function xdpRows(xdp: XdpDocument | null): readonly (readonly [string, Cell])[] 
 
 /** `answered 7, passed 3 (option 2, type 1)` */
 function outcomesText({ answers, passed }: Pick<XdpDocument, "answers" | "passed">): string {
-  const all = Object.entries(passed).filter(([, count]) => count > 0);
-  const sum = all.reduce((before, [, count]) => before + count, 0);
-  const reasons = all.map(([reason, count]) => `${reason} ${count}`).join(", ");
+  const counts = Object.entries(passed).filter(([, count]) => count > 0);
+  const sum = counts.reduce((total, [, count]) => total + count, 0);
+  const reasons = counts.map(([reason, count]) => `${reason} ${count}`).join(", ");
   return `answered ${answers}, passed ${sum}${reasons === "" ? "" : ` (${reasons})`}`;
 }
 
@@ -166,8 +181,10 @@ function endpointsCell(counts: EndpointCounts): Cell {
 
 /** `policy www   fra gets 81 % of the answers instead of 50 %` */
 function shareRow({ policy, pop, given, wanted }: ShareDifference): readonly [string, Cell] {
-  const [real, right] = [given, wanted].map((part) => `${Math.round(100 * part)} %`);
-  const text = `${pop} gets ${real} of the answers instead of ${right}`;
+  const [actualPercent, wantedPercent] = [given, wanted].map(
+    (part) => `${Math.round(100 * part)} %`,
+  );
+  const text = `${pop} gets ${actualPercent} of the answers instead of ${wantedPercent}`;
   return [`policy ${policy}`, cell(text, "warn")];
 }
 
@@ -182,13 +199,13 @@ export function transitionsText(list: readonly TransitionDocument[], colour: boo
       { heading: "TO" },
       { heading: "REASON" },
     ],
-    list.map((each) => [
-      cell(each.at, "dim"),
-      cell(each.kind),
-      cell(each.subject, "bold"),
-      state(each.from),
-      state(each.to),
-      cell(each.reason),
+    list.map((transition) => [
+      cell(transition.at, "dim"),
+      cell(transition.kind),
+      cell(transition.subject, "bold"),
+      state(transition.from),
+      state(transition.to),
+      cell(transition.reason),
     ]),
     colour,
   );
@@ -205,17 +222,17 @@ export function auditText(list: readonly AuditDocument[], colour: boolean): stri
       { heading: "PARAMETERS" },
       { heading: "RESULT" },
     ],
-    list.map((each) => [
-      cell(each.at, "dim"),
-      cell(each.who === "" ? "-" : each.who, "bold"),
-      cell(nameWithFollower(each.from, each.follower)),
-      cell(each.operation),
+    list.map((entry) => [
+      cell(entry.at, "dim"),
+      cell(entry.who === "" ? "-" : entry.who, "bold"),
+      cell(nameWithFollower(entry.from, entry.follower)),
+      cell(entry.operation),
       cell(
-        Object.entries(each.parameters)
+        Object.entries(entry.parameters)
           .map(([name, value]) => `${name}=${value}`)
           .join(" "),
       ),
-      each.status < 400 ? cell("done", "good") : cell(each.detail, "bad"),
+      entry.status < 400 ? cell("done", "good") : cell(entry.detail, "bad"),
     ]),
     colour,
   );
@@ -229,11 +246,11 @@ function zonesCell({ zones, staleZones = [] }: StatusDocument): Cell {
   return cell(`${zones}, stale: ${names}${more > 0 ? ` and ${more} more` : ""}`, "warn");
 }
 
-function condition({ ok, reasons, warnings = [] }: Condition): Cell {
+function conditionCell({ ok, reasons, warnings = [] }: Condition): Cell {
   if (ok && warnings.length > 0) return cell(`yes, but ${warnings.join("; ")}`, "warn");
   return ok ? cell("yes", "good") : cell(`no: ${reasons.join("; ")}`, "bad");
 }
 
-function mib(octets: number): string {
+function formatMiB(octets: number): string {
   return (octets / MIB).toFixed(1);
 }

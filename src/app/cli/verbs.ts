@@ -88,13 +88,16 @@ export const commandSets: readonly Commands[] = [
   { heading: "Help", verbs: helpVerbs },
 ];
 
-/** Order of the help and the reference, by first word. `*` is every command that is not named. */
+/**
+ * The order of the help and the reference, by first word. `*` is the place of every command that is
+ * not named.
+ */
 const ORDER =
   `init invite join serve agent announce check explain what-if test select compile status troubles top zones zone acme
   database endpoints endpoint pool policy steer resource drain undrain resume force apply rollback rollout history diff fleet transitions
   audit reload stop upgrade backup restore import export * completion version help`.split(/\s+/);
 
-function inOrder<Row extends { readonly name: string }>(rows: readonly Row[]): readonly Row[] {
+function sortForHelp<Row extends { readonly name: string }>(rows: readonly Row[]): readonly Row[] {
   const rank = ({ name }: Row): number => {
     const index = ORDER.indexOf(name.split(" ")[0]!);
     return index < 0 ? ORDER.indexOf("*") : index;
@@ -102,11 +105,11 @@ function inOrder<Row extends { readonly name: string }>(rows: readonly Row[]): r
   return rows.toSorted((a, b) => rank(a) - rank(b));
 }
 
-export const verbs: readonly (Verb & Pick<Commands, "heading">)[] = inOrder(
+export const verbs: readonly (Verb & Pick<Commands, "heading">)[] = sortForHelp(
   commandSets.flatMap(({ heading, verbs }) => verbs.map((verb) => ({ ...verb, heading }))),
 );
 
-export const verbGroups = inOrder(commandSets.flatMap(({ groups = [] }) => groups));
+export const verbGroups = sortForHelp(commandSets.flatMap(({ groups = [] }) => groups));
 
 export const exitRows: readonly (readonly [number, string])[] = [
   [exitCodes.GOOD, "Success."],
