@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The composition root: connects the parts of the program with the command line.
+ * The composition root. `createActions` gives the command line its access to the rest of the
+ * program, `serve` runs the server process and handles its signals, and `start` reads the
+ * configuration and starts the threads.
  *
  * Modules that a starting server does not need are imported only by the commands that use them,
  * because every import delays the first answer.
@@ -39,31 +41,35 @@ import { type Daemon, startDaemon } from "./supervisor.ts";
 import type { ServiceManager } from "./systemd.ts";
 import type { Predecessor } from "./upgrade/handover.ts";
 
-/** What a start has beside its configuration. */
+/** The options of a start besides its configuration. */
 export type Start = Pick<DaemonOptions, "early" | "predecessor" | "onUpgrade">;
 
-/** Starts the server of `configFile`; throws with a reason that people can read. */
-export async function start(configFile: string, given: Start = {}): Promise<Daemon> {
+/** Starts the server of `configFile`. Throws with a message for the operator. */
+export async function start(configFile: string, startOptions: Start = {}): Promise<Daemon> {
   const file = resolve(configFile);
-  const cached = given.early?.unchanged(file) ?? null;
-  const reading: Reading | Promise<Reading> =
+  const cached = startOptions.early?.unchanged(file) ?? null;
+  const pendingConfig: StartConfiguration | Promise<StartConfiguration> =
     cached === null
-      ? readRepaired(file, given)
+      ? readAndRepairConfiguration(file, startOptions)
       : { node: cached.node, lastGood: cached, isGood: true, faults: cached.faults };
-  // While another thread reads.
+
+  // The log is created while another thread reads the configuration.
   const log = createLog({ thread: "main" });
-  const read = await reading;
-  await printFaults(read.faults ?? []);
-  const { lastGood, isGood, repairs = [] } = read;
-  if (given.predecessor) {
+  const config = await pendingConfig;
+  await printFaults(config.faults ?? []);
+  const { lastGood, isGood, repairs = [] } = config;
+
+  if (startOptions.predecessor) {
     const { checkTakeover } = await import("./upgrade/takeover.ts");
-    const { stateFolder } = given.predecessor.offer;
-    checkTakeover(file, isGood ? lastGood : null, stateFolder, read.faults);
+    const { stateFolder } = startOptions.predecessor.offer;
+    checkTakeover(file, isGood ? lastGood : null, stateFolder, config.faults);
   }
-  const node = read.node ?? (await salvagedNode(file, configFile));
+
+  const node = config.node ?? (await salvageNodeConfig(file, configFile));
   makeFolder(node.stateFolder, 0o700);
   boundLogFile(node.stateFolder);
   log.level = node.logLevel;
+
   for (const line of repairs) log.warn(line);
   if (!isGood && lastGood !== null) {
     log.error({ file }, "the configuration has errors; the last good one is used");
@@ -72,64 +78,89 @@ export async function start(configFile: string, given: Start = {}): Promise<Daem
       "the configuration has errors and there is no last good one; only the saved table is served";
     log.error({ file, listen: node.listen.map(listenText) }, text);
   }
+
   const entries = threadEntries();
-  const daemon = await startDaemon({ ...given, node, configFile: file, entries, log, lastGood });
+  const daemon = await startDaemon({
+    ...startOptions,
+    node,
+    configFile: file,
+    entries,
+    log,
+    lastGood,
+  });
   log.info({ udp: daemon.udp, tcp: daemon.tcp, api: daemon.api }, "listening");
   return daemon;
 }
 
-/** The shared files of a cluster are a part of the configuration, so it is read again after a repair. */
-async function readRepaired(file: string, { early, predecessor }: Start): Promise<Reading> {
-  const read = await readConfiguration(file, early);
-  // While another program runs there, it may be writing these files.
-  if (predecessor) return read;
-  const folder = read.node?.stateFolder ?? (await writtenFolder(file));
-  if (folder === null || !existsSync(join(folder, "cluster"))) return read;
+/**
+ * Reads the configuration. The shared files of a cluster are a part of it, so it is read again if
+ * they needed a repair.
+ */
+async function readAndRepairConfiguration(
+  file: string,
+  { early, predecessor }: Start,
+): Promise<StartConfiguration> {
+  const config = await readConfiguration(file, early);
+  // In an upgrade the previous server still runs, and may be writing these files.
+  if (predecessor) return config;
+
+  const folder = config.node?.stateFolder ?? (await findStateFolder(file));
+  if (folder === null || !existsSync(join(folder, "cluster"))) return config;
   const repairs = (await import("../../cluster/repair.ts")).repairShared(folder);
-  return repairs.length === 0 ? read : { ...(await readConfiguration(file)), repairs };
+  return repairs.length === 0 ? config : { ...(await readConfiguration(file)), repairs };
 }
 
-async function writtenFolder(file: string): Promise<string | null> {
+async function findStateFolder(file: string): Promise<string | null> {
   return (await import("../../state/config/node/written.ts")).stateFolderOf(file);
 }
 
-interface Reading {
+interface StartConfiguration {
   /** Null if there is nothing that could be served. */
   readonly node: NodeConfig | null;
-  /** Null if the control thread reads it, too. */
+  /** The whole configuration, for the control thread; null if that thread reads the file itself. */
   readonly lastGood: LastGood | null;
+  /** False if the file has errors. */
   readonly isGood: boolean;
   readonly faults?: readonly Fault[] | undefined;
   /** Lines for the log. */
   readonly repairs?: readonly string[];
 }
 
-/** The configuration in the file, or the last good one if the file has errors. */
-async function readConfiguration(file: string, early: Early | null = null): Promise<Reading> {
-  const reading = early?.read(file);
-  // Both take long at their first use, and there is time for them now. To listen needs the first.
+/** Returns the configuration in the file, or the last good one if the file has errors. */
+async function readConfiguration(
+  file: string,
+  early: Early | null = null,
+): Promise<StartConfiguration> {
+  const earlyReading = early?.read(file);
+  // Both calls are slow at their first use, so they are warmed up while the other thread reads.
+  // Listening needs the first.
   isIPv6("::1");
   loadCurrentNative();
-  const read = await reading;
-  if (read) {
-    const { node, faults } = read;
-    return node ? { node, lastGood: null, isGood: true, faults } : lastReading(file, faults);
+  const earlyResult = await earlyReading;
+  if (earlyResult) {
+    const { node, faults } = earlyResult;
+    return node
+      ? { node, lastGood: null, isGood: true, faults }
+      : readLastGoodConfiguration(file, faults);
   }
+
   const { loadConfig } = await import("../../state/config/load.ts");
   const options = { defaultCountryFile: defaultCountryFile(), served: true };
-  // To list a million files takes seconds. The control thread does it while the saved table answers.
-  const isLarge = early !== null && hasLargeSaved(file);
+  // Listing a million zone files takes seconds. So it is left to the control thread, while the
+  // saved table answers.
+  const isLarge = early !== null && hasLargeSavedTable(file);
   const unlisted = isLarge ? loadConfig(file, { ...options, skipsFolders: true }).value : null;
   if (unlisted !== null) return { node: unlisted.node, lastGood: null, isGood: true };
+
   const { value, faults } = loadConfig(file, options);
-  if (value === null) return lastReading(file, faults);
-  // What was read here needs no other reading by the control thread.
+  if (value === null) return readLastGoodConfiguration(file, faults);
+  // The control thread gets this result, and need not read the file again.
   const { placeOf: _, ...rest } = value;
   return { node: rest.node, lastGood: { ...rest, faults }, isGood: true, faults };
 }
 
 /** A wrong guess only decides which thread lists the folders. */
-function hasLargeSaved(file: string): boolean {
+function hasLargeSavedTable(file: string): boolean {
   const guess = guessNode([file]);
   return guess?.hasTable === true && hadLargeFolders(guess.folder);
 }
@@ -145,45 +176,54 @@ async function printFaults(faults: readonly Fault[]): Promise<void> {
  * Without any good configuration, as at the first start after an upgrade, the saved table is still
  * served on the addresses that can be read. Throws if there is no such table or address.
  */
-async function salvagedNode(file: string, written: string): Promise<NodeConfig> {
-  const folder = await writtenFolder(file);
-  if (folder === null || !hasSavedTable(folder)) throw new Error(`${written} has errors`);
+async function salvageNodeConfig(file: string, shownName: string): Promise<NodeConfig> {
+  const folder = await findStateFolder(file);
+  if (folder === null || !hasSavedTable(folder)) throw new Error(`${shownName} has errors`);
+
   const { salvageNode } = await import("../../state/config/salvage.ts");
   const node = salvageNode(file);
   if (node !== null && hasSavedTable(node.stateFolder)) return node;
   throw new Error(
-    `${written} has errors. The saved table in ${folder} cannot be served either, because node.listen and node.state cannot be read`,
+    `${shownName} has errors. The saved table in ${folder} cannot be served either, because node.listen and node.state cannot be read`,
   );
 }
 
-/** What was in force before the file had errors; a start is no stricter than a reload. */
-async function lastReading(file: string, faults: readonly Fault[]): Promise<Reading> {
+/**
+ * Returns the configuration that was in force before the file had errors, because a start is no
+ * stricter than a reload.
+ */
+async function readLastGoodConfiguration(
+  file: string,
+  faults: readonly Fault[],
+): Promise<StartConfiguration> {
   const { findLastGood } = await import("../../reconciler/reload/find-last-good.ts");
   const lastGood = findLastGood(file);
   return { node: lastGood?.node ?? null, lastGood, isGood: false, faults };
 }
 
 /**
- * Serves until SIGTERM or SIGINT, or until another program has taken over. SIGHUP reloads, SIGUSR2 has
- * the installed program take over. Gives the exit code.
+ * Serves until SIGTERM or SIGINT, or until another program has taken over. SIGHUP reloads, and
+ * SIGUSR2 upgrades to the installed program. Returns the exit code.
  */
 async function serve(configFile: string, early: Early | null): Promise<number> {
   guardThread("main");
-  // Before anything else: a signal that comes early must not end the process as it is by default.
+  // The signal handlers come first, so that an early signal does not end the process by its default
+  // action.
   let daemon: Daemon | null = null;
-  let reloadAsked = false;
+  let isReloadPending = false;
   process.on("SIGHUP", () => {
-    if (daemon === null) reloadAsked = true;
+    if (daemon === null) isReloadPending = true;
     else daemon.reload();
   });
   process.on("SIGUSR2", () => {
     if (daemon !== null) void daemon.upgrader.then(({ upgrade }) => upgrade());
     else writeStderr("azimuth: SIGUSR2 is ignored until the server has started\n");
   });
-  const stopAsked = new Promise<"stop">((done) => {
+  const stopRequested = new Promise<"stop">((done) => {
     process.once("SIGTERM", () => done("stop"));
     process.once("SIGINT", () => done("stop"));
   });
+
   const predecessor = await findPredecessor();
   let manager: ServiceManager | null = null;
   try {
@@ -191,37 +231,46 @@ async function serve(configFile: string, early: Early | null): Promise<number> {
     daemon = await start(configFile, { early, predecessor, onUpgrade });
   } catch (error) {
     await predecessor?.refuse(reasonOf(error));
-    // What the machine or the configuration does not allow is no mistake of the program.
+    // Only bugs are thrown again. Other errors come from the machine or the configuration, and get
+    // a plain message.
     if (error instanceof Breach || error instanceof TypeError) throw error;
     writeStderr(`azimuth: ${(error as Error).message}\n`);
     return exitCodes.NEGATIVE;
   }
+
   collectAfterStart(trimSoon);
   trimRegularly();
   void daemon.serving.then(limitHeapGrowth).then(trimMemory);
-  // What it was asked for may have come after the file was read.
-  if (reloadAsked) daemon.reload();
-  manager = await serviceManager();
+  // A SIGHUP during the start may be for a change that came after the file was read.
+  if (isReloadPending) daemon.reload();
+
+  manager = await connectToSystemd();
   // Without its upgrader, for example for a lack of descriptors, the server still answers and can be stopped.
-  const handedOver = announce(daemon, manager, predecessor !== null).catch((error) => {
-    writeStderr(logLine("error", { reason: reasonOf(error) }, "this server cannot be upgraded"));
-    return new Promise<never>(() => {});
-  });
-  if ((await Promise.race([stopAsked, handedOver])) === "stop") await manager?.stopping();
+  const handedOver = announceAndAwaitHandover(daemon, manager, predecessor !== null).catch(
+    (error) => {
+      writeStderr(logLine("error", { reason: reasonOf(error) }, "this server cannot be upgraded"));
+      return new Promise<never>(() => {});
+    },
+  );
+
+  if ((await Promise.race([stopRequested, handedOver])) === "stop") await manager?.stopping();
   await daemon.stop();
   // Even process.exit would wait for a thread that cannot be ended.
   if ([...daemon.threads.values()].some(isAlive)) process.kill(process.pid, "SIGKILL");
   return 0;
 }
 
-/** Reports readiness as soon as the server answers; resolves when another one has taken over. */
-async function announce(
+/**
+ * Reports readiness to systemd and to the previous server as soon as this one answers. Resolves
+ * when another server has taken over.
+ */
+async function announceAndAwaitHandover(
   { serving, upgrader, udp }: Daemon,
   manager: ServiceManager | null,
-  isRelief: boolean,
+  isTakingOver: boolean,
 ): Promise<void> {
   await serving;
-  await manager?.ready(udp, isRelief);
+  await manager?.ready(udp, isTakingOver);
   const { relieve, handedOver } = await upgrader;
   void relieve();
   await handedOver;
@@ -234,14 +283,16 @@ async function findPredecessor(): Promise<Predecessor | null> {
   return (await import("./upgrade/handover.ts")).meetPredecessor(process.env);
 }
 
-/** systemd, if it started this program and waits for word of it. */
-async function serviceManager(): Promise<ServiceManager | null> {
+/** Connects to systemd, if it started this program and expects notifications. */
+async function connectToSystemd(): Promise<ServiceManager | null> {
   if (!process.env["NOTIFY_SOCKET"]) return null;
   const { connectServiceManager } = await import("./systemd.ts");
   return connectServiceManager(process.env, (text) => writeStderr(`azimuth: ${text}\n`));
 }
 
-/** What the command line can do; `early` is what was begun for `serve`. */
+/**
+ * Returns the actions of the command line. `early` is the work that was already begun for `serve`.
+ */
 export function createActions(early: Early | null): Actions {
   return {
     version,
@@ -251,13 +302,13 @@ export function createActions(early: Early | null): Actions {
     apiAddress: async (config) => {
       const { salvageNode } = await import("../../state/config/salvage.ts");
       const { api = null } = salvageNode(config) ?? {};
-      // Elsewhere it wants TLS and a token, which are asked for by --server.
+      // On other addresses the API needs TLS and a token, for which there is --server.
       return api === null || !isLoopback(api) ? null : { host: api.address, port: api.port };
     },
     openRemote: async (target) => (await import("./remote.ts")).openRemote(target),
     controlSocket: async (config) => {
-      // An error elsewhere in the file does not hide where the server is.
-      const folder = await writtenFolder(config);
+      // This works even if the file has an error elsewhere.
+      const folder = await findStateFolder(config);
       return folder === null ? null : resolve(folder, CONTROL_SOCKET_NAME);
     },
   };

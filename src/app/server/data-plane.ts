@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Selects the kernel and the pump of this process, and the log message about them.
+ * Chooses the data plane of this process: the kernel, which computes answers (C++ or TypeScript),
+ * and the pump, which receives and sends UDP packets (C++ or node:dgram). It also returns the log
+ * messages about that choice.
  *
  * The main thread decides once and passes the result to the others, because threads that decide for
  * themselves could differ. The environment overrides the configuration, so the addon can be ruled
@@ -30,17 +32,25 @@ export interface Choice {
 type Wanted = Pick<NodeConfig, "kernel" | "pump" | "udp">;
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Chooses; `native` is what loading the addon gave, `env` the environment of the process. */
+/** `native` is the result of loading the C++ addon, and `env` the environment of the process. */
 export function chooseDataPlane(wanted: Wanted, native: LoadedNative, env: Environment): Choice {
   const notes: Note[] = [];
-  const kernel = wantedOf("AZIMUTH_KERNEL", ["auto", "native", "ts"], wanted.kernel, env, notes);
-  const pump = wantedOf("AZIMUTH_PUMP", ["auto", "native", "dgram"], wanted.pump, env, notes);
-  const can = native.addon !== null;
+  const kernel = readOverride(
+    "AZIMUTH_KERNEL",
+    ["auto", "native", "ts"],
+    wanted.kernel,
+    env,
+    notes,
+  );
+  const pump = readOverride("AZIMUTH_PUMP", ["auto", "native", "dgram"], wanted.pump, env, notes);
+
+  const hasAddon = native.addon !== null;
   const dataPlane: DataPlane = {
-    kernel: can && kernel !== "ts" ? "native" : "ts",
-    pump: can && pump !== "dgram" ? "native" : "dgram",
+    kernel: hasAddon && kernel !== "ts" ? "native" : "ts",
+    pump: hasAddon && pump !== "dgram" ? "native" : "dgram",
   };
-  if (!can && (kernel !== "ts" || pump !== "dgram")) {
+
+  if (!hasAddon && (kernel !== "ts" || pump !== "dgram")) {
     const isExpected = kernel === "native" || pump === "native" || native.isRefused === true;
     const level = isExpected ? "warn" : "info";
     notes.push({
@@ -50,32 +60,42 @@ export function chooseDataPlane(wanted: Wanted, native: LoadedNative, env: Envir
   } else {
     notes.push({ level: "info", text: `kernel ${dataPlane.kernel}, pump ${dataPlane.pump}` });
   }
-  const unheard = dataPlane.pump === "native" ? [] : nativeOnly(wanted.udp);
-  if (unheard.length > 0) {
-    const text = `ignored options of node.udp: ${unheard.join(", ")}. They need the C++ addon, with node.pump set to auto or native`;
+
+  const ignoredOptions = dataPlane.pump === "native" ? [] : listNativeOnlyOptions(wanted.udp);
+  if (ignoredOptions.length > 0) {
+    const text = `ignored options of node.udp: ${ignoredOptions.join(", ")}. They need the C++ addon, with node.pump set to auto or native`;
     notes.push({ level: "warn", text });
   }
   return { dataPlane, notes };
 }
 
-/** A word of the environment, if it says one that is known; else that of the configuration. */
-function wantedOf<T extends string>(
+/**
+ * Returns the value of the environment variable if it is one of `words`, or else the configured
+ * value.
+ */
+function readOverride<T extends string>(
   name: string,
   words: readonly T[],
   configured: T,
   env: Environment,
   notes: Note[],
 ): T {
-  const said = env[name] ?? "";
-  if (said === "") return configured;
-  const word = words.find((one) => one === said);
+  const value = env[name] ?? "";
+  if (value === "") return configured;
+
+  const word = words.find((candidate) => candidate === value);
   if (word !== undefined) return word;
   notes.push({ level: "warn", text: `${name} is ignored: it must be one of ${words.join(", ")}` });
   return configured;
 }
 
-/** Options that only the native pump has, as far as they ask for something. */
-function nativeOnly({ pin, spread, busyPollMicros, spinMicros }: Wanted["udp"]): string[] {
-  const asked = { pin, spread: spread !== "hash", busyPollMicros, spinMicros };
-  return Object.entries(asked).flatMap(([key, value]) => (value ? [key] : []));
+/** Lists the options that are set, but that only the native pump supports. */
+function listNativeOnlyOptions({
+  pin,
+  spread,
+  busyPollMicros,
+  spinMicros,
+}: Wanted["udp"]): string[] {
+  const options = { pin, spread: spread !== "hash", busyPollMicros, spinMicros };
+  return Object.entries(options).flatMap(([key, value]) => (value ? [key] : []));
 }

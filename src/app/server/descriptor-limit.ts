@@ -6,18 +6,21 @@
 import { readFileSync } from "node:fs";
 import type { NodeConfig } from "../../state/config/node.ts";
 
-/** Threads other than those that answer, the API, and files that are open for a moment. */
+/**
+ * Descriptors for the threads that do not answer queries, for the API, and for files that are open
+ * briefly.
+ */
 const BASE = 64;
-/** The event loop of a thread that answers, beside its sockets. */
+/** Descriptors of the event loop of an answering thread, besides its sockets. */
 const PER_THREAD = 6;
-/** As many as probes may run at once; with a low limit half of what is free. */
+/** Descriptors kept for probes: as many as may run at once, but at most half of the free ones. */
 const RESERVE_MAX = 1024;
 
-/** The limit of open files of this process; infinity if the system does not tell it. */
+/** Returns this process's limit of open files, or infinity if it cannot be read. */
 export function descriptorLimit(): number {
   try {
-    const found = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"));
-    return Number(found?.[1] ?? Number.POSITIVE_INFINITY);
+    const match = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"));
+    return Number(match?.[1] ?? Number.POSITIVE_INFINITY);
   } catch {
     return Number.POSITIVE_INFINITY;
   }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Has the first UDP thread read the saved table while the main thread still imports the program and
- * checks the configuration. Without a saved table, the control thread reads the configuration.
+ * Speeds up the start: the first UDP thread reads the saved table while the main thread still
+ * imports the program and checks the configuration. Without a saved table, the control thread reads
+ * the configuration instead. These threads are spares: started in advance, and given their data
+ * later.
  *
  * The path of the table is guessed from the command line and a quick look at the configuration.
  * Until the guess is checked, nothing is bound, written or answered. If it was wrong, the result is
@@ -22,43 +24,50 @@ import type {
 import { beginLoading, type Loading } from "./loading.ts";
 
 export interface Early {
-  /** What this configuration file says, if it has not changed since it was in force last. */
+  /**
+   * Returns the cached content of this configuration file, if it has not changed since it was last
+   * in force.
+   */
   unchanged(file: string): LastGood | null;
-  /** The saved table of this folder, if it was the one that was guessed; only the first call gets it. */
+  /**
+   * Returns the loading of the saved table, if folder and size were guessed right. Only the first
+   * call gets it.
+   */
   take(folder: string, tableMiB: number): Loading | null;
   /**
-   * What the control thread has read in this configuration file, at a start without a saved table; null
-   * if none reads it.
+   * Returns what the control thread has read from this configuration file, at a start without a
+   * saved table; null if no thread reads it.
    */
   read(file: string): Promise<ConfigurationRead | null>;
-  /** The thread of this name without data, if there is one; only the first call gets it. */
+  /** Returns the spare thread of this name, if there is one. Only the first call gets it. */
   spare(name: string): Worker | null;
   /** Ends the threads that were not taken. */
   end(): void;
 }
 
-/** Gives threads their work that are started before the configuration is read. */
+/** Gives work to the threads that are started before the configuration is read. */
 export function beginEarly(guess: NodeGuess | null, spares: Spares): Early {
-  const known = guess && readUnchanged(guess.folder, guess.file);
-  // The memories of a program at XDP take all that they may grow to, at once: never by a guess.
-  let loading = guess?.hasTable && !guess.hasXdp ? load(guess, spares) : null;
+  const cachedConfig = guess && readUnchanged(guess.folder, guess.file);
+  // With XDP the memory is allocated at its full size at once, so that is never done on a guess.
+  let loading = guess?.hasTable && !guess.hasXdp ? loadInSpareThread(guess, spares) : null;
   // With a saved table, a control thread would only delay the first answer.
   const control = guess === null || guess.hasTable ? null : spares.start("control");
   const reading = control && orderReading(control, guess!.file);
+
   return {
-    unchanged: (file) => (file === guess?.file ? known : null),
+    unchanged: (file) => (file === guess?.file ? cachedConfig : null),
     take(folder, tableMiB) {
-      const found = loading;
-      if (found === null || found.folder !== folder || found.tableMiB !== tableMiB) return null;
+      const begun = loading;
+      if (begun === null || begun.folder !== folder || begun.tableMiB !== tableMiB) return null;
       loading = null;
-      return found;
+      return begun;
     },
     async read(file) {
       if (control === null || file !== guess?.file) return null;
-      // Nothing else may keep the process alive meanwhile.
+      // The thread must keep the process alive meanwhile, because nothing else may.
       control.ref();
-      // The main thread has nothing else to do by now, and leaves it a processor.
-      loading ??= guess.hasXdp ? null : load(guess, spares);
+      // The main thread is idle by now, so a processor is free for the UDP thread.
+      loading ??= guess.hasXdp ? null : loadInSpareThread(guess, spares);
       return reading;
     },
     spare: spares.take,
@@ -69,15 +78,15 @@ export function beginEarly(guess: NodeGuess | null, spares: Spares): Early {
   };
 }
 
-function load({ folder, tableMiB }: NodeGuess, spares: Spares): Loading {
+function loadInSpareThread({ folder, tableMiB }: NodeGuess, spares: Spares): Loading {
   const reader = spares.start("udp-0");
   spares.take("udp-0");
   return beginLoading(folder, tableMiB, reader);
 }
 
 /**
- * Both threads would need the parsers and the schema, which take as long to import as a usual zone to
- * compile. So only the control thread has them, and the main thread asks.
+ * Lets the control thread read the configuration. Both threads would otherwise need the parsers and
+ * the schema, which take as long to import as a usual zone takes to compile.
  */
 function orderReading(control: Worker, configFile: string): Promise<ConfigurationRead | null> {
   control.postMessage({ kind: "read", configFile } satisfies ConfigurationOrder);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Follows the addresses of the machine while the server runs: has the threads bind new ones, and
- * reports what is served. It polls, because Node.js has no event for a change of addresses.
+ * Watches the addresses of the machine while the server runs, makes the threads bind new ones, and
+ * reports which are served. It polls, because Node.js has no event for a change of addresses.
  */
 import type { BoundAddress } from "../../base/system/address.ts";
 import type { Log } from "../../runtime/telemetry/log.ts";
@@ -9,11 +9,11 @@ import type { ListeningReport } from "../../runtime/threads/messages.ts";
 import type { Listeners } from "./listeners.ts";
 import type { ReaderThreads } from "./threads/readers.ts";
 
-/** The longest that a new address waits. A poll costs less than a millisecond. */
+/** The longest delay until a new address is served. A poll costs less than a millisecond. */
 const POLL_MS = 2000;
 
 export interface ListenerWatch {
-  /** What was found last. */
+  /** Returns the result of the last poll. */
   report(): ListeningReport;
   /** Begins to poll; to be called when all threads have bound their sockets. */
   start(readers: Pick<ReaderThreads, "listen">, onChange: () => void): void;
@@ -27,31 +27,34 @@ export function createListenerWatch(listeners: Listeners, log: Log): ListenerWat
     listen: listeners.addresses().udp.map(addressText),
     missing: listeners.missing(),
   });
+
   for (const reason of listeners.missing()) log.error(reason);
   if (listeners.absent.length > 0) {
     const absent = listeners.absent.join(", ");
     log.warn(`this machine does not have the addresses ${absent}; the others are served`);
   }
+
   return {
     report,
     start(readers, onChange) {
-      let before = report();
+      let previous = report();
       const check = (): void => {
         if (isClosed) return;
-        const now = report();
+        const current = report();
         readers.listen(listeners.addresses(), listeners.streams);
-        if (JSON.stringify(now) !== JSON.stringify(before)) {
-          logChange(log, before, now);
+        if (JSON.stringify(current) !== JSON.stringify(previous)) {
+          logChange(log, previous, current);
           onChange();
         }
-        before = now;
-        wait();
+        previous = current;
+        schedulePoll();
       };
-      // Without a free descriptor the addresses stay as they are.
-      const wait = (): void => {
-        timer = setTimeout(() => listeners.update().then(check, wait), POLL_MS).unref();
+
+      // If the update fails for lack of a free descriptor, the addresses stay as they are.
+      const schedulePoll = (): void => {
+        timer = setTimeout(() => listeners.update().then(check, schedulePoll), POLL_MS).unref();
       };
-      wait();
+      schedulePoll();
     },
     close() {
       isClosed = true;
@@ -60,11 +63,14 @@ export function createListenerWatch(listeners: Listeners, log: Log): ListenerWat
   };
 }
 
-function logChange(log: Log, before: ListeningReport, now: ListeningReport): void {
-  const without = (all: readonly string[], others: readonly string[]) =>
-    all.filter((one) => !others.includes(one));
-  for (const reason of without(now.missing, before.missing)) log.error(reason);
-  const [added, removed] = [without(now.listen, before.listen), without(before.listen, now.listen)];
+function logChange(log: Log, previous: ListeningReport, current: ListeningReport): void {
+  const without = (texts: readonly string[], others: readonly string[]) =>
+    texts.filter((text) => !others.includes(text));
+  for (const reason of without(current.missing, previous.missing)) log.error(reason);
+  const [added, removed] = [
+    without(current.listen, previous.listen),
+    without(previous.listen, current.listen),
+  ];
   if (added.length + removed.length > 0)
     log.info({ added, removed }, "the addresses that the server listens on have changed");
 }

@@ -2,14 +2,14 @@
 /**
  * Decides which addresses are served, at the start and while addresses come and go.
  *
- * There is one socket per address, because an answer must leave from the address that was asked
- * (RFC 2181 §4.1). So `*:53` stands for the addresses that the machine has now, and the list is made
- * again every few seconds.
+ * There is one socket per address, because an answer must leave from the address that the query was
+ * sent to (RFC 2181 §4.1). So `*:53` means the addresses that the machine has at the moment, and
+ * the list is rebuilt every few seconds.
  *
  * Invariants
  *   A1  Only addresses that can be bound are listed, so a thread can always be restarted.
- *   A2  What is left out has a reason in `missing`, and is tried again. So is TLS, if its certificate
- *       cannot be read.
+ *   A2  An address that is left out has a reason in `missing`, and is tried again. So is TLS, if
+ *       its certificate cannot be read.
  *   A3  A start fails if another program uses a configured address: that is more often a second
  *       server of the same zones than a mistake. The first start also fails if a configured
  *       address or the certificate is missing (src/reconciler/reload/first-start.ts).
@@ -31,13 +31,15 @@ type Role = (typeof ROLES)[number];
 type Configured = NodeConfig["listen"][number];
 
 export interface Listeners {
-  /** Those of `udp` are for TCP too, and are never empty. */
+  /** Returns the served addresses by role. Those of `udp` are for TCP too, and are never empty. */
   addresses(): Wanted;
-  /** For a stream thread that starts now. */
+  /** Returns the settings for a stream (TCP) thread that is about to start. */
   streams(): StreamSettings;
-  /** What is not served and why, for people. */
+  /** Returns a message for each address that is not served, with the reason. */
   missing(): readonly string[];
-  /** Configured addresses that are passed over silently, because the machine lacks their family. */
+  /**
+   * Configured addresses that are skipped without an error, because the machine lacks their family.
+   */
   readonly absent: readonly string[];
   /** Records the ports that the system chose for the addresses of a role, in their order. */
   usePorts(role: Role, bound: readonly BoundAddress[]): void;
@@ -58,73 +60,90 @@ interface Candidate {
   readonly role: Role;
   readonly address: ListenAddress;
   readonly isWildcard: boolean;
+  /** The machine has the address on an interface that is known to work. */
   readonly isActive: boolean;
 }
 
-/** Rejects with words for people if the start has to fail (A3). */
+/** Rejects with a message for the operator if the start has to fail (A3). */
 export async function openListeners(options: ListenerOptions): Promise<Listeners> {
   const { node, isFirst } = options;
-  const tlsProblem = await createTlsCheck(node);
-  let noTls = tlsProblem();
-  if (noTls !== null && isFirst) throw new Error(`the certificate cannot be used: ${noTls}`);
+  const checkTls = await createTlsCheck(node);
+  let tlsProblem = checkTls();
+  if (tlsProblem !== null && isFirst)
+    throw new Error(`the certificate cannot be used: ${tlsProblem}`);
+
   /** The port of each candidate that was ever served. Threads keep its sockets. */
   const ports = new Map<string, number>();
   let served: readonly Candidate[] = [];
   let refusals: readonly Error[] = [];
-  const listOf = (role: Role, all = served): readonly ListenAddress[] =>
-    all
-      .filter((one) => one.role === role)
-      .map((one) => ({ ...one.address, port: ports.get(one.key)! }));
-  const check = async (machine: readonly MachineAddress[], isStart: boolean): Promise<void> => {
+
+  const listAddresses = (role: Role, candidates = served): readonly ListenAddress[] =>
+    candidates
+      .filter((candidate) => candidate.role === role)
+      .map((candidate) => ({ ...candidate.address, port: ports.get(candidate.key)! }));
+
+  const selectServed = async (
+    machine: readonly MachineAddress[],
+    isStart: boolean,
+  ): Promise<void> => {
     const [next, errors]: [Candidate[], Error[]] = [[], []];
-    for (const one of candidatesOf(node, machine, noTls === null)) {
+    for (const candidate of listCandidates(node, machine, tlsProblem === null)) {
       try {
-        if (!one.isActive) await requireAddress(one);
-        if (!ports.has(one.key)) ports.set(one.key, await claim(one, isStart, options));
-        next.push(one);
+        if (!candidate.isActive) await requireAddress(candidate);
+        if (!ports.has(candidate.key))
+          ports.set(candidate.key, await claimPort(candidate, isStart, options));
+        next.push(candidate);
       } catch (error) {
-        if (isStart && endsStart(one, error as Error, options)) throw error;
+        if (isStart && isFatalAtStart(candidate, error as Error, options)) throw error;
         errors.push(error as Error);
       }
     }
+
     refusals = errors;
     // A thread needs a socket. Without any address it fails, and is started again.
     if (next.some(({ role }) => role === "udp")) served = next;
   };
+
   const machine = machineAddresses();
-  await check(machine, true);
-  if (served.length === 0) throw refusals[0] ?? noAddress(node);
+  await selectServed(machine, true);
+  if (served.length === 0) throw refusals[0] ?? createNoAddressError(node);
+
   return {
     addresses: () => ({
-      udp: listOf("udp"),
-      tls: listOf("tls"),
-      https: listOf("https"),
-      proxy: listOf("proxy"),
+      udp: listAddresses("udp"),
+      tls: listAddresses("tls"),
+      https: listAddresses("https"),
+      proxy: listAddresses("proxy"),
     }),
     streams() {
       // The files may have been damaged since the other threads read them.
-      noTls ??= tlsProblem();
-      const secure = noTls === null ? served : [];
-      return streamsOf(node, listOf("tls", secure), listOf("https", secure), listOf("proxy"));
+      tlsProblem ??= checkTls();
+      const secure = tlsProblem === null ? served : [];
+      return buildStreamSettings(
+        node,
+        listAddresses("tls", secure),
+        listAddresses("https", secure),
+        listAddresses("proxy"),
+      );
     },
     missing: () => [
       ...refusals.map(({ message }) => message),
-      ...(noTls === null ? [] : [`TLS and HTTPS are not served: ${noTls}`]),
+      ...(tlsProblem === null ? [] : [`TLS and HTTPS are not served: ${tlsProblem}`]),
     ],
-    absent: absentOf(node, machine),
+    absent: listAbsentAddresses(node, machine),
     usePorts(role, bound) {
-      for (const [i, { key }] of served.filter((one) => one.role === role).entries()) {
+      for (const [i, { key }] of served.filter((candidate) => candidate.role === role).entries()) {
         if (bound[i] !== undefined) ports.set(key, bound[i].port);
       }
     },
     async update() {
-      if (noTls !== null) noTls = tlsProblem();
-      await check(machineAddresses(), false);
+      if (tlsProblem !== null) tlsProblem = checkTls();
+      await selectServed(machineAddresses(), false);
     },
   };
 }
 
-function streamsOf(
+function buildStreamSettings(
   node: ListenerOptions["node"],
   listenTls: readonly ListenAddress[],
   listenHttps: readonly ListenAddress[],
@@ -135,7 +154,10 @@ function streamsOf(
   return { tls, listenTls, listenHttps, httpsPath, listenProxy, proxyAllow: node.proxy.allow };
 }
 
-/** Gives a function that says why the certificate cannot be used; null if it can, or is not needed. */
+/**
+ * Returns a function that gives the reason why the certificate cannot be used, or null if it can or
+ * is not needed.
+ */
 async function createTlsCheck({ tls }: ListenerOptions["node"]): Promise<() => string | null> {
   const { files } = tls;
   if (files === null || tls.listen.length + tls.listenHttps.length === 0) return () => null;
@@ -146,7 +168,7 @@ async function createTlsCheck({ tls }: ListenerOptions["node"]): Promise<() => s
   };
 }
 
-function configuredOf({
+function groupConfiguredByRole({
   listen,
   tls,
   proxy,
@@ -154,24 +176,26 @@ function configuredOf({
   return { udp: listen, tls: tls.listen, https: tls.listenHttps, proxy: proxy.listen };
 }
 
-function candidatesOf(
+/** Expands the configured entries, wildcards included, into single addresses without duplicates. */
+function listCandidates(
   node: ListenerOptions["node"],
   machine: readonly MachineAddress[],
   hasTls: boolean,
 ): readonly Candidate[] {
-  const configured = configuredOf(node);
-  const active = new Set(machine.filter((one) => one.isActive).map(({ host }) => host));
+  const configured = groupConfiguredByRole(node);
+  const active = new Set(machine.filter((address) => address.isActive).map(({ host }) => host));
   // Link-local addresses are left out: they mean nothing without an interface.
   const global = machine.filter(({ host }) => !host.startsWith("fe80:"));
-  const hostsOf = (entry: Configured): readonly string[] => {
+  const listHosts = (entry: Configured): readonly string[] => {
     if (!entry.every) return isAbsent(entry, machine) ? [] : [entry.address];
     return global.filter(({ family }) => family === entry.family).map(({ host }) => host);
   };
+
   const roles = ROLES.filter((role) => hasTls || role === "udp" || role === "proxy");
-  const all = roles.flatMap((role) =>
+  const candidates = roles.flatMap((role) =>
     configured[role].flatMap((entry, i) =>
-      hostsOf(entry).map((host) => ({
-        // The system gives each of several zero ports another one.
+      listHosts(entry).map((host) => ({
+        // Each entry with port 0 gets a port of its own from the system, so each needs its own key.
         key: `${role} ${host} ${entry.port === 0 ? `entry ${i}` : entry.port}`,
         role,
         address: {
@@ -188,7 +212,9 @@ function candidatesOf(
 
   // UDP threads report their ports in this order, and bind addresses with an interface last.
   const rank = ({ address }: Candidate): number => Number(hasInterface(address));
-  return [...new Map(all.map((one) => [one.key, one])).values()].sort((a, b) => rank(a) - rank(b));
+  return [...new Map(candidates.map((candidate) => [candidate.key, candidate])).values()].sort(
+    (a, b) => rank(a) - rank(b),
+  );
 }
 
 const transportsOf = (role: Role) =>
@@ -199,8 +225,11 @@ async function requireAddress({ address, role }: Candidate): Promise<void> {
   if (error !== null) refuseAddress(address, transportsOf(role)[0], error);
 }
 
-/** Makes sure that no other process listens there, and gives the port; 0 if the start chooses it. */
-async function claim(
+/**
+ * Makes sure that no other process listens there, and returns the port. At the start, port 0 stays
+ * 0 and is chosen later.
+ */
+async function claimPort(
   { address, role }: Candidate,
   isStart: boolean,
   { inheritance }: ListenerOptions,
@@ -208,14 +237,18 @@ async function claim(
   const free = isStart ? (inheritance?.unbound(role, [address]) ?? [address]) : [address];
   await claimAddresses(free, transportsOf(role));
   if (isStart || address.port !== 0) return address.port;
+
   const { addresses, releaseUdp, releaseTcp } = await reservePorts([address]);
   releaseUdp();
   releaseTcp();
   return addresses[0]!.port;
 }
 
-/** A3. Bridges without a carrier often have a resolver of their own, which must not prevent a start. */
-function endsStart(
+/**
+ * Whether this error must fail the start (A3). A bridge without a carrier often has a resolver of
+ * its own, which must not prevent a start.
+ */
+function isFatalAtStart(
   { isWildcard, isActive }: Candidate,
   { cause }: Error,
   { isFirst, inheritance }: ListenerOptions,
@@ -225,22 +258,22 @@ function endsStart(
   return !isMissing || isFirst;
 }
 
-function noAddress({ listen }: ListenerOptions["node"]): Error {
+function createNoAddressError({ listen }: ListenerOptions["node"]): Error {
   const texts = listen.map(listenText).join(", ");
   return new Error(`cannot listen: this machine has none of the addresses ${texts}`);
 }
 
-function absentOf(
+function listAbsentAddresses(
   node: ListenerOptions["node"],
   machine: readonly MachineAddress[],
 ): readonly string[] {
-  const all = Object.values(configuredOf(node)).flat();
-  return all.filter((one) => !one.every && isAbsent(one, machine)).map(listenText);
+  const entries = Object.values(groupConfiguredByRole(node)).flat();
+  return entries.filter((entry) => !entry.every && isAbsent(entry, machine)).map(listenText);
 }
 
 /**
- * Whether a machine cannot have an address because it lacks the whole family, or the loopback
- * interface does. Any other address that is not there may be a mistake.
+ * Whether the machine cannot have an address: it lacks the whole family, or for ::1, IPv6 on its
+ * loopback interface. Any other missing address may be a mistake.
  */
 export function isAbsent(
   { address, family }: Pick<Configured, "address" | "family">,
@@ -248,5 +281,5 @@ export function isAbsent(
 ): boolean {
   if (machine.length === 0) return false;
   if (address === "::1") return !machine.some(({ host }) => host === address);
-  return !machine.some((one) => one.family === family);
+  return !machine.some((address) => address.family === family);
 }

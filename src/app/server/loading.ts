@@ -31,20 +31,20 @@ import { minObserved, publishRoot } from "../../serving/table/publish.ts";
 /** How long readers may take to leave a table that is withdrawn. Milliseconds. */
 const LEAVE_MS_MAX = 5000;
 
-/** A saved table on its way into memories of its own. */
+/** A saved table that is being read into newly created shared memory. */
 export interface Loading {
   readonly folder: string;
   readonly tableMiB: number;
   readonly memory: Memory;
-  /** The thread that reads it, and is a UDP thread without data. */
+  /** The thread that reads it: a spare UDP thread. */
   readonly reader: Worker;
   /** Never rejects. */
   readonly read: Promise<TableRead>;
 }
 
 /**
- * Has `reader`, a spare UDP thread, read the saved table of `folder`, if there is one. `seen` are
- * memories that a program in the system's kernel sees, too.
+ * Makes `reader`, a spare UDP thread, read the saved table of `folder`, if there is one. `seen` are
+ * the memories that the XDP program can access too.
  */
 export function beginLoading(
   folder: string,
@@ -57,22 +57,28 @@ export function beginLoading(
   if (!hasSavedTable(folder)) {
     return { ...base, read: Promise.resolve({ header: null, faults: [] }) };
   }
+
   const { promise: read, resolve } = Promise.withResolvers<TableRead>();
-  const lost = (detail: string): void => resolve({ header: null, faults: [damage(detail)] });
+  const fail = (detail: string): void =>
+    resolve({ header: null, faults: [createDamageFault(detail)] });
   // A promise settles once, so these have no effect after the table was read.
   reader.on("message", (message: ReaderMessage | ReadReply) => {
     if (message.kind === "read") resolve(message.read);
   });
-  reader.on("error", (error) => lost(`the thread that reads it failed: ${error.message}`));
-  reader.on("exit", () => lost("the thread that reads it ended"));
-  if (!isAlive(reader)) lost("the thread that reads it ended");
+  reader.on("error", (error) => fail(`the thread that reads it failed: ${error.message}`));
+  reader.on("exit", () => fail("the thread that reads it ended"));
+  if (!isAlive(reader)) fail("the thread that reads it ended");
+
   reader.ref();
   const order: ReadOrder = { memory: memory.shared, folder };
   reader.postMessage(order);
   return { ...base, read };
 }
 
-/** What a thread of `entry` finds wrong with what was read; empty if it is sound. Never rejects. */
+/**
+ * Verifies the table in a new thread that runs `entry`. Resolves with its faults, or none if it is
+ * sound. Never rejects.
+ */
 export function verify(
   { memory }: Loading,
   header: ImageHeader,
@@ -86,26 +92,28 @@ export function verify(
     () =>
       new Worker(entry, { workerData: data, name: "verifier", resourceLimits: sizeHeap("job") }),
   );
+
   worker.on("message", resolve);
   worker.on("error", (error) =>
-    resolve([damage(`the thread that verifies it failed: ${error.message}`)]),
+    resolve([createDamageFault(`the thread that verifies it failed: ${error.message}`)]),
   );
-  worker.on("exit", () => resolve([damage("the thread that verifies it ended")]));
+  worker.on("exit", () => resolve([createDamageFault("the thread that verifies it ended")]));
   return promise;
 }
 
-function damage(detail: string): Fault {
+function createDamageFault(detail: string): Fault {
   return fault("TABLE_IMAGE", { file: "", line: 0, column: 0 }, detail);
 }
 
 /**
- * Takes a table out of force that turned out not to be sound, together with its file; rejects if a
- * reader stays in it. Readers answer SERVFAIL from then on, as before the first table.
+ * Takes a damaged table out of force, and removes its file. Rejects if a reader thread does not
+ * leave it in time. Readers then answer SERVFAIL, as before the first table.
  */
 export async function withdraw(loading: Loading, header: ImageHeader): Promise<void> {
   const { memory, folder } = loading;
   removeTable(folder);
   const epoch = publishRoot(memory.control, 0 as Ref);
+
   const deadline = performance.now() + LEAVE_MS_MAX;
   while (minObserved(memory.control) < epoch) {
     if (performance.now() > deadline) throw new Error("a thread is still using the damaged table");

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The addresses that this machine has at the moment.
+ * Lists the IP addresses that this machine has at the moment.
  *
- * Node.js lists only those of interfaces with a carrier, and does not say whether an IPv6 address
- * can be used yet. Linux has the rest in /proc. Elsewhere the list of Node.js is all.
+ * Node.js lists only those of interfaces with a carrier, and does not show whether an IPv6 address
+ * can be used yet. On Linux the rest is read from /proc. Elsewhere only the list of Node.js is
+ * used.
  */
 
 import { closeSync, openSync, readSync } from "node:fs";
@@ -20,26 +21,27 @@ export interface MachineAddress {
 /** IFA_F_TENTATIVE and IFA_F_DADFAILED. */
 const UNUSABLE_FLAGS = 0x40 | 0x08;
 /**
- * A router lists a million routes beside its addresses. An address beyond this limit is found when
- * its interface has a carrier.
+ * Limits what is read from /proc, where a router lists a million routes beside its addresses. An
+ * address beyond this limit is found when its interface has a carrier.
  */
 const PROC_OCTETS_MAX = 1 << 18;
 
 /** Link-local IPv6 addresses are included. Throws if no descriptor is free. */
 export function machineAddresses(): readonly MachineAddress[] {
-  const found = new Map<string, MachineAddress>();
+  const byHost = new Map<string, MachineAddress>();
   for (const { address: host, family } of Object.values(networkInterfaces()).flatMap(
-    (l) => l ?? [],
+    (list) => list ?? [],
   )) {
-    found.set(host, { host, family: family === "IPv6" ? 6 : 4, isActive: true });
+    byHost.set(host, { host, family: family === "IPv6" ? 6 : 4, isActive: true });
   }
+
   for (const host of localIpv4(readProc("fib_trie"))) {
-    if (!found.has(host)) found.set(host, { host, family: 4, isActive: false });
+    if (!byHost.has(host)) byHost.set(host, { host, family: 4, isActive: false });
   }
   for (const { host, isUsable } of localIpv6(readProc("if_inet6"))) {
-    if (!found.has(host) || !isUsable) found.set(host, { host, family: 6, isActive: false });
+    if (!byHost.has(host) || !isUsable) byHost.set(host, { host, family: 6, isActive: false });
   }
-  return [...found.values()];
+  return [...byHost.values()];
 }
 
 /** From /proc/net/fib_trie, where each address is followed by its routes. */

@@ -12,25 +12,27 @@ import type { Early } from "./early.ts";
 import { startMemoryGuard } from "./memory-guard.ts";
 import type { Daemon } from "./supervisor.ts";
 
-/** Starts the server of `configFile`; rejects with a reason that people can read. */
+/** Starts the server of `configFile`. Rejects with a message for the operator. */
 export async function start(configFile: string): Promise<Daemon> {
   stopIdleCollections();
   return (await import("./actions.ts")).start(configFile);
 }
 
-/** Runs the command line; gives the exit code of the process. */
+/** Runs the command line, and returns the exit code of the process. */
 export async function main(args: readonly string[]): Promise<number | undefined> {
   const [verb, ...rest] = args;
-  // It has little memory to spend, and needs nothing of the server.
+  // The agent has little memory to spend, and needs nothing of the server, so it skips the imports.
   if (verb === "agent" && rest.length <= 1 && !rest[0]?.startsWith("-")) {
     guardThread("main");
     return (await import("../../steering/agent/main.ts")).runAgent(rest[0]);
   }
+
   stopIdleCollections();
   if (verb === "serve") startMemoryGuard();
-  // A server that takes over reads the table when the one before has saved it.
+  // In an upgrade the table can be read only after the previous server has saved it.
   const isEarly = verb === "serve" && process.env["AZIMUTH_HANDOVER"] === undefined;
-  const early = isEarly ? await begin(rest) : null;
+  const early = isEarly ? await startEarlyThreads(rest) : null;
+
   try {
     const { createActions } = await import("./actions.ts");
     const actions = createActions(early);
@@ -46,11 +48,11 @@ export async function main(args: readonly string[]): Promise<number | undefined>
   }
 }
 
-async function begin(args: readonly string[]): Promise<Early> {
+async function startEarlyThreads(args: readonly string[]): Promise<Early> {
   const spares = createSpares(threadEntries());
   const { guessNode } = await import("../../reconciler/reload/guess.ts");
   const guess = guessNode(args);
-  // The one first for which the first answer will wait.
+  // The thread on which the first answer depends is started first.
   spares.start(guess === null || guess.hasTable ? "udp-0" : "control");
   if (guess?.hasTable) spares.start("stream-0");
   const { beginEarly } = await import("./early.ts");

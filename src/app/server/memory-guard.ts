@@ -2,8 +2,9 @@
 /**
  * Measures the available memory for all threads, and acts before the kernel would kill the process.
  *
- * Within the reserve it stops all work that can be stopped. If that does not help, it terminates the threads that
- * take input, which the supervisor restarts. The threads that answer go on in both cases.
+ * When less than the reserve is available, it stops all work that can be stopped. If that does not
+ * help, it terminates the threads that take input, which the supervisor restarts. The threads that
+ * answer go on in both cases.
  *
  * Invariant
  *   own-growth   It acts only if this process has grown lately. If another program has taken the memory, or the
@@ -20,22 +21,27 @@ import type { Log } from "../../runtime/telemetry/log.ts";
 
 /** The threads whose memory depends on input. The control thread takes its compilers with it. */
 const INPUT_THREADS = ["control", "transfer", "raft"];
-/** Their growth goes on for about so long after that. Milliseconds. */
+/** A terminated thread keeps growing for about this long. */
 const TERMINATION_MS = 200;
-/** The part of the reserve that is left when they are terminated. A job that is being stopped gets a head start. */
+/**
+ * The fraction of the reserve that is left when threads are terminated. It is lower while a job
+ * runs, so that stopping the job can take effect first.
+ */
 const LAST_SHARE = { min: 0.3, maxBesideJob: 0.4, max: 1 } as const;
-/** The rate of growth is measured over so long at least. Milliseconds. */
+/** The growth rate is measured over at least this time. */
 const RATE_WINDOW_MS = 50;
 
 /** Octets that the process could fill in a millisecond. The next measurement comes before it could fill the room. */
 const FILL_RATE = 2 * MIB;
-/** Between two measurements, while the process grows and while it rests. Milliseconds. */
+/** The time between two measurements, while the process grows and while it does not. */
 const INTERVAL_MS = { growing: 4, resting: 25, max: 2000 } as const;
-/** Stopped threads need so long to return their memory. Milliseconds. */
+/** Stopped threads need this long to return their memory. */
 const EFFECT_MS = 250;
-/** A job has a low priority, so on a busy machine its thread may grow for so long after its stop. Milliseconds. */
+/**
+ * A job has a low priority, so on a busy machine its thread may grow for this long after its stop.
+ */
 const JOB_STOP_MS = 2000;
-/** Growth counts for one to two such periods. Milliseconds. */
+/** Growth is measured over the last one to two such periods. */
 const GROWTH_PERIOD_MS = 30_000;
 
 interface Supervision {
@@ -67,7 +73,7 @@ export function startMemoryGuard(): void {
 /** The work of a thread that has failed counts like that of a process that was killed. */
 function releaseSlots(ledger: Ledger, threadId: number, hasFailed: boolean): void {
   const slots = [SlotState.RUNNING, SlotState.CLAIMED].flatMap((state) => ledger.listSlots(state));
-  for (const slot of slots.filter((one) => ledger.readThread(one) === threadId)) {
+  for (const slot of slots.filter((candidate) => ledger.readThread(candidate) === threadId)) {
     const name = ledger.readEntry(slot);
     if (hasFailed && name !== null) countEnd(ledger, name);
     ledger.free(slot);
@@ -86,14 +92,17 @@ class MemoryGuard {
   #jobSeenAt = -Infinity;
   #jobStoppedAt = -Infinity;
   #sample = { resident: 0, at: 0 };
-  /** Octets a millisecond. */
+  /** Growth in octets per millisecond. */
   #rate = 0;
 
   constructor(ledger: Ledger) {
     this.#ledger = ledger;
   }
 
-  /** Null if it fails, as it does without a free descriptor. The last measurement then stays. */
+  /**
+   * Measures, and publishes the result in the ledger. Returns null if that fails, as it does
+   * without a free descriptor; the last measurement then stays.
+   */
   measure(): { readonly available: number; readonly resident: number } | null {
     try {
       const figures = { ...this.#meter(), resident: process.memoryUsage.rss() };
@@ -115,26 +124,31 @@ class MemoryGuard {
     const now = performance.now();
     const reserve = measureReserve(this.#ledger);
     const growth = this.#trackGrowth(resident, now);
-    const lastLine = this.#findLastLine(reserve, now);
+    const terminationThreshold = this.#findTerminationThreshold(reserve, now);
 
-    if (growth > reserve && available < lastLine) this.#terminateThreads(now);
+    if (growth > reserve && available < terminationThreshold) this.#terminateThreads(now);
     else if (available < reserve && growth > reserve / 2) this.#stopWork(now);
 
     const shortestMs = now < this.#grewAt + 1000 ? INTERVAL_MS.growing : INTERVAL_MS.resting;
     return Math.min(INTERVAL_MS.max, Math.max(shortestMs, (available - reserve) / FILL_RATE));
   }
 
-  /** The faster the process grows, the earlier its threads are terminated. */
-  #findLastLine(reserve: number, now: number): number {
+  /**
+   * Returns the available memory below which threads are terminated. The faster the process grows,
+   * the higher it is.
+   */
+  #findTerminationThreshold(reserve: number, now: number): number {
     // The thread of a stopped job grows for a moment after its slot is free.
     if (this.#ledger.listSlots(SlotState.RUNNING).some((slot) => slot >= SLOTS.job[0]))
       this.#jobSeenAt = now;
     const hasJob = now < Math.max(this.#jobSeenAt + EFFECT_MS, this.#jobStoppedAt + JOB_STOP_MS);
-    const lineMax = reserve * (hasJob ? LAST_SHARE.maxBesideJob : LAST_SHARE.max);
-    return Math.max(reserve * LAST_SHARE.min, Math.min(lineMax, this.#rate * TERMINATION_MS));
+    const thresholdMax = reserve * (hasJob ? LAST_SHARE.maxBesideJob : LAST_SHARE.max);
+    return Math.max(reserve * LAST_SHARE.min, Math.min(thresholdMax, this.#rate * TERMINATION_MS));
   }
 
-  /** own-growth. Returns how much the process has grown lately. */
+  /**
+   * Returns how much the process has grown lately. The guard acts only on such growth (own-growth).
+   */
   #trackGrowth(resident: number, now: number): number {
     if (resident > this.#lastResident) this.#grewAt = now;
     this.#lastResident = resident;

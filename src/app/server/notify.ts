@@ -3,7 +3,7 @@
  * Sends messages to systemd (sd_notify(3)).
  *
  * Node.js has no datagrams over Unix sockets, so the addon sends them, or the command
- * `systemd-notify` where there is no addon. To start a command the system copies the page tables of
+ * `systemd-notify` if there is no addon. To start a command the system copies the page tables of
  * this process, and the threads that answer wait meanwhile. With the addon there is no such delay.
  */
 import { getSystemErrorMessage } from "node:util";
@@ -11,7 +11,10 @@ import type { NativeAddon } from "../../runtime/dataplane/native.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Never rejects. The addon has sent the message on return; only it can send descriptors. */
+/**
+ * Never rejects. With the addon the message has been sent when the call returns. Only the addon can
+ * send descriptors.
+ */
 export type Notify = (values: readonly string[], descriptors?: readonly number[]) => Promise<void>;
 
 /** `onError` gets the first failure only. */
@@ -29,7 +32,8 @@ export function createNotifier(
   let sent = Promise.resolve();
   return async (values, descriptors = []) => {
     if (addon === null) {
-      // One after the other: systemd counts the last word.
+      // The commands run one after the other, because the last message is the one that counts for
+      // systemd.
       sent = sent.then(() => runCommand(env, values, fail));
       return sent;
     }

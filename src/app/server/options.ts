@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a server is started with. */
+/** The options with which a server is started. */
 
 import type { Log } from "../../runtime/telemetry/log.ts";
 import type { Entries } from "../../runtime/threads/entries.ts";
@@ -14,12 +14,15 @@ export interface DaemonOptions {
   readonly configFile: string;
   readonly entries: Entries;
   readonly log: Log;
-  /** What was begun before the configuration was read. */
+  /** The work that was begun before the configuration was read. */
   readonly early?: Early | null;
-  /** What is served because the configuration file has errors. */
+  /**
+   * The configuration if the main thread has it already: the one just read, or the last good one if
+   * the file has errors.
+   */
   readonly lastGood?: LastGood | null;
   /** The server that hands over to this one. */
   readonly predecessor?: Predecessor | null;
-  /** Called whenever an upgrade fares otherwise. */
+  /** Called whenever the status of an upgrade changes. */
   readonly onUpgrade?: (status: UpgradeStatus) => void;
 }

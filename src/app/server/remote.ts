@@ -8,7 +8,7 @@ import { readToken } from "../../runtime/net/token-file.ts";
 import type { RemoteServer } from "../../runtime/terminal/client.ts";
 import type { RemoteTarget } from "../../runtime/terminal/remote.ts";
 
-/** A text says which file cannot be used, and holds nothing of it. */
+/** On failure it returns a message that names the file, and quotes nothing of its content. */
 export async function openRemote({
   url,
   tokenFile,
@@ -16,8 +16,10 @@ export async function openRemote({
 }: RemoteTarget): Promise<RemoteServer | string> {
   const token = tokenFile === "" ? null : readToken(tokenFile);
   if (token instanceof Error) return `${tokenFile}: ${token.message}`;
+
   if (!url.startsWith("https:")) return { url, token, ca: [], pinned: [] };
   if (ca === "") return { url, token, ca: systemAuthorities().ca ?? null, pinned: [] };
+
   const octets = readRegular(ca, PEM_SIZE_MAX);
   if (typeof octets === "string") return `${ca}: ${octets}`;
   const blocks = Buffer.from(octets).toString("latin1").match(PEM_BLOCK) ?? [];
@@ -25,7 +27,7 @@ export async function openRemote({
     const pinned = blocks.map((block) => new X509Certificate(block).fingerprint256);
     if (pinned.length > 0) return { url, token, ca: blocks, pinned };
   } catch {
-    // As a file without any.
+    // A damaged certificate is reported like a file without any.
   }
   return `${ca} has no PEM certificate`;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The lock of a running server on its state folder (M4 and M5 of supervisor.ts). */
+/**
+ * Locks the state folder for the running server, so that no second server uses it (M4 and M5 of
+ * supervisor.ts).
+ */
 
 import { reasonOf, TRANSIENT_RETRY_MS } from "../../base/common/reason.ts";
 import { findLedger } from "../../base/system/budget/ledger.ts";
@@ -10,7 +13,7 @@ import type { Log } from "../../runtime/telemetry/log.ts";
 import { claimFolder, Unwritable } from "../../runtime/threads/claim.ts";
 import type { DaemonOptions } from "./options.ts";
 
-/** The state folder, as long as it is this server's. */
+/** The lock on the state folder. */
 export interface Claim {
   isTaken(): boolean;
   take(): Promise<void>;
@@ -18,24 +21,27 @@ export interface Claim {
 }
 
 /**
- * A folder that cannot be written is no reason to keep a saved table from clients: it is served
- * unclaimed, and the addresses are what keeps a second server out. It is claimed as soon as that
- * is possible, since an upgrade needs the claim.
+ * If the folder cannot be written, a saved table is still served, without the lock. Only the bound
+ * addresses then keep a second server out. The lock is taken as soon as that is possible, since an
+ * upgrade needs it.
  */
 export function createClaim({ node: { stateFolder }, log }: DaemonOptions): Claim {
   let release: (() => void) | null = null;
   let retry: NodeJS.Timeout | undefined;
   const markRunning = createRunningMark(stateFolder, log);
+
   const takeLater = (): void => {
-    const again = async (): Promise<void> => {
+    const tryAgain = async (): Promise<void> => {
       release = await claimFolder(stateFolder, null);
       markRunning(true);
       log.info("the state folder can be written again");
+      // The lock was given back while this attempt ran.
       if (retry === undefined) giveBack();
     };
-    const failed = (): void => void (retry !== undefined && takeLater());
-    retry = setTimeout(() => void again().catch(failed), TRANSIENT_RETRY_MS).unref();
+    const onFailure = (): void => void (retry !== undefined && takeLater());
+    retry = setTimeout(() => void tryAgain().catch(onFailure), TRANSIENT_RETRY_MS).unref();
   };
+
   const giveBack = (): void => {
     clearTimeout(retry);
     retry = undefined;
@@ -43,6 +49,7 @@ export function createClaim({ node: { stateFolder }, log }: DaemonOptions): Clai
     release?.();
     release = null;
   };
+
   return {
     isTaken: () => release !== null,
     async take() {

@@ -50,7 +50,7 @@ import { refuseSystem } from "./usable.ts";
 import { type Wiring, wireServer } from "./wiring.ts";
 
 export interface Daemon {
-  /** Bound addresses: those asked for, with ports that the system chose. */
+  /** The bound addresses, with the ports that the system chose. */
   readonly udp: readonly BoundAddress[];
   readonly tcp: readonly BoundAddress[];
   /** DNS over TLS, over HTTPS, and behind balancers. */
@@ -63,7 +63,7 @@ export interface Daemon {
   readonly threads: ReadonlyMap<string, Worker>;
   /** Resolves when a table is in force. */
   readonly serving: Promise<void>;
-  /** Hands over to another program; there is none before a table is in force. */
+  /** Hands over to another program. It is available once a table is in force. */
   readonly upgrader: Promise<Upgrader>;
   reload(): void;
   /** Stops everything; resolves when the table is saved and all threads have ended. */
@@ -73,12 +73,14 @@ export interface Daemon {
 type Bound = Pick<Daemon, "udp" | "tcp" | "tls" | "https" | "proxy">;
 
 /** Starts everything; resolves when all sockets are bound and the API answers. */
-export async function startDaemon(given: DaemonOptions): Promise<Daemon> {
+export async function startDaemon(requested: DaemonOptions): Promise<Daemon> {
   refuseSystem(process.platform);
-  setKeepPriorities(given.node.keepPriorities ?? false);
-  const handed = await takeOver(given);
-  const options = { ...given, node: withApiPort(given.node, given.predecessor) };
+  setKeepPriorities(requested.node.keepPriorities ?? false);
+
+  const handedOver = await takeOver(requested);
+  const options = { ...requested, node: withApiPort(requested.node, requested.predecessor) };
   const { node, log } = options;
+
   const claim = createClaim(options);
   await claim.take();
   try {
@@ -87,36 +89,40 @@ export async function startDaemon(given: DaemonOptions): Promise<Daemon> {
     const tuning = describeTuning(node, choice.dataPlane.pump);
     const store = connectDescriptorStore(process.env, (text) => log.warn(text), native.addon);
     const stored = await adoptStored(node, tuning, store);
-    const inheritance = handed ?? (stored && createInheritance(stored.sockets, null));
-    const inheritedLinks = (given.predecessor?.offer ?? stored)?.links ?? [];
+    const inheritance = handedOver ?? (stored && createInheritance(stored.sockets, null));
+    const inheritedLinks = (requested.predecessor?.offer ?? stored)?.links ?? [];
 
     const isFirst = isFirstStart(node.stateFolder);
     const listeners = await openListeners({ node, isFirst, inheritance });
     sweepSaved(node.stateFolder);
-    // The server that hands over may still be using its own.
-    if (handed === null) sweepScratchFolders(node.stateFolder);
+    // In an upgrade the previous server may still be using its scratch folders.
+    if (handedOver === null) sweepScratchFolders(node.stateFolder);
 
     const ground = { claim, listeners, inheritance, inheritedLinks, store, tuning, native, choice };
     const server = wireServer(options, ground);
-    return daemonOf(options, server, await startThreads(options, server));
+    return createDaemon(options, server, await startThreads(options, server));
   } catch (error) {
     claim.giveBack();
     throw error;
   }
 }
 
-/** The order of M1. If a thread cannot start, all are ended. */
+/**
+ * Starts the answering threads first, and then the others (M1). If a thread cannot start, all are
+ * ended.
+ */
 async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bound> {
   const { node, lastGood, early } = options;
   const { threads, listeners, loading, inheritance } = server;
   const { control, raft, readers, supervised, transfer, xdp, links } = threads;
-  const isRelief = inheritance?.isRelief ?? false;
+  const isTakingOver = inheritance?.isRelief ?? false;
   try {
-    const { udp, others } = await startReaders(options, listeners, loading, threads, isRelief);
+    const { udp, others } = await startReaders(options, listeners, loading, threads, isTakingOver);
     const transferReader = readers.reserve("transfer");
     const xdpReader = node.xdp.interfaces.length === 0 ? null : readers.reserve("xdp");
-    // In an upgrade the store belongs to the previous server until this one answers.
-    if (!isRelief) void readers.receiving().then(server.storeDescriptors);
+    // In an upgrade systemd's descriptor store belongs to the previous server until this one
+    // answers.
+    if (!isTakingOver) void readers.receiving().then(server.storeDescriptors);
 
     const isXdpAnswering = xdpReader !== null && links.list().length > 0;
     if (isXdpAnswering) await xdp.start(xdpReader, udp);
@@ -124,10 +130,10 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
     // These start side by side, but no transfer begins before TCP listens.
     if (needsTransfer(lastGood?.state.zones ?? [])) transfer.need();
     transfer.begin(transferReader, others);
-    const data = { ...controlData(options, server), transferReader, xdpReader };
-    const controlling = control.start(data, lastGood, early?.spare("control"));
-    const [apiAddresses, streams] = await Promise.all([controlling, others]);
-    // At a first start only the control thread knows whether it is needed.
+    const data = { ...buildControlData(options, server), transferReader, xdpReader };
+    const controlStarted = control.start(data, lastGood, early?.spare("control"));
+    const [apiAddresses, streams] = await Promise.all([controlStarted, others]);
+    // At a first start only the control thread knows whether the transfer thread is needed.
     await transfer.started();
     server.api.addresses = apiAddresses;
     inheritance?.closeRest();
@@ -148,13 +154,15 @@ async function startThreads(options: DaemonOptions, server: Wiring): Promise<Bou
 
 /** The threads that answer are the last to end. */
 async function stopThreads({ threads, memory, watch, upgrader, store }: Wiring): Promise<void> {
-  // The unit may have got its store since the start.
+  // The systemd unit may have gained a descriptor store since the start.
   store.update();
   store.leave();
   watch.close();
   void upgrader.then(({ close }) => close());
   threads.control.close();
-  // Its requests under way need the others: an update is confirmed when it is served.
+
+  // The transfer thread ends first, because its running requests need the others: an update is
+  // confirmed when it is served.
   await threads.supervised.stopFirst("transfer");
   Atomics.store(memory.control, CONTROL_BLOCK_STOP >> 2, 1);
   // The XDP program goes on reading the table, so its thread ends when nothing is published any more.
@@ -162,7 +170,10 @@ async function stopThreads({ threads, memory, watch, upgrader, store }: Wiring):
   threads.links.close();
 }
 
-/** After a handover the store belongs to the next program. */
+/**
+ * Checkpoints the store, and unlocks the folder. After a handover there is no checkpoint, because
+ * the store belongs to the next program.
+ */
 function releaseFolder({ node, log }: DaemonOptions, { claim }: Wiring): void {
   try {
     if (claim.isTaken()) checkpointStore(node.stateFolder);
@@ -175,11 +186,12 @@ function releaseFolder({ node, log }: DaemonOptions, { claim }: Wiring): void {
   claim.giveBack();
 }
 
-function daemonOf(options: DaemonOptions, server: Wiring, bound: Bound): Daemon {
+function createDaemon(options: DaemonOptions, server: Wiring, bound: Bound): Daemon {
   const { control, serving, supervised } = server.threads;
   let ended: Promise<void> | null = null;
   const sweep = (): void => sweepBuckets(server.memory.limits, monotonicMs());
   const sweeper = setInterval(sweep, BUCKET_SWEEP_MS).unref();
+
   return {
     ...bound,
     api: server.api.addresses,
@@ -196,7 +208,7 @@ function daemonOf(options: DaemonOptions, server: Wiring, bound: Bound): Daemon 
   };
 }
 
-function controlData({ configFile, node }: DaemonOptions, server: Wiring) {
+function buildControlData({ configFile, node }: DaemonOptions, server: Wiring) {
   return {
     configFile,
     node,
@@ -210,7 +222,10 @@ function controlData({ configFile, node }: DaemonOptions, server: Wiring) {
   };
 }
 
-/** Waits until the previous server has released state folder and ports; null if there is none. */
+/**
+ * Waits until the previous server has released state folder and ports, and returns its sockets and
+ * counters. Returns null if there is no such server.
+ */
 async function takeOver({ predecessor = null, node }: DaemonOptions): Promise<Inheritance | null> {
   if (predecessor === null) return null;
   const { sockets, stateFolder } = predecessor.offer;

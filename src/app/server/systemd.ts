@@ -17,8 +17,8 @@ import { createNotifier, type Environment } from "./notify.ts";
 
 export interface ServiceManager {
   /**
-   * The server answers; from now on the watchdog is fed as long as one of `addresses` does. `isRelief`:
-   * it takes over from the process that systemd has started.
+   * Reports that the server answers. The watchdog is then reset as long as one of `addresses`
+   * answers. `isRelief` is true if this server takes over from another in an upgrade.
    */
   ready(addresses: readonly BoundAddress[], isRelief?: boolean): Promise<void>;
   /** Another process is to take over, has done so, or could not. */
@@ -26,7 +26,7 @@ export interface ServiceManager {
   stopping(): Promise<void>;
 }
 
-/** Queries in the time that WatchdogSec allows: as many may be lost, but for one. */
+/** Test queries within WatchdogSec. All but one may be lost. */
 const QUERIES = 6;
 
 const ANSWERING = ["READY=1", "STATUS=Answering queries"] as const;
@@ -44,16 +44,19 @@ export function connectServiceManager(
   const notify = (...values: readonly string[]): Promise<void> => send(values);
   let isEnding = false;
   let timer: NodeJS.Timeout | undefined;
+
   return {
     ready: async (addresses, isRelief = false) => {
       if (isEnding) return;
-      // One message: systemd must not take the end of the old process for that of the service.
+      // Both go in one message, so that systemd does not take the end of the old process for that
+      // of the service.
       const mainPid = isRelief ? [`MAINPID=${process.pid}`] : [];
       await notify(...mainPid, ...ANSWERING);
-      const limitMs = watchdogMs(env);
+
+      const limitMs = readWatchdogMs(env);
       if (limitMs === null || isEnding) return;
       timer = setInterval(async () => {
-        const hasAnswer = await answers(addresses, limitMs / QUERIES);
+        const hasAnswer = await isAnyAnswering(addresses, limitMs / QUERIES);
         if (hasAnswer && !isEnding) await notify("WATCHDOG=1");
       }, limitMs / QUERIES);
       timer.unref();
@@ -74,25 +77,31 @@ export function connectServiceManager(
   };
 }
 
-/** Time after which systemd ends a silent server, or null: it sets the variable for one process. */
-function watchdogMs(env: Environment): number | null {
+/**
+ * Returns the time after which systemd ends a silent server, or null if the watchdog is off or
+ * meant for another process.
+ */
+function readWatchdogMs(env: Environment): number | null {
   const micros = Number(env["WATCHDOG_USEC"] ?? 0);
   const isOurs = env["WATCHDOG_PID"] === undefined || env["WATCHDOG_PID"] === String(process.pid);
   return micros > 0 && isOurs ? micros / 1000 : null;
 }
 
-/** Whether any of them sends anything back within this time; a refusal is an answer, too. */
-async function answers(addresses: readonly BoundAddress[], waitMs: number): Promise<boolean> {
+/** Whether any of the addresses replies within this time. A refusal counts as a reply. */
+async function isAnyAnswering(
+  addresses: readonly BoundAddress[],
+  waitMs: number,
+): Promise<boolean> {
   const query = composeQuery({ name: ".", type: "SOA", id: Date.now() & 0xffff });
-  const one = async ({ host, port }: BoundAddress): Promise<void> => {
-    const reply = await askUdp({ host: ANY[host] ?? host, port }, query, waitMs);
+  const queryAddress = async ({ host, port }: BoundAddress): Promise<void> => {
+    const reply = await askUdp({ host: WILDCARD_TARGETS[host] ?? host, port }, query, waitMs);
     if (reply === null) throw new Error("no answer");
   };
-  return Promise.any(addresses.map(one)).then(
+  return Promise.any(addresses.map(queryAddress)).then(
     () => true,
     () => false,
   );
 }
 
-/** Where a socket is reached that listens on all addresses. */
-const ANY: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };
+/** The address at which a wildcard socket is reached. */
+const WILDCARD_TARGETS: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };

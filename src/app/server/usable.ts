@@ -2,7 +2,7 @@
 /** Refuses systems on which no server can run. */
 import { littleEndian } from "../../serving/table/reader.ts";
 
-/** Systems where Node.js cannot bind a port by several threads (docs/install.md). */
+/** Systems on which Node.js cannot bind one port in several threads (docs/install.md). */
 const UNSUITABLE: Partial<Record<NodeJS.Platform, string>> = { darwin: "macOS", win32: "Windows" };
 
 /** Throws where no server can run: otherwise its threads would fail one after the other. */

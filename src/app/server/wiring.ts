@@ -30,7 +30,7 @@ import type { Predecessor } from "./upgrade/handover.ts";
 import type { Inheritance } from "./upgrade/inheritance.ts";
 import type { Upgrader } from "./upgrade/upgrade.ts";
 
-/** What exists before the first thread runs. */
+/** The resources that exist before the first thread runs. */
 export interface Ground {
   readonly claim: Claim;
   readonly listeners: Listeners;
@@ -38,7 +38,7 @@ export interface Ground {
   readonly inheritance: Inheritance | null;
   readonly inheritedLinks: readonly XdpLink[];
   readonly store: DescriptorStore;
-  /** Of the sockets, for the store. */
+  /** The socket settings as text, which are stored with the descriptors. */
   readonly tuning: string;
   readonly native: LoadedNative;
   readonly choice: Choice;
@@ -46,42 +46,48 @@ export interface Ground {
 
 export type Wiring = ReturnType<typeof wireServer>;
 
-/** Only the reading of the saved table begins here. */
-export function wireServer(options: DaemonOptions, ground: Ground) {
+/** Creates everything, but starts nothing except the reading of the saved table. */
+export function wireServer(options: DaemonOptions, resources: Ground) {
   const { node, log, early = null, predecessor = null } = options;
-  const { claim, listeners, native, store, tuning } = ground;
+  const { claim, listeners, native, store, tuning } = resources;
   const { stateFolder, limits } = node;
   const startedAtMs = Date.now();
-  const xdpGround = prepareXdp(node, native);
+
+  const xdpPrerequisites = prepareXdp(node, native);
   const loading =
     early?.take(stateFolder, limits.tableMiB) ??
-    beginLoading(stateFolder, limits.tableMiB, spareOf(options, "udp-0"), xdpGround.seen);
+    beginLoading(stateFolder, limits.tableMiB, spareOf(options, "udp-0"), xdpPrerequisites.seen);
   // The transfer thread and XDP are readers too.
   const memory = withReaders(loading.memory, node.workers + node.streamWorkers + 2);
-  const cookieSecret = secretOf(predecessor) ?? chanceSecret();
+
+  const cookieSecret = inheritCookieSecret(predecessor) ?? chanceSecret();
   const refusal = createNodeSettings(memory.settings, cookieSecret).apply(node);
   if (refusal !== null) log.error(refusal);
+
   const watch = createListenerWatch(listeners, log);
   const sendAddresses = (): void => threads.control.send({ kind: "listening", ...watch.report() });
-  const limited = withinDescriptors(options, listeners);
-  const later = { upgrader: (): Promise<Upgrader> => upgrader, sendAddresses };
-  const threads = createThreads(limited, memory, ground, xdpGround, later);
+  const limited = limitTcpConnections(options, listeners);
+  const lateBound = { upgrader: (): Promise<Upgrader> => upgrader, sendAddresses };
+  const threads = createThreads(limited, memory, resources, xdpPrerequisites, lateBound);
+
   const storeDescriptors = (): void =>
     store.follow(() => ({
       sockets: threads.readers.sockets(),
       links: threads.links.list(),
       tuning,
     }));
+
   /** Known once the control thread listens. */
   const api = { addresses: [] as readonly string[] };
   // Imported after the start, which it would delay, but before an upgrade replaces the files.
   const upgrader = threads.serving.then(async () => {
     const { createUpgrader } = await import("./upgrade/upgrade.ts");
-    const estate = { ...threads, memory, claim, cookieSecret, store, storeDescriptors };
-    return createUpgrader(options, { ...estate, api: () => api.addresses });
+    const upgradeResources = { ...threads, memory, claim, cookieSecret, store, storeDescriptors };
+    return createUpgrader(options, { ...upgradeResources, api: () => api.addresses });
   });
+
   return {
-    ...ground,
+    ...resources,
     threads,
     loading,
     memory,
@@ -99,18 +105,22 @@ function createThreads(
   { node, entries, log }: DaemonOptions,
   memory: Memory,
   { native, choice, inheritance, inheritedLinks, store }: Ground,
-  ground: XdpGround,
+  xdpPrerequisites: XdpGround,
   { upgrader, sendAddresses }: { upgrader(): Promise<Upgrader>; sendAddresses(): void },
 ) {
   const { dataPlane, notes } = choice;
   for (const { level, text } of notes) log[level](text);
+
   const { promise: serving, resolve: onServing } = Promise.withResolvers<void>();
-  // The start needs every thread, unless another program answers meanwhile.
+  // The engine's helper threads get a lower priority once the start is over, or at once if another
+  // program answers meanwhile.
   void (inheritance?.isRelief ? Promise.resolve() : serving).then(engineGivesWay);
+
   const supervised = createSupervisedThreads(log, (threads) =>
     control.send({ kind: "threads", threads }),
   );
   guardThreads(supervised.threads, log);
+
   const transfer = createTransferThread(entries.transfer, node, memory, supervised);
   const control: ControlThread = createControlThread(entries, supervised, log, {
     onServing,
@@ -125,7 +135,7 @@ function createThreads(
     onConfigured: () => readers.reloadTls(),
     onReload() {
       xdp.retry();
-      // The unit may have got its store since the start.
+      // The systemd unit may have gained a descriptor store since the start.
       store.update();
     },
     onTransfers: transfer.need,
@@ -133,34 +143,54 @@ function createThreads(
     onUpgrade: (order) => void upgrader().then(({ upgrade }) => upgrade(order)),
     onLosses: (losses) => void upgrader().then(({ takeLosses }) => takeLosses(losses)),
   });
+
   const raft = createRaftThread(entries, node, supervised, control.send);
   const links = createXdpLinks(inheritedLinks, native.addon, store.update);
-  const xdp = createXdpThread(entries.xdp, node, memory, supervised, log, ground, links, (status) =>
-    control.send({ kind: "xdp", status }),
+  const xdp = createXdpThread(
+    entries.xdp,
+    node,
+    memory,
+    supervised,
+    log,
+    xdpPrerequisites,
+    links,
+    (status) => control.send({ kind: "xdp", status }),
   );
+
   const onTls = (thread: string, { fingerprint, refusal }: TlsReport): void => {
     if (refusal === null) log.info({ thread, fingerprint }, "a new certificate is in use");
     else log.error({ thread, fingerprint }, `the previous certificate stays in use: ${refusal}`);
   };
-  const given = [node, memory, dataPlane, supervised, transfer, onTls, inheritance] as const;
-  const readers = createReaderThreads(...given, store.update);
+  const readerArguments = [
+    node,
+    memory,
+    dataPlane,
+    supervised,
+    transfer,
+    onTls,
+    inheritance,
+  ] as const;
+  const readers = createReaderThreads(...readerArguments, store.update);
   return { supervised, control, readers, transfer, raft, xdp, links, serving, dataPlane };
 }
 
 /** Lowers the number of TCP connections to what the limit of open files allows. */
-function withinDescriptors(options: DaemonOptions, listeners: Listeners): DaemonOptions {
+function limitTcpConnections(options: DaemonOptions, listeners: Listeners): DaemonOptions {
   const { node, log } = options;
   const limit = descriptorLimit();
   const addresses = Object.values(listeners.addresses()).flat().length;
   const tcpConnections = connectionsWithin(limit, node, addresses);
   if (tcpConnections === node.limits.tcpConnections) return options;
+
   log.warn(
     `the limit of ${limit} open files allows only ${tcpConnections} TCP connections, and not ${node.limits.tcpConnections} (node.limits.tcpConnections); raise it with ulimit -n or LimitNOFILE`,
   );
   return { ...options, node: { ...node, limits: { ...node.limits, tcpConnections } } };
 }
 
-/** Clients have cookies that were made with it. */
-function secretOf(predecessor: Predecessor | null): Uint8Array | null {
+/**
+ * The previous server's secret is kept, because clients have DNS cookies that were made with it.
+ */
+function inheritCookieSecret(predecessor: Predecessor | null): Uint8Array | null {
   return predecessor && Uint8Array.from(Buffer.from(predecessor.offer.cookieSecret, "hex"));
 }

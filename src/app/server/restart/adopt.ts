@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides at a start which of the stored descriptors this server goes on with. The configuration may have
- * changed in any way since they were stored, and what does not fit must be closed before anything is bound.
+ * Decides at a start which of the sockets and XDP links that systemd has kept from the previous
+ * server are reused. The configuration may have changed in any way since they were stored, and
+ * those that do not fit must be closed before anything is bound.
  */
 
 import { closeSync } from "node:fs";
@@ -17,19 +18,25 @@ import {
   takeStored,
 } from "./descriptor-store.ts";
 
-/** systemd closes its copies a moment after it was asked to. Milliseconds. */
+/** The longest wait for systemd, which closes its copies a moment after the request. */
 const CLOSE_MS_MAX = 3000;
 const CLOSE_POLL_MS = 5;
-/** The other maps of XDP, and a server that has just started. */
+/** Memory for the other maps of XDP, and for a server that has just started. */
 const OTHER_MEMORY_MIB = 160;
 
-/** Options stay with a socket, and some cannot be taken back. So other settings need new sockets. */
+/**
+ * Returns the socket settings as text, for comparison. Options stay with a socket, and some cannot
+ * be undone, so other settings need new sockets.
+ */
 export function describeTuning({ udp }: Pick<NodeConfig, "udp">, pump: string): string {
   const { bufferKiB, spread, busyPollMicros } = udp;
   return JSON.stringify({ pump, bufferKiB, spread, busyPollMicros });
 }
 
-/** Null if systemd has passed nothing. */
+/**
+ * Returns the descriptors that are reused, and closes the others. Returns null if systemd has
+ * passed nothing.
+ */
 export async function adoptStored(
   node: NodeConfig,
   tuning: string,
@@ -52,7 +59,10 @@ export async function adoptStored(
   return kept;
 }
 
-/** Those that are still configured for the same purpose. An address is taken with all its transports or none. */
+/**
+ * Selects the sockets that are still configured for the same purpose. An address is taken with all
+ * its transports or none.
+ */
 export function selectSockets(
   sockets: readonly OpenSocket[],
   { listen, tls, proxy }: Pick<NodeConfig, "listen" | "tls" | "proxy">,
@@ -79,13 +89,16 @@ export function selectSockets(
   });
 }
 
-/** A link holds the maps of the previous server. They must not get each new server killed at its start. */
+/**
+ * An XDP link keeps the maps of the previous server in memory. Without room for both, each new
+ * server would be killed at its start.
+ */
 function hasMemoryForBoth({ limits }: NodeConfig): boolean {
   const tableMiB = 2 ** Math.ceil(Math.log2(limits.tableMiB));
   return measureRoom() > (tableMiB + OTHER_MEMORY_MIB) * 2 ** 20;
 }
 
-/** If one stays open, the start reports it where it needs the address. */
+/** If a socket stays open, the start reports that when it binds the address. */
 async function waitUntilClosed(sockets: readonly OpenSocket[]): Promise<void> {
   const deadline = performance.now() + CLOSE_MS_MAX;
   for (const socket of sockets) {

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Has systemd keep the sockets and XDP links open while no server runs (FileDescriptorStoreMax= in
+ * Lets systemd keep the sockets and XDP links open while no server runs (FileDescriptorStoreMax= in
  * systemd.service(5)). Queries then wait in the sockets for the next server instead of being lost.
  *
- * systemd promises no order of the descriptors, but the system numbers the sockets of an address, and
- * node.udp.spread relies on these numbers. So a file in memory goes with them, and lists what each one is.
+ * systemd promises no order of the descriptors, but the system numbers the sockets of an address,
+ * and node.udp.spread relies on these numbers. So a manifest, a file in memory, is stored with
+ * them, and lists what each one is.
  *
  * Invariants
  *   F1  The store has only sockets that a thread reads. Any other one would get its part of the queries
@@ -24,7 +25,7 @@ const FIRST_DESCRIPTOR = 3;
 /** Linux takes 253 in one message. */
 const DESCRIPTORS_PER_MESSAGE = 250;
 
-/** What goes from one server to the next. */
+/** The descriptors that pass from one server to the next. */
 export interface Descriptors {
   readonly sockets: readonly OpenSocket[];
   readonly links: readonly XdpLink[];
@@ -37,12 +38,12 @@ export interface Stored extends Descriptors {
 
 /** The content of the file. Another version may read it, so members are only ever added. */
 interface Manifest extends Stored {
-  /** By the numbers that the descriptors had in the writer. */
+  /** The identity of each descriptor, by the number that it had in the writer. */
   readonly identities: Readonly<Record<number, string>>;
 }
 
 export interface DescriptorStore {
-  /** Stores what `list` gives, now and at each `update`. */
+  /** Stores the descriptors that `list` returns, at once and at each `update`. */
   follow(list: () => Stored): void;
   update(): void;
   /** Leaves the store as it is for the next server: the threads are about to close their copies. */
@@ -65,10 +66,10 @@ export function connectDescriptorStore(
 
     const file = addon.createMemoryFile();
     try {
-      writeFileSync(file, JSON.stringify(describe(stored)));
-      const all = [file, ...listNumbers(stored)];
-      for (let at = 0; at < all.length; at += DESCRIPTORS_PER_MESSAGE) {
-        const part = all.slice(at, at + DESCRIPTORS_PER_MESSAGE);
+      writeFileSync(file, JSON.stringify(buildManifest(stored)));
+      const descriptors = [file, ...listNumbers(stored)];
+      for (let offset = 0; offset < descriptors.length; offset += DESCRIPTORS_PER_MESSAGE) {
+        const part = descriptors.slice(offset, offset + DESCRIPTORS_PER_MESSAGE);
         void notify(["FDSTORE=1", `FDNAME=${NAME}`, "FDPOLL=0"], part);
       }
     } catch (error) {
@@ -85,8 +86,8 @@ export function connectDescriptorStore(
   return {
     replace,
     update,
-    follow(given) {
-      list = given;
+    follow(listDescriptors) {
+      list = listDescriptors;
       update();
     },
     leave() {
@@ -96,8 +97,9 @@ export function connectDescriptorStore(
 }
 
 /**
- * What systemd has passed to this process, and the numbers of those that cannot be used. Null if there is
- * nothing. The variables are removed, so that no other program takes them for its own.
+ * Returns the descriptors that systemd has passed to this process, and the numbers of those that
+ * cannot be used; null if there are none. The variables are removed, so that no child process takes
+ * them for its own.
  */
 export function takeStored(
   env: NodeJS.ProcessEnv,
@@ -109,10 +111,10 @@ export function takeStored(
 
   const byIdentity = new Map(passed.map((descriptor) => [identify(descriptor), descriptor]));
   const manifest = readManifest(byIdentity.get("file"));
-  const renumber = <T extends OpenSocket | XdpLink>(all: readonly T[] = []): T[] =>
-    all.flatMap((one) => {
-      const descriptor = byIdentity.get(manifest?.identities[one.descriptor] ?? "");
-      return descriptor === undefined ? [] : { ...one, descriptor };
+  const renumber = <T extends OpenSocket | XdpLink>(entries: readonly T[] = []): T[] =>
+    entries.flatMap((entry) => {
+      const descriptor = byIdentity.get(manifest?.identities[entry.descriptor] ?? "");
+      return descriptor === undefined ? [] : { ...entry, descriptor };
     });
   const stored = {
     sockets: renumber(manifest?.sockets),
@@ -128,12 +130,15 @@ export function listNumbers({ sockets, links }: Descriptors): number[] {
   return [...sockets, ...links].map(({ descriptor }) => descriptor);
 }
 
-function describe(stored: Stored): Manifest {
+function buildManifest(stored: Stored): Manifest {
   const identities = listNumbers(stored).map((descriptor) => [descriptor, identify(descriptor)]);
   return { ...stored, identities: Object.fromEntries(identities) };
 }
 
-/** The same in every process that has it open. All BPF links share one inode. */
+/**
+ * Returns a text that identifies a descriptor in every process that has it open. All BPF links
+ * share one inode, so their link id is used.
+ */
 function identify(descriptor: number): string {
   const stats = fstatSync(descriptor);
   if (stats.isSocket()) return `socket ${stats.ino}`;

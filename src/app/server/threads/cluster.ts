@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Starts the cluster thread for the main thread, if `node.cluster` is configured.
+ * Starts the cluster (Raft) thread if `node.cluster` is configured, and relays messages between it
+ * and the control thread. It runs in the main thread.
  *
  * The cluster thread writes revisions of the shared configuration into the state folder, and the
  * control thread loads them. Each can restart without the other, and the latest revision is then
@@ -33,7 +34,7 @@ import { STORE_USED_FILE } from "../../../state/store/database.ts";
 
 export interface RaftThread {
   start(): void;
-  /** The control thread takes commands now. */
+  /** Call it when the control thread is ready for commands. It gets the cached ones again. */
   controlIsUp(): void;
   send(report: ClusterReport): void;
 }
@@ -44,15 +45,17 @@ export function createRaftThread(
   supervised: SupervisedThreads,
   sendToControl: (command: ControlCommand) => void,
 ): RaftThread {
-  let post: SupervisedThread | null = null;
-  /** The last of each kind, for a cluster thread to come. */
-  const reports = new Map<ClusterReport["kind"], ClusterReport>();
-  /** The last of each kind, for a control thread to come. */
-  const last = new Map<ControlCommand["kind"], ControlCommand>();
+  let thread: SupervisedThread | null = null;
+  /** The last report of each kind, to be sent again to a restarted cluster thread. */
+  const lastReports = new Map<ClusterReport["kind"], ClusterReport>();
+  /** The last command of each kind, to be sent again to a restarted control thread. */
+  const lastCommands = new Map<ControlCommand["kind"], ControlCommand>();
+
   const sendAndCache = (command: ControlCommand): void => {
-    last.set(command.kind, command);
+    lastCommands.set(command.kind, command);
     sendToControl(command);
   };
+
   const create = (): Worker => {
     const storeEntry = entries.store.href;
     const signingSecretFile = signing?.secretFile ?? "";
@@ -69,45 +72,47 @@ export function createRaftThread(
       name: "raft",
       resourceLimits: sizeHeap("light"),
     });
+
     worker.on("message", (report: RaftReport) => {
-      if (report.kind === "rollout-moved" || report.kind === "store-changed") sendToControl(report);
-      else if (report.kind === "revision-proposed" || report.kind === "follower-serials")
-        sendToControl(report);
-      else if (report.kind === "load-news" || report.kind === "promotion-proposed")
-        sendToControl(report);
-      else if (report.kind === "cluster-audited") sendToControl(report);
+      if (isRelayedOnce(report)) sendToControl(report);
       else if (isCached(report)) sendAndCache(report);
       else if (report.kind === "forced") sendAndCache({ ...report, kind: "shared-forced" });
       else if (report.kind === "cluster-clock") sendAndCache(report);
       else {
-        supervised.running(post!);
+        // The thread is ready.
+        supervised.running(thread!);
         noteFailure(stateFolder, null);
-        for (const one of reports.values()) worker.postMessage(one satisfies RaftCommand);
+        for (const cached of lastReports.values()) worker.postMessage(cached satisfies RaftCommand);
         sendAndCache({ kind: "cluster-figures", figures: report.figures });
       }
     });
+
     worker.on("error", (error) => noteFailure(stateFolder, error));
-    // What the others believed then is not what they believe now.
+    // The health reports of the other servers become outdated without this thread.
     worker.on("exit", () => sendAndCache({ kind: "vantages", vantages: null }));
     return worker;
   };
+
   return {
     start() {
       if (cluster === null) return forgetCluster(stateFolder);
-      post = supervised.add("raft", create);
-      supervised.run(post);
+      thread = supervised.add("raft", create);
+      supervised.run(thread);
     },
     controlIsUp() {
-      for (const command of last.values()) sendToControl(command);
+      for (const command of lastCommands.values()) sendToControl(command);
     },
-    send(one) {
-      if (CACHED_REPORTS.includes(one.kind)) reports.set(one.kind, one);
-      post?.worker?.postMessage(one satisfies RaftCommand);
+    send(report) {
+      if (CACHED_REPORTS.includes(report.kind)) lastReports.set(report.kind, report);
+      thread?.worker?.postMessage(report satisfies RaftCommand);
     },
   };
 }
 
-/** A server that joins a cluster later serves its own file until then. */
+/**
+ * Removes the marks of an earlier membership, so that a server that joins a cluster later serves
+ * its own file until then.
+ */
 function forgetCluster(stateFolder: string): void {
   try {
     for (const name of [JOINED_FILE, STORE_USED_FILE])
@@ -117,7 +122,10 @@ function forgetCluster(stateFolder: string): void {
   }
 }
 
-/** For commands, because the socket of the cluster is closed meanwhile. */
+/**
+ * Writes the thread's failure to the state folder, or clears it for null. Commands read it there,
+ * because the cluster's socket is closed meanwhile.
+ */
 function noteFailure(stateFolder: string, error: NodeJS.ErrnoException | null): void {
   const file = join(stateFolder, CLUSTER_FAILURE_NAME);
   const mark = join(stateFolder, CLUSTER_NO_PORT_NAME);
@@ -128,7 +136,7 @@ function noteFailure(stateFolder: string, error: NodeJS.ErrnoException | null): 
     if (error === null) rmSync(file, { force: true });
     else writeFileSync(file, error.message);
   } catch {
-    // The disk may be the reason; the log has it too.
+    // The disk may be the cause of the failure. The log has the error too.
   }
 }
 
@@ -142,6 +150,24 @@ const CACHED_REPORTS: readonly ClusterReport["kind"][] = [
   "stage-loaded",
 ];
 
+/** Reports that go to the control thread once, and are not repeated after its restart. */
+const RELAYED_ONCE = [
+  "rollout-moved",
+  "store-changed",
+  "revision-proposed",
+  "follower-serials",
+  "load-news",
+  "promotion-proposed",
+  "cluster-audited",
+] as const;
+
+type RelayedOnce = Extract<RaftReport, { readonly kind: (typeof RELAYED_ONCE)[number] }>;
+
+function isRelayedOnce(report: RaftReport): report is RelayedOnce {
+  return RELAYED_ONCE.some((kind) => kind === report.kind);
+}
+
+/** Reports whose latest value is sent again to a restarted control thread. */
 type Cached = Extract<
   RaftReport,
   { readonly kind: "revision" | "vantages" | "staged" | "followed" }

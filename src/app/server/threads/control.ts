@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Starts the control thread and the prober for the main thread, and creates the channel between
- * them again when either one restarts. The prober starts only when there is something to probe.
+ * Starts the control thread and the prober, and creates the channel between them again when either
+ * one restarts. The prober starts only when there is something to probe. A watchdog restarts a
+ * control thread that hangs. This runs in the main thread.
  *
  * The first of the two to start creates the channel, and the other end is kept here until the
  * second one starts. The main thread keeps the last good configuration for the next control thread
@@ -32,14 +33,18 @@ import { currentRoot } from "../../../serving/table/publish.ts";
 import type { NodeConfig } from "../../../state/config/node.ts";
 import { createFailoverThread } from "./failover.ts";
 
-/** The control thread speaks every five seconds; after this silence it hangs. Milliseconds. */
+/** The control thread reports every five seconds. After this silence it is taken to hang. */
 const SILENCE_MS_MAX = 30_000;
 const POLL_MS = 2000;
-/** From then on its waiting is measured, which reads a file for each thread. */
+/**
+ * After this silence, the thread's waiting for a processor is measured. That reads a file for each
+ * thread, so it is not done earlier.
+ */
 const LATE_MS = 4 * POLL_MS;
 /**
- * So much of its waiting for a processor is not counted as silence: a restart would only add to the work
- * of a busy machine. The rest counts, because a thread in an endless loop waits too.
+ * This fraction of its waiting for a processor is not counted as silence, because a restart would
+ * only add to the work of a busy machine. The rest counts, because a thread in an endless loop
+ * waits too.
  */
 const WAITING_EXCUSED = 0.95;
 
@@ -50,30 +55,35 @@ export interface ControlThread {
   start(
     data: Omit<ControlData, "prober" | "lastGood">,
     lastGood?: LastGood | null,
-    /** A thread without data (entries.ts). */
+    /** A thread that was started in advance, and waits for its data (entries.ts). */
     spare?: Worker | null,
   ): Promise<readonly string[]>;
-  /** What the thread could not save when it was stopped, in words; null if it has saved everything. */
+  /**
+   * Describes what the thread could not save when it was stopped; null if it has saved everything.
+   */
   unsaved(): string | null;
-  /** Stops watching them, and starts no prober. */
+  /** Stops the watchdog, and starts no prober afterwards. */
   close(): void;
 }
 
 /** The handlers of the main thread for reports of the control thread. */
 export interface ControlHandlers {
-  /** A table is in force; called again and again. */
+  /** A table is in force. Called repeatedly. */
   readonly onServing: () => void;
-  /** It takes commands after a start. */
+  /** The thread is ready for commands, after each start. */
   readonly onUp?: () => void;
-  /** It takes the channel to the transfer thread: once after each start, before its API is up. */
+  /**
+   * The thread is ready for the channel to the transfer thread: once after each start, before its
+   * API is up.
+   */
   readonly onTakesTransfers?: () => void;
-  /** What the program that is to take over would not serve. */
+  /** The thread has listed what the new program of an upgrade would not serve. */
   readonly onLosses?: (losses: readonly string[]) => void;
   /** Another configuration came into force. */
   readonly onConfigured?: () => void;
   /** The operator has asked for a reload. */
   readonly onReload?: () => void;
-  /** A transfer thread is missing. */
+  /** The transfer thread is needed. */
   readonly onTransfers?: () => void;
   /** A report for the other servers of the cluster. */
   readonly toCluster?: (report: ClusterReport) => void;
@@ -88,18 +98,23 @@ export function createControlThread(
   waitedMs = starvedMsOf,
 ): ControlThread {
   let control: SupervisedThread | null = null;
-  let forControl: MessagePort | null = null;
-  let forProber: MessagePort | null = null;
+  // The end of the channel that is kept for the thread that starts second.
+  let portForControl: MessagePort | null = null;
+  let portForProber: MessagePort | null = null;
   /** Counted by checks, not by the clock: no thread can respond while the machine is paused. */
   let silentMs = 0;
-  let task = 0;
-  /** What the thread had waited at LATE_MS. */
+  // The system's id of the control thread.
+  let systemThreadId = 0;
+  /** The thread's total waiting for a processor when its silence reached LATE_MS. */
   let waitedBeforeMs = 0;
   let watchdog: NodeJS.Timeout | null = null;
   let closed = false;
   let unsaved: string | null = null;
-  /** Doubled each time: a configuration that takes long to take in is taken in at last. */
-  let silenceMs = SILENCE_MS_MAX;
+  /**
+   * Doubled after each restart, so that a configuration that takes long to load is loaded in the
+   * end.
+   */
+  let silenceLimitMs = SILENCE_MS_MAX;
 
   const send = (command: ControlCommand, transfer: readonly MessagePort[] = []): void => {
     if (command.kind === "vantages" || command.kind === "followed") failover.send(command);
@@ -113,61 +128,68 @@ export function createControlThread(
   );
 
   const startProber = (node: NodeConfig): Worker => {
-    let port = forProber;
-    forProber = null;
+    let port = portForProber;
+    portForProber = null;
     if (port === null) {
       const channel = new MessageChannel();
       port = channel.port2;
-      if (control === null || control.worker === null) forControl = channel.port1;
+      if (control === null || control.worker === null) portForControl = channel.port1;
       else if (!failover.takesProber(channel.port1))
         send({ kind: "prober", port: channel.port1 }, [channel.port1]);
     }
+
     const worker = startProberWorker(entries.prober, port, node);
     worker.on("message", () => void (prober && supervised.running(prober)));
     return worker;
   };
+
   let prober: SupervisedThread | null = null;
   let needProber = (): void => {};
 
   const addControl = (
-    given: Omit<ControlData, "prober" | "lastGood">,
-    before: LastGood | null,
+    baseData: Omit<ControlData, "prober" | "lastGood">,
+    initialConfig: LastGood | null,
     spare: Worker | null,
   ): SupervisedThread => {
-    let { node } = given;
-    const saved: SavedForNext = { lastGood: before };
+    let { node } = baseData;
+    const saved: SavedForNext = { lastGood: initialConfig };
     let isConfigured = false;
+
     needProber = () => {
       if (prober !== null || closed) return;
       prober = supervised.add("prober", () => startProber(node));
       supervised.run(prober);
     };
-    const post = supervised.add("control", () => {
-      let port = forControl;
-      forControl = null;
+
+    const thread = supervised.add("control", () => {
+      let port = portForControl;
+      portForControl = null;
       if (port === null) {
         const channel = new MessageChannel();
         port = channel.port1;
-        forProber = channel.port2;
+        portForProber = channel.port2;
       }
+
       const handBack = failover.controlStarts();
-      const data: ControlData = { ...given, ...saved, node, prober: port, handBack };
+      const data: ControlData = { ...baseData, ...saved, node, prober: port, handBack };
       const isServing = currentRoot(new Int32Array(data.memory.control)) !== 0;
-      // Failover waits for the first steps of the control thread, which then gives way by itself.
-      const isAwaited = handBack !== undefined || (before?.state.probes.length ?? 0) > 0;
+      // Failover waits for the first steps of the control thread, which therefore starts at normal
+      // priority, and lowers it by itself.
+      const isAwaited = handBack !== undefined || (initialConfig?.state.probes.length ?? 0) > 0;
       const worker = startWorker(entries.control, data, spare, isServing && !isAwaited);
       if (isServing && isAwaited) failover.start();
       unsaved = "the control thread did not stop cleanly";
       silentMs = 0;
+
       worker.on("message", (report: ControlReport) => {
         silentMs = 0;
         if (report.kind === "ready") {
-          task = report.task;
+          systemThreadId = report.task;
           node = withApiPort(node, report.api);
-          supervised.running(post);
+          supervised.running(thread);
           handlers.onUp?.();
         } else if (report.kind === "configured") {
-          // The first is what the threads were started with.
+          // The first configuration is the one that the threads were started with.
           if (isConfigured) handlers.onConfigured?.();
           isConfigured = true;
           keepLastGood(saved, report.lastGood);
@@ -175,24 +197,31 @@ export function createControlThread(
         else if (report.kind === "needs-failover") failover.need();
         else if (report.kind === "forced") saved.forced = report.states;
         else if (report.kind === "stopped") unsaved = report.unsaved;
-        else passOn(report, handlers);
+        else dispatchReport(report, handlers);
       });
-      // Its end of an old channel is gone: the prober ends by itself, and finds the new one.
+      // A prober on an old channel ends by itself when that closes, and gets the new channel at its
+      // restart.
       return worker;
     });
-    return post;
+    return thread;
   };
 
   const checkAlive = (): void => {
     // A thread that is not running sends no sign of life.
     silentMs = supervised.isHolding ? 0 : silentMs + POLL_MS;
-    if (silentMs === LATE_MS) waitedBeforeMs = waitedMs(task);
-    if (silentMs <= silenceMs) return;
-    const excusedMs = WAITING_EXCUSED * Math.min(silentMs, waitedMs(task) - waitedBeforeMs);
-    if (silentMs - excusedMs <= silenceMs) return;
+    if (silentMs === LATE_MS) waitedBeforeMs = waitedMs(systemThreadId);
+    if (silentMs <= silenceLimitMs) return;
+
+    const excusedMs =
+      WAITING_EXCUSED * Math.min(silentMs, waitedMs(systemThreadId) - waitedBeforeMs);
+    if (silentMs - excusedMs <= silenceLimitMs) return;
+
     silentMs = 0;
-    log.error({ thread: "control", silenceMs }, "thread does not respond and is restarted");
-    silenceMs *= 2;
+    log.error(
+      { thread: "control", silenceMs: silenceLimitMs },
+      "thread does not respond and is restarted",
+    );
+    silenceLimitMs *= 2;
     void control?.worker?.terminate();
   };
 
@@ -201,7 +230,7 @@ export function createControlThread(
     async start(data, lastGood = null, spare = null) {
       control = addControl(data, lastGood, spare);
       const first = supervised.run(control);
-      const api = await firstMessage(first, apiOf);
+      const api = await firstMessage(first, readApiAddresses);
       watchdog = setInterval(checkAlive, POLL_MS);
       watchdog.unref();
       return api;
@@ -214,7 +243,7 @@ export function createControlThread(
   };
 }
 
-/** What a control thread has reported for the one after it. */
+/** The state that a control thread has reported for its successor after a restart. */
 interface SavedForNext {
   lastGood: ControlData["lastGood"];
   forced?: ControlData["forced"];
@@ -233,7 +262,10 @@ function startProberWorker(
   });
 }
 
-/** A spare thread gets its data by a message. When it has ended, others follow that are given theirs. */
+/**
+ * Uses the spare thread if it is alive, which gets its data by a message. Otherwise it starts a new
+ * one. `givesWay` lowers its priority.
+ */
 function startWorker(
   entry: URL,
   data: ControlData,
@@ -251,12 +283,13 @@ function startWorker(
       });
     return givesWay ? startGivingWay(NICE_CONTROL, start) : start();
   }
+
   spare.ref();
   spare.postMessage(data, transferList);
   return spare;
 }
 
-function passOn(report: ControlReport, handlers: ControlHandlers): void {
+function dispatchReport(report: ControlReport, handlers: ControlHandlers): void {
   if (report.kind === "transfers") handlers.onTransfers?.();
   else if (report.kind === "takes-transfers") handlers.onTakesTransfers?.();
   else if (isClusterReport(report)) handlers.toCluster?.(report);
@@ -266,7 +299,7 @@ function passOn(report: ControlReport, handlers: ControlHandlers): void {
   else if (report.kind === "alive" && report.serving) handlers.onServing();
 }
 
-/** A record, so that the compiler asks for each new kind. */
+/** This is a record, so that the compiler requires an entry for each new kind. */
 const clusterReports: Readonly<Record<ClusterReport["kind"], true>> = {
   "revision-prepared": true,
   "promotion-reviewed": true,
@@ -286,12 +319,12 @@ function isClusterReport(report: ControlReport): report is ClusterReport {
 
 function keepLastGood(saved: SavedForNext, pieces: Packed | null): void {
   saved.lastGood = pieces ?? saved.lastGood;
-  // A whole configuration has taken the place of another one.
+  // A single piece is a whole configuration, which has turned the previous one into garbage.
   if (pieces?.length === 1) collectIfLarge(pieces[0]!.length);
 }
 
-/** Where the API listens, if that is what the thread says. */
-function apiOf(message: unknown): readonly string[] | null {
+/** Returns the API's addresses from a `ready` report, and null for any other message. */
+function readApiAddresses(message: unknown): readonly string[] | null {
   const report = message as ControlReport;
   return report.kind === "ready" ? report.api : null;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Starts the threads that answer, one after the other. Each has its own words in the control block.
+ * Starts the readers: the UDP and stream (TCP) threads that answer queries from the table. Each has
+ * a number, which selects its counters and its words in the shared control block.
  *
  * The order matters: the first thread learns which port the system has chosen, and the system
  * numbers the sockets of a group in the order in which they join. Starting a thread and importing
@@ -42,20 +43,23 @@ import type { NodeConfig } from "../../../state/config/node.ts";
 import type { Inheritance } from "../upgrade/inheritance.ts";
 import type { TransferThread } from "./transfer.ts";
 
-/** By the role of the UDP sockets, where a role has both transports. */
+/** The addresses to listen on, by role. `udp` and `proxy` are for both UDP and TCP. */
 export type Wanted = Readonly<Record<"udp" | "tls" | "https" | "proxy", readonly ListenAddress[]>>;
 
 export interface ReaderThreads {
+  /** The UDP and stream threads. */
   readonly infos: readonly ReaderInfo[];
-  /** Those and the others that have counters. */
+  /** The same, and the other threads that have counters. */
   readonly counting: readonly ReaderInfo[];
   /** Gives these readers their numbers before they are started. */
   expect(names: readonly string[]): void;
   /** Gives a thread that is started elsewhere the next number of a reader. */
   reserve(name: string): number;
   /**
-   * Starts the next reader; resolves with what it bound, or rejects with why it did not. `listen` is
-   * asked at each start; `stream` is the number of a TCP thread, `streams` what it serves beside TCP; `spare` is a thread without data (entries.ts).
+   * Starts the next reader. Resolves with the addresses that it bound, or rejects with the reason.
+   * `listen` is called at each restart. `stream` is the thread's index among those of its kind,
+   * `streams` has what it serves besides TCP, and `spare` is a thread that was started in advance
+   * (entries.ts).
    */
   start(
     name: string,
@@ -67,15 +71,15 @@ export interface ReaderThreads {
       readonly streams?: () => StreamSettings;
     },
   ): Promise<ReaderReady>;
-  /** Has each running thread bind those of the addresses that it lacks. */
+  /** Makes each running thread bind those of the addresses that it lacks. */
   listen(addresses: Wanted, streams: () => StreamSettings): void;
-  /** Certificate and key are to be read again. */
+  /** Makes the threads read certificate and key again. */
   reloadTls(): void;
-  /** Those that clients send to, for a process that takes over. */
+  /** Returns the listening sockets, for a process that takes over. */
   sockets(): readonly OpenSocket[];
-  /** Resolves when every reader receives. */
+  /** Resolves when every reader has opened its sockets. */
   receiving(): Promise<void>;
-  /** Has a thread add what another process has counted in its place. */
+  /** Adds to a thread's counters what the previous process has counted in its place. */
   count(thread: string, words: Float64Array): void;
 }
 
@@ -89,21 +93,24 @@ export function createReaderThreads(
   inheritance: Inheritance | null = null,
   onSockets: () => void = () => {},
 ): ReaderThreads {
-  const books = createSocketBooks(onSockets);
+  const socketRegistry = createSocketRegistry(onSockets);
   const admitted = createAdmitted(node.limits.tcpConnections, node.streamWorkers);
   let ticketKeys = newTicketKeys();
-  const { infos, counting, reserve, numberOf } = createNumbers(memory, inheritance);
+  const { infos, counting, reserve, numberOf } = createReaderNumbers(memory, inheritance);
   const sendTo = (name: string, order: ReaderOrder): void =>
     supervised.threads.get(name)?.postMessage(order);
+
   return {
     infos,
     counting,
     reserve,
     expect: (names) => names.forEach(numberOf),
-    sockets: books.sockets,
-    receiving: books.receiving,
+    sockets: socketRegistry.sockets,
+    receiving: socketRegistry.receiving,
     listen(wanted, streams) {
-      for (const { name } of infos.filter((one) => lacksSocket(books.of(one.name), wanted))) {
+      for (const { name } of infos.filter((info) =>
+        lacksSocket(socketRegistry.of(info.name), wanted),
+      )) {
         sendTo(name, { kind: "listen", listen: wanted.udp, streams: streams() });
       }
     },
@@ -116,40 +123,44 @@ export function createReaderThreads(
     },
     start(name, entry, listen, { stream = 0, spare = null, streams = () => NO_STREAMS } = {}) {
       const reader = numberOf(name);
-      const book = books.open(name);
-      let waiting = spare !== null && isAlive(spare) ? spare : null;
+      const socketRecord = socketRegistry.open(name);
+      let unusedSpare = spare !== null && isAlive(spare) ? spare : null;
+
       const start = (): Worker => {
         setState(memory, reader, READER_STATE_STARTING);
         const data: ReaderData = {
-          ...readerData(node, memory),
+          ...buildReaderData(node, memory),
           admitted: { ...admitted, thread: stream % node.streamWorkers },
           ticketKeys,
           dataPlane,
           reader,
-          ...shared(node, inheritance, name, stream, listen(), streams()),
+          ...assignSockets(node, inheritance, name, stream, listen(), streams()),
         };
+
         const worker =
-          waiting ??
+          unusedSpare ??
           new Worker(entry, { workerData: data, name, resourceLimits: sizeHeap("light") });
-        if (waiting !== null) worker.postMessage(data);
-        waiting = null;
+        if (unusedSpare !== null) worker.postMessage(data);
+        unusedSpare = null;
         worker.ref();
+
         worker.on("message", (message: ReaderMessage | ReadReply) => {
           if (message.kind === "tls") onTls(name, message);
           if (message.kind === "slow") transfer?.need();
-          if (message.kind === "sockets") book.write(message.sockets);
+          if (message.kind === "sockets") socketRecord.write(message.sockets);
           if (message.kind !== "ready") return;
-          supervised.running(post);
+          supervised.running(thread);
           transfer?.readerIsUp(name);
         });
         return worker;
       };
-      const post = supervised.add(name, start, () => {
-        book.write([]);
+
+      const thread = supervised.add(name, start, () => {
+        socketRecord.write([]);
         goOffline(memory.control, reader);
         setState(memory, reader, READER_STATE_ABSENT);
       });
-      return firstMessage(supervised.run(post), (message) => {
+      return firstMessage(supervised.run(thread), (message) => {
         const ready = message as ReaderMessage | ReadReply;
         return ready.kind === "ready" ? ready : null;
       });
@@ -158,7 +169,7 @@ export function createReaderThreads(
 }
 
 /** Gives readers their numbers, which are those of their counters. */
-function createNumbers(
+function createReaderNumbers(
   memory: Memory,
   inheritance: Inheritance | null,
 ): Pick<ReaderThreads, "infos" | "counting" | "reserve"> & { numberOf(name: string): number } {
@@ -175,8 +186,8 @@ function createNumbers(
     infos,
     reserve,
     numberOf(name) {
-      const known = infos.find((one) => one.name === name);
-      if (known !== undefined) return known.reader;
+      const existing = infos.find((info) => info.name === name);
+      if (existing !== undefined) return existing.reader;
       const reader = reserve(name);
       infos.push({ name, reader });
       return reader;
@@ -184,14 +195,17 @@ function createNumbers(
   };
 }
 
-interface SocketBook {
-  /** The thread has opened these; none when it has ended. */
+interface SocketRecord {
+  /** Records the sockets that the thread has open; none when it has ended. */
   write(sockets: readonly OpenSocket[]): void;
 }
 
-/** The sockets of each thread. */
-function createSocketBooks(onChange: () => void): Pick<ReaderThreads, "sockets" | "receiving"> & {
-  open(thread: string): SocketBook;
+/** Keeps track of the open sockets of each thread. */
+function createSocketRegistry(onChange: () => void): Pick<
+  ReaderThreads,
+  "sockets" | "receiving"
+> & {
+  open(thread: string): SocketRecord;
   of(thread: string): readonly OpenSocket[];
 } {
   const opened = new Map<string, readonly OpenSocket[]>();
@@ -214,21 +228,26 @@ function createSocketBooks(onChange: () => void): Pick<ReaderThreads, "sockets" 
   };
 }
 
-/** False for a thread that does not receive yet. */
+/**
+ * Whether a thread lacks a socket for one of the addresses. False for a thread that has not opened
+ * any yet.
+ */
 function lacksSocket(sockets: readonly OpenSocket[], { udp, tls, https, proxy }: Wanted): boolean {
   if (sockets.length === 0) return false;
   const isUdp = sockets[0]!.role === "udp";
   const wanted = isUdp ? { udp } : { tcp: udp, tls, https, proxy, "proxy-udp": proxy };
   return Object.entries<readonly ListenAddress[] | undefined>(wanted).some(
     ([role, addresses = []]) => {
-      const own = sockets.filter((socket) => socket.role === role);
-      return addresses.some((address) => !includesAddress(own, address));
+      const socketsOfRole = sockets.filter((socket) => socket.role === role);
+      return addresses.some((address) => !includesAddress(socketsOfRole, address));
     },
   );
 }
 
-/** What a thread listens on, with its part of the sockets of the server before. */
-function shared(
+/**
+ * Returns the addresses that a thread listens on, with its share of the previous server's sockets.
+ */
+function assignSockets(
   { workers, streamWorkers }: NodeConfig,
   inheritance: Inheritance | null,
   name: string,
@@ -247,11 +266,11 @@ function shared(
 }
 
 function setState(memory: Memory, reader: number, state: number): void {
-  const at = (CONTROL_BLOCK_SIZE + reader * READER_SIZE + READER_STATE) >> 2;
-  Atomics.store(memory.control, at, state);
+  const index = (CONTROL_BLOCK_SIZE + reader * READER_SIZE + READER_STATE) >> 2;
+  Atomics.store(memory.control, index, state);
 }
 
-function readerData(
+function buildReaderData(
   node: NodeConfig,
   memory: Memory,
 ): Omit<ReaderData, "reader" | "listen" | "dataPlane" | "streams" | "admitted" | "ticketKeys"> {
@@ -282,7 +301,7 @@ function newTicketKeys(): Uint8Array {
   return new Uint8Array(randomBytes(TICKET_KEYS_SIZE));
 }
 
-/** Of a thread that has no streams. */
+/** The settings for a thread that serves no streams. */
 const NO_STREAMS: StreamSettings = {
   tls: null,
   listenTls: [],

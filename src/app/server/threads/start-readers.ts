@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The order in which the threads that answer start (M1 of supervisor.ts).
+ * Starts the threads that answer queries, in the right order, and before all other threads (M1 of
+ * supervisor.ts).
  *
  * The first TCP thread binds before the first UDP thread: a client that gets a truncated answer, or a
  * secondary that has read the serial, connects at once and must not be refused.
@@ -19,9 +20,9 @@ import type { DaemonOptions } from "../options.ts";
 import type { ReaderThreads } from "./readers.ts";
 
 /**
- * Without a saved table there is nothing to answer at first, and to start all threads would take the
- * processors from the one that makes the first table. They wait for it, but no longer than this.
- * Milliseconds.
+ * Without a saved table there is nothing to answer at first, and starting all threads would take
+ * the processors from the one that compiles the first table. So the other threads wait for that
+ * table, but no longer than this.
  */
 const OTHERS_AFTER_MS = 1000;
 
@@ -34,69 +35,84 @@ interface Threads {
 
 export interface StartedReaders {
   readonly udp: readonly BoundAddress[];
-  /** What the others have bound, when they are up. */
+  /** Resolves with the addresses of the stream threads when all other threads are up. */
   readonly others: Promise<Record<"tcp" | "tls" | "https" | "proxy", readonly BoundAddress[]>>;
 }
 
 /**
- * Starts the data plane, from the saved table if there is one. Resolves when the first thread answers, and
- * that table is verified or out of force; without one as soon as the ports are known. `isRelief`: another
- * program answers meanwhile.
+ * Starts the data plane, from the saved table if there is one. Resolves when the first thread
+ * answers, and that table is verified or withdrawn. Without a saved table it resolves as soon as
+ * the ports are known. `isTakingOver` is true in an upgrade, where the previous server answers
+ * meanwhile.
  */
 export async function startReaders(
   options: DaemonOptions,
   listeners: Listeners,
   loading: Loading,
   { readers, serving, supervised }: Threads,
-  isRelief: boolean,
+  isTakingOver: boolean,
 ): Promise<StartedReaders> {
   const { workers, streamWorkers } = options.node;
-  const names = [...namesOf("udp", workers), ...namesOf("stream", streamWorkers)];
+  const names = [...listThreadNames("udp", workers), ...listThreadNames("stream", streamWorkers)];
   readers.expect(names);
   const start = createStarter(options, listeners, readers);
-  // Chosen for all threads, and for those that are started again.
-  const reserved = isRelief ? null : await reservePorts(listeners.addresses().udp);
+
+  // The ports are chosen once for all threads, including those that are restarted.
+  const reserved = isTakingOver ? null : await reservePorts(listeners.addresses().udp);
   if (reserved !== null) listeners.usePorts("udp", reserved.addresses);
+
   const firstStream = spareOf(options, "stream-0");
   const read = await loading.read;
   if (read.header !== null) publishTable(loading.memory, read.header);
   // While another program answers, there is time to verify the table first.
-  if (isRelief) await settle(loading, read, options);
-  const first = start("stream-0", firstStream)
+  if (isTakingOver) await verifyOrWithdraw(loading, read, options);
+
+  const firstThreadsUp = start("stream-0", firstStream)
     .finally(reserved?.releaseTcp)
     .then(supervised.throwIfStopping)
     .then(() => start("udp-0", loading.reader))
     .finally(reserved?.releaseUdp);
-  const isNew = read.header === null && !isRelief;
-  if (!isNew) await first.then(engineGivesWay);
-  const settled = isRelief ? Promise.resolve() : settle(loading, read, options);
-  const turn = isNew
-    ? first.then(() => Promise.race([serving, pause(OTHERS_AFTER_MS)]))
+  const hasNothingToServe = read.header === null && !isTakingOver;
+  if (!hasNothingToServe) await firstThreadsUp.then(engineGivesWay);
+
+  const verified = isTakingOver ? Promise.resolve() : verifyOrWithdraw(loading, read, options);
+  const othersMayStart = hasNothingToServe
+    ? firstThreadsUp.then(() => Promise.race([serving, pause(OTHERS_AFTER_MS)]))
     : nextTurn();
-  const bound = (role: keyof ReturnType<Listeners["addresses"]>): readonly BoundAddress[] =>
+
+  const listBound = (role: keyof ReturnType<Listeners["addresses"]>): readonly BoundAddress[] =>
     listeners.addresses()[role].map(({ host, port }) => ({ host, port }));
-  const others = turn.then(supervised.throwIfStopping).then(async () => {
+  const others = othersMayStart.then(supervised.throwIfStopping).then(async () => {
     await startOthers(
       options,
       names.filter((name) => !name.endsWith("-0")),
       start,
     );
-    return { tcp: bound("udp"), tls: bound("tls"), https: bound("https"), proxy: bound("proxy") };
+    return {
+      tcp: listBound("udp"),
+      tls: listBound("tls"),
+      https: listBound("https"),
+      proxy: listBound("proxy"),
+    };
   });
   // The caller gets their failure when it awaits them, which may be later.
   others.catch(() => {});
-  await settled;
-  return { udp: bound("udp"), others };
+
+  await verified;
+  return { udp: listBound("udp"), others };
 }
 
-type Start = (name: string, spare: Worker) => Promise<void>;
+type ThreadStarter = (name: string, spare: Worker) => Promise<void>;
 
-/** Gives a thread its work, and records the ports that it has bound: the next ones share them. */
+/**
+ * Returns a function that gives a spare thread its work, and records the ports that it has bound,
+ * which the next threads share.
+ */
 function createStarter(
   { entries }: DaemonOptions,
   listeners: Listeners,
   readers: ReaderThreads,
-): Start {
+): ThreadStarter {
   const listen = () => listeners.addresses().udp;
   return async (name, spare) => {
     const stream = Number(name.split("-")[1]);
@@ -113,11 +129,11 @@ function createStarter(
   };
 }
 
-/** They come up side by side, and are given their work in turn. */
+/** The threads load in parallel, and then get their work one after the other. */
 async function startOthers(
   options: DaemonOptions,
   names: readonly string[],
-  start: Start,
+  start: ThreadStarter,
 ): Promise<void> {
   const spares = names.map((name) => spareOf(options, name));
   try {
@@ -128,19 +144,22 @@ async function startOthers(
   }
 }
 
-/** A thread that answers, without data: started in advance, or now. */
+/**
+ * Returns an answering thread that waits for its data: one that was started in advance, or a new
+ * one.
+ */
 export function spareOf({ entries, early = null }: DaemonOptions, name: string): Worker {
   return (
     early?.spare(name) ?? spareThread(name.startsWith("udp") ? entries.udp : entries.stream, name)
   );
 }
 
-function namesOf(kind: string, count: number): readonly string[] {
+function listThreadNames(kind: string, count: number): readonly string[] {
   return Array.from({ length: count }, (_, i) => `${kind}-${i}`);
 }
 
-/** Waits until the table that is in force is verified, or is so no more; logs the result. */
-async function settle(
+/** Verifies the saved table, withdraws it if it is damaged, and logs the result. */
+async function verifyOrWithdraw(
   loading: Loading,
   read: TableRead,
   { entries, log }: DaemonOptions,
@@ -150,6 +169,7 @@ async function settle(
   for (const { detail } of faults) log.warn(`the saved table is not used: ${detail}`);
   if (header === null) return;
   if (faults.length > 0) return withdraw(loading, header);
+
   const { savedAtSecs } = header;
   const text = "serving the saved table until the configuration has been compiled";
   log.info({ savedAtSecs, octets: read.octets }, text);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Starts the transfer thread for the main thread, and creates its channels to the readers and to
- * the control thread. A channel is created again whenever the thread at one of its ends restarts.
+ * Starts the transfer thread, and creates its channels to the readers (the answering threads) and
+ * to the control thread. A channel is created again whenever the thread at one of its ends
+ * restarts. This runs in the main thread.
  *
  * The ends are passed on only when both threads run, so a channel always has a thread at the other
  * end. When a thread ends, its ports close, which the other thread notices.
@@ -32,17 +33,19 @@ import type { NodeConfig } from "../../../state/config/node.ts";
 
 export interface TransferThread {
   /**
-   * From now on the thread may be started; `reader` is its number among the readers. It gets its
-   * zones after `listening`, because its first NOTIFY makes secondaries connect.
+   * Allows the thread to start. `reader` is its number among the readers. It gets its zones after
+   * `listening` settles, because its first NOTIFY makes secondaries connect.
    */
   begin(reader: number, listening?: Promise<unknown>): void;
   /** If it has been needed so far, resolves when it takes requests, and rejects if it cannot start. */
   started(): Promise<unknown>;
   /** Starts the thread if there is none yet. */
   need(): void;
-  /** The reader of that name takes messages now. */
+  /** Call it when the reader of that name is ready for messages. */
   readerIsUp(name: string): void;
-  /** The control thread takes messages now; `send` speaks to it. */
+  /**
+   * Call it when the control thread is ready for messages. `send` passes it its end of the channel.
+   */
   controlIsUp(send: (port: MessagePort) => void): void;
 }
 
@@ -52,11 +55,11 @@ export function createTransferThread(
   memory: Memory,
   supervised: SupervisedThreads,
 ): TransferThread {
-  let post: SupervisedThread | null = null;
-  let up = false;
-  let needed = false;
-  let listens: Promise<unknown> = Promise.resolve();
-  const channels = createChannels(supervised, () => (up ? (post?.worker ?? null) : null));
+  let thread: SupervisedThread | null = null;
+  let isUp = false;
+  let isNeeded = false;
+  let whenListening: Promise<unknown> = Promise.resolve();
+  const channels = createChannels(supervised, () => (isUp ? (thread?.worker ?? null) : null));
 
   /** Null before `begin` and after the thread was started. */
   let run: (() => Worker) | null = null;
@@ -73,7 +76,7 @@ export function createTransferThread(
 
   return {
     begin(reader, listening) {
-      listens = listening ?? listens;
+      whenListening = listening ?? whenListening;
       const data: TransferData = {
         memory: memory.shared,
         reader,
@@ -85,35 +88,38 @@ export function createTransferThread(
         hasCluster: Boolean(node.cluster),
         isFollower: "follow" in (node.cluster ?? {}),
       };
+
       const create = (): Worker => {
         const worker = createWorker(entry, data);
         worker.on("message", ({ kind }: TransferMessage) => {
           if (kind !== "ready") return;
-          up = true;
-          if (post !== null) supervised.running(post);
+          isUp = true;
+          if (thread !== null) supervised.running(thread);
           channels.connect();
         });
         return worker;
       };
+
       run = () => {
-        post = supervised.add("transfer", create, () => {
-          up = false;
+        thread = supervised.add("transfer", create, () => {
+          isUp = false;
           releaseMemory(memory, reader);
         });
-        return supervised.run(post);
+        return supervised.run(thread);
       };
-      if (needed || hasJournals(node.stateFolder)) start();
+
+      if (isNeeded || hasJournals(node.stateFolder)) start();
     },
     started: () => started,
     need() {
-      needed = true;
-      // Another process gets the state folder, and its own thread for it.
+      isNeeded = true;
+      // In an upgrade the new process gets the state folder, and starts its own transfer thread.
       if (!supervised.isHolding) start();
     },
     readerIsUp: channels.readerIsUp,
     // A failure to listen ends the start, and is reported there.
     controlIsUp: (send) =>
-      void Promise.allSettled([listens]).then(() => channels.controlIsUp(send)),
+      void Promise.allSettled([whenListening]).then(() => channels.controlIsUp(send)),
   };
 }
 
@@ -124,15 +130,18 @@ function createWorker(entry: URL, workerData: TransferData): Worker {
   );
 }
 
-/** After the end of the thread. */
+/** Cleans up the shared memory after the thread has ended. */
 function releaseMemory({ control, forwarded }: Memory, reader: number): void {
-  // A dead reader holds nothing back (publish.ts P4).
+  // A dead reader must not keep old tables from being freed (publish.ts P4).
   goOffline(control, reader);
-  // Nobody would remove the access lists of forwarded zones after a reload.
+  // No thread would otherwise remove the access lists of forwarded zones after a reload.
   clearEntries(forwarded);
 }
 
-/** The channels between `transfer`, null while it takes none, and the others. */
+/**
+ * Creates the channels between the transfer thread and the others. `transfer` returns null while
+ * that thread is not ready.
+ */
 function createChannels(
   { threads }: SupervisedThreads,
   transfer: () => Worker | null,
@@ -141,20 +150,22 @@ function createChannels(
   let toControl: ((port: MessagePort) => void) | null = null;
 
   const linkReader = (name: string): void => {
-    const [worker, other] = [threads.get(name), transfer()];
-    if (other === null || worker === undefined) return;
+    const [readerWorker, transferWorker] = [threads.get(name), transfer()];
+    if (transferWorker === null || readerWorker === undefined) return;
     const { port1, port2 } = new MessageChannel();
     const link: ReaderOrder = { kind: "slow", port: port1 };
-    worker.postMessage(link, [port1]);
-    other.postMessage({ kind: "slow", name, port: port2 } satisfies TransferCommand, [port2]);
+    readerWorker.postMessage(link, [port1]);
+    transferWorker.postMessage({ kind: "slow", name, port: port2 } satisfies TransferCommand, [
+      port2,
+    ]);
   };
 
   const linkControl = (): void => {
-    const other = transfer();
-    if (other === null || toControl === null) return;
+    const transferWorker = transfer();
+    if (transferWorker === null || toControl === null) return;
     const { port1, port2 } = new MessageChannel();
     toControl(port1);
-    other.postMessage({ kind: "control", port: port2 } satisfies TransferCommand, [port2]);
+    transferWorker.postMessage({ kind: "control", port: port2 } satisfies TransferCommand, [port2]);
   };
 
   return {
@@ -173,7 +184,10 @@ function createChannels(
   };
 }
 
-/** Of zones that may be transferred no more: the thread removes them. */
+/**
+ * Journals may be left of zones that are no longer transferred. The thread is then started to
+ * remove them.
+ */
 function hasJournals(stateFolder: string): boolean {
   try {
     return readdirSync(join(stateFolder, JOURNAL_FOLDER)).length > 0;

@@ -9,7 +9,7 @@ import type { XdpLink } from "../../../runtime/dataplane/threads.ts";
 
 export interface XdpLinks {
   list(): readonly XdpLink[];
-  /** These are the links from now on. The interfaces of all others are freed. */
+  /** Replaces the list of links. All others are detached from their interfaces, and closed. */
   keepOnly(links: readonly XdpLink[]): void;
   /** Closes the copies of this process. A link stays if systemd or the next server has it. */
   close(): void;

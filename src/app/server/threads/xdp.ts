@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Manages the XDP program for the main thread: the memory that it can access, the thread that loads
- * it, and its log messages. If it cannot run, one log line has the reason, and the sockets serve
- * all queries.
+ * Manages the XDP program, which answers queries in the Linux kernel: the memory that it can
+ * access, the thread that loads it, and its log messages. If it cannot run, one log line has the
+ * reason, and the sockets serve all queries. This runs in the main thread.
  */
 import { readFileSync } from "node:fs";
 import { Worker } from "node:worker_threads";
@@ -28,30 +28,33 @@ import { goOffline } from "../../../serving/table/publish.ts";
 import type { NodeConfig } from "../../../state/config/node.ts";
 import type { XdpLinks } from "./xdp-links.ts";
 
-/** What the program stands on. */
+/** The prerequisites of the XDP program. */
 export interface XdpGround {
-  /** Memories that it can see; none without it. */
+  /** The shared memories that the program can access; empty without XDP. */
   readonly seen: Partial<SharedMemory>;
-  /** Why there can be none. */
+  /** Why XDP cannot be used; null if it can, or is not configured. */
   readonly refusal: string | null;
-  /** Returns when every run that has begun is over. */
+  /** Returns when every running invocation of the program has finished. */
   readonly waitForRuns: () => void;
 }
 
-/** Prepares the ground, if the node wants the program. */
+/** Checks the addon and the capabilities, and creates the shared memory, if XDP is configured. */
 export function prepareXdp(
   { xdp, limits }: Pick<NodeConfig, "xdp" | "limits">,
   native: LoadedNative,
 ): XdpGround {
   const nothing = { seen: {}, refusal: null, waitForRuns: () => {} };
   if (xdp.interfaces.length === 0) return nothing;
+
   const { addon } = native;
   if (addon === null) return { ...nothing, refusal: native.reason };
+
   const missing = listMissingCapabilities(readFileSync("/proc/self/status", "latin1"));
   if (missing.length > 0) {
     const refusal = `the server lacks ${missing.join(", ")}; grant the permissions of docs/xdp.md`;
     return { ...nothing, refusal };
   }
+
   const seen = createSeenMemory(addon, limits.tableMiB);
   if (typeof seen === "string") return { ...nothing, refusal: seen };
   return { seen, refusal: null, waitForRuns: () => addon.waitForRuns() };
@@ -59,7 +62,10 @@ export function prepareXdp(
 
 const CAP_SYS_ADMIN = 21;
 
-/** Linux would only say EPERM, or without CAP_PERFMON reject the program in the words of its verifier. */
+/**
+ * This is checked first, because Linux would only report EPERM, or without CAP_PERFMON an obscure
+ * error of its verifier.
+ */
 export function listMissingCapabilities(processStatus: string): string[] {
   const effective = parseCapabilities(processStatus, "CapEff");
   if (effective.includes(CAP_SYS_ADMIN)) return [];
@@ -74,13 +80,13 @@ export interface XdpThread {
    * cannot be. Never rejects.
    */
   start(reader: number, listen: readonly BoundAddress[]): Promise<void>;
-  /** The sockets have other addresses now. */
+  /** Call it when the addresses of the sockets have changed. */
   setAddresses(listen: readonly BoundAddress[]): void;
   /** Puts the program of this server on each interface that lacks it, if it can. */
   retry(): void;
-  /** Adds what another process has counted in its place. */
+  /** Adds to the counters what the previous process has counted. */
   count(words: Float64Array): void;
-  /** The control thread takes messages now. */
+  /** Call it when the control thread is ready for messages. */
   controlIsUp(): void;
 }
 
@@ -100,7 +106,7 @@ export function createXdpThread(
 
   let addresses: readonly BoundAddress[] = [];
   let status: XdpStatus | null = null;
-  // Kept here: a counter must not begin anew with the thread.
+  // The counters are kept here, so that they survive a restart of the thread.
   const outcomes = new Float64Array(new SharedArrayBuffer(XDP_OUTCOME_WORDS * 8));
   const setStatus = (next: XdpStatus): void => {
     status = next;
@@ -137,7 +143,8 @@ export function createXdpThread(
       const thread: SupervisedThread = supervised.add(
         "xdp",
         () => startWorker(reader, () => supervised.running(thread)),
-        // R2 of reader.ts. Its last run may not have ended yet.
+        // The program's last run may still read the table, so the reader goes offline only after it
+        // (R2 of reader.ts).
         () => {
           waitForRuns();
           goOffline(memory.control, reader);

@@ -2,9 +2,10 @@
 /**
  * Decides in the running server whether the new program would serve less (U5 of upgrade.ts).
  *
- * Two things are asked. The control thread lists what needs an ability that the program lacks. And a
- * program that cannot read the saved table has only the files, so it compiles them once for a trial: that
- * finds options and records that it does not know, and zones whose last good version is only in the table.
+ * There are two checks. The control thread lists what needs an ability that the new program lacks.
+ * And a program that cannot read the saved table has only the files, so it compiles them once as a
+ * trial. That finds options and records that it does not know, and zones whose last good version is
+ * only in the table.
  */
 import { execFile } from "node:child_process";
 import { rmSync } from "node:fs";
@@ -22,7 +23,10 @@ import { sharesRows } from "../../../serving/table/image.ts";
 import { currentRoot } from "../../../serving/table/publish.ts";
 import type { Prepared } from "./handover.ts";
 
-/** Releases up to 0.3.0 list nothing. Of those, only 0.3.0 sends `canSign`. */
+/**
+ * Releases up to 0.3.0 send no abilities or layouts. Of those, only 0.3.0 sends `canSign`, and it
+ * has these.
+ */
 const RELEASE_0_3: Pick<Required<Prepared>, "abilities" | "layouts"> = {
   abilities: ["store", "signing", "alias", "differences", "health"],
   layouts: [0xffdb3e38],
@@ -30,9 +34,10 @@ const RELEASE_0_3: Pick<Required<Prepared>, "abilities" | "layouts"> = {
 
 export function missingAbilities({ abilities, canSign }: Prepared): readonly Ability[] {
   const has = abilities ?? (canSign ? RELEASE_0_3.abilities : []);
-  return ABILITIES.filter((one) => !has.includes(one));
+  return ABILITIES.filter((ability) => !has.includes(ability));
 }
 
+/** Whether the new program can read the table that this server would save. */
 export function readsTable(
   { layouts, canSign, readsSharedRows }: Prepared,
   memory: Memory,
@@ -41,6 +46,7 @@ export function readsTable(
   return (layouts ?? (canSign ? RELEASE_0_3.layouts : [])).includes(TABLE_FINGERPRINT);
 }
 
+/** Returns the first plan row of each policy in the table in force. */
 function readFirstRows({ table: { u32 }, control }: Memory): number[] {
   const root = currentRoot(control);
   if (root === 0) return [];
@@ -50,7 +56,7 @@ function readFirstRows({ table: { u32 }, control }: Memory): number[] {
   return [...u32.subarray(first, first + readField(DIRECTORY_POLICY_COUNT))];
 }
 
-/** Throws with a reason for people, unless `losses` is empty. */
+/** Throws with a message for the operator, unless `losses` is empty. */
 export function refuseLosses(losses: readonly string[]): void {
   if (losses.length > 0) throw new Error(`the new program would lose ${losses.join("; ")}`);
 }
@@ -71,8 +77,9 @@ const ERRORS_NAMED_MAX = 5;
 const REPORT_SIZE_MAX = 256 * 1024 * 1024;
 
 /**
- * What the program refuses in the files, as one loss or none. `compile` reads them as a server does, in a
- * cluster too, and every release has it. Rejects if the trial is cut off.
+ * Runs `azimuth compile` of the new program, and returns its errors as one loss, or none. That
+ * command reads the files as a server does, in a cluster too, and every release has it. Rejects if
+ * the trial is cut off.
  */
 export async function compileForTrial(trial: Trial): Promise<readonly string[]> {
   const table = join(trial.stateFolder, TRIAL_NAME);
@@ -85,6 +92,7 @@ export async function compileForTrial(trial: Trial): Promise<readonly string[]> 
     maxBuffer: REPORT_SIZE_MAX,
     killSignal: "SIGKILL",
   } as const;
+
   const report = await new Promise<string>((resolve, reject) => {
     execFile(node!, words, options, (error, out) => {
       if (error === null || typeof error.code === "number") return resolve(out);
@@ -92,7 +100,8 @@ export async function compileForTrial(trial: Trial): Promise<readonly string[]> 
       reject(new Error(`the trial compilation of the files by the new program ${reason}`));
     });
   }).finally(() => rmSync(table, { force: true }));
-  const errors = errorsIn(report);
+
+  const errors = listReportedErrors(report);
   if (errors.length === 0) return [];
   return [`the parts of the files that it rejects (${listText(errors, ERRORS_NAMED_MAX, "; ")})`];
 }
@@ -104,8 +113,11 @@ interface Finding {
   readonly detail: string;
 }
 
-/** Errors in the files are always reported. Without a report it has failed later, as in writing the table. */
-function errorsIn(report: string): readonly string[] {
+/**
+ * Errors in the files always produce a report. Without one, the command has failed later, such as
+ * in writing the table.
+ */
+function listReportedErrors(report: string): readonly string[] {
   if (!report.startsWith("{")) return [];
   const { faults } = JSON.parse(report) as { readonly faults: readonly Finding[] };
   return faults

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How one server hands over to the next one: the messages between the two processes.
+ * Defines the messages by which a running server hands over to the new program in an upgrade, and
+ * the link that carries them.
  *
  *   old ── starts the new program with its sockets ──► new
  *   old ── offer ──► new      sockets, XDP links, and secrets that clients know
@@ -9,9 +10,10 @@
  *   old ◄── serving ── new    it answers from a table, and its API listens
  *   old ── ended ──► new      the old threads have sent their last answers
  *
- * Until "serving" the old server answers. If the new one ends before, or takes too long, the old one
- * takes its state folder back and goes on. Lines of JSON over one socket: the two programs may be of
- * different versions, so members are only ever added, and unknown messages are ignored.
+ * Until "serving" the old server answers. If the new one ends before, or takes too long, the old
+ * one takes its state folder back and goes on. The messages are lines of JSON over one socket. The
+ * two programs may be of different versions, so members are only ever added, and unknown messages
+ * are ignored.
  */
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
@@ -26,15 +28,18 @@ import { EARLIER_LAYOUTS } from "../../../serving/table/migrate.ts";
  * bin/azimuth.mjs hands them on as well.
  */
 export const HANDOVER_VARIABLE = "AZIMUTH_HANDOVER";
-/** The socket between the two programs; those of clients follow, then the XDP links. */
+/**
+ * The descriptor of the socket between the two programs. The listening sockets follow it, then the
+ * XDP links.
+ */
 export const LINK_DESCRIPTOR = 3;
 
-/** Counters by the name of the thread, then by their own. */
+/** Counters by thread name, then by counter name. */
 export type Counts = Readonly<Record<string, Readonly<Record<string, number>>>>;
 
 export interface Offer {
   readonly kind: "offer";
-  /** Of this upgrade. */
+  /** Id of this upgrade. */
   readonly id: string;
   readonly version: string;
   readonly stateFolder: string;
@@ -43,14 +48,14 @@ export interface Offer {
   readonly links?: readonly XdpLink[];
   /** Port that the API listens on; 0 without one. */
   readonly apiPort: number;
-  /** Hexadecimal; makes the cookies of a configuration without a secret. */
+  /** The secret for DNS cookies if the configuration has none, in hexadecimal. */
   readonly cookieSecret: string;
 }
 
 export type ToSuccessor =
   | Offer
   | { readonly kind: "yours"; readonly counts: Counts }
-  /** What was counted since. */
+  /** `counts` has what was counted since `yours`. */
   | { readonly kind: "ended"; readonly counts: Counts };
 
 export interface Prepared {
@@ -85,7 +90,7 @@ export interface Link<Out, In> {
   close(): void;
 }
 
-/** Speaks over `stream`, which is this link's alone. */
+/** Sends and receives messages over `stream`, which nothing else may use. */
 export function createLink<Out extends object, In extends { readonly kind: string }>(
   stream: Duplex,
 ): Link<Out, In> {
@@ -93,28 +98,32 @@ export function createLink<Out extends object, In extends { readonly kind: strin
   const waiting = new Map<string, (message: In | null) => void>();
   const { promise: whenEnded, resolve: resolveEnded } = Promise.withResolvers<void>();
   let [text, ended] = ["", false];
-  const take = (line: string): void => {
+
+  const receiveLine = (line: string): void => {
     const message = JSON.parse(line) as In;
     const deliver = waiting.get(message.kind);
     waiting.delete(message.kind);
     if (deliver === undefined) received.set(message.kind, message);
     else deliver(message);
   };
+
   const end = (): void => {
     ended = true;
     resolveEnded();
     for (const deliver of waiting.values()) deliver(null);
     waiting.clear();
   };
+
   stream.setEncoding("utf8");
   stream.on("data", (part: string) => {
     const lines = (text + part).split("\n");
     text = lines.pop()!;
-    lines.forEach(take);
+    lines.forEach(receiveLine);
   });
-  // A process that is killed resets it.
+  // The connection is reset if the other process is killed.
   stream.on("error", end);
   stream.on("close", end);
+
   return {
     ended: whenEnded,
     send: (message) =>
@@ -133,26 +142,36 @@ export function createLink<Out extends object, In extends { readonly kind: strin
   };
 }
 
-/** What a server that is started by another one knows of it. */
+/** The new program's handle on the server that started it. */
 export interface Predecessor {
   readonly offer: Offer;
-  /** This program can serve; resolves with what was counted when state folder and ports are free. */
+  /**
+   * Reports that this program can serve. Resolves with the old server's counters when state folder
+   * and ports are free.
+   */
   take(version: string): Promise<Counts>;
-  /** This program answers; resolves with what was counted since, when the other one has ended. */
+  /**
+   * Reports that this program answers. Resolves with the counts since `take` when the old server
+   * has ended.
+   */
   relieve(): Promise<Counts>;
-  /** This program cannot serve, for a reason in words. */
+  /** Reports that this program cannot serve, and why. */
   refuse(reason: string): Promise<void>;
 }
 
-/** The server that has started this program to take over: HANDOVER_VARIABLE is set then. */
+/**
+ * Connects to the server that has started this program to take over. Call it only if
+ * HANDOVER_VARIABLE is set.
+ */
 export async function meetPredecessor(env: NodeJS.ProcessEnv): Promise<Predecessor> {
-  // Not for whatever is started from here.
+  // Child processes must not inherit it.
   delete env[HANDOVER_VARIABLE];
   const socket = new Socket({ fd: LINK_DESCRIPTOR, readable: true, writable: true });
   const link = createLink<ToPredecessor, ToSuccessor>(socket);
   const offer = await link.next("offer");
   if (offer === null) throw new Error("the server that started this program has ended");
-  // If it ends from here on, this process is the only one left and must go on.
+
+  // If the old server ends after this point, this process is the only one left, and must go on.
   return {
     offer,
     async take(version) {

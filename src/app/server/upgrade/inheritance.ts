@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the threads of this server get from the previous one: bound sockets, and in an upgrade
- * counters.
+ * Distributes the bound sockets of the previous server among the threads of this one, and in an
+ * upgrade also its counters.
  *
  * Open sockets are passed on instead of binding new ones, because the queries in the queue of a
  * socket are lost when its last owner closes it. Nothing is lost from a socket that both processes
@@ -19,11 +19,11 @@ import type { OpenSocket, SocketRole, StreamSettings } from "../../../runtime/da
 import type { Counts } from "./handover.ts";
 
 export interface Inheritance {
-  /** The previous server still answers, as in an upgrade. */
+  /** True in an upgrade, where the previous server still answers. */
   readonly isRelief: boolean;
   /**
-   * What thread `index` of `count` is to listen on: the addresses in their order, with a socket where
-   * there is one, then what is left for it.
+   * Returns what thread `index` of `count` is to listen on: the addresses in their order, each with
+   * an inherited socket if there is one, and then any further sockets that fall to this thread.
    */
   share(
     role: SocketRole,
@@ -33,9 +33,9 @@ export interface Inheritance {
   ): readonly ListenAddress[];
   /** The same for what a stream thread serves beside TCP. */
   shareStreams(streams: StreamSettings, index: number, count: number): StreamSettings;
-  /** Those of the addresses that are not bound yet. */
+  /** Returns those of the addresses that have no inherited socket. */
   unbound(role: SocketRole, addresses: readonly ListenAddress[]): readonly ListenAddress[];
-  /** Has the counters of a thread go on from those of the thread of that name. */
+  /** Adds the counts of the previous server's thread of that name to `words`. */
   count(thread: string, words: Float64Array): void;
   /** Closes the sockets that no thread got: their address is not served any more. */
   closeRest(): void;
@@ -47,25 +47,28 @@ export function createInheritance(
   counts: Counts | null,
 ): Inheritance {
   const free = new Set(sockets.map(({ descriptor }) => descriptor));
-  const at = (role: SocketRole, { host, port }: ListenAddress): readonly OpenSocket[] => {
-    const all = sockets.filter((one) => one.role === role && one.host === host);
-    // The system has chosen one for port 0.
-    const bound = port === 0 ? (all[0]?.port ?? 0) : port;
-    return all.filter((one) => one.port === bound);
+
+  const findSockets = (role: SocketRole, { host, port }: ListenAddress): readonly OpenSocket[] => {
+    const onHost = sockets.filter((socket) => socket.role === role && socket.host === host);
+    // Port 0 means the port that the system chose.
+    const bound = port === 0 ? (onHost[0]?.port ?? 0) : port;
+    return onHost.filter((socket) => socket.port === bound);
   };
+
   const share: Inheritance["share"] = (role, addresses, index, count) => {
-    const more: ListenAddress[] = [];
+    const extraSockets: ListenAddress[] = [];
     const first = addresses.map((address) => {
-      const all = at(role, address);
-      const bound = { ...address, port: all[0]?.port ?? address.port };
-      const [one, ...rest] = all
+      const inherited = findSockets(role, address);
+      const bound = { ...address, port: inherited[0]?.port ?? address.port };
+      const [firstSocket, ...rest] = inherited
         .filter(({ descriptor }, i) => i % count === index && free.delete(descriptor))
         .map(({ descriptor }) => ({ ...bound, descriptor }));
-      more.push(...rest);
-      return one ?? bound;
+      extraSockets.push(...rest);
+      return firstSocket ?? bound;
     });
-    return [...first, ...more];
+    return [...first, ...extraSockets];
   };
+
   return {
     isRelief: counts !== null,
     share,
@@ -76,7 +79,8 @@ export function createInheritance(
       listenProxy: share("proxy", streams.listenProxy, index, count),
       listenProxyUdp: share("proxy-udp", streams.listenProxy, index, count),
     }),
-    unbound: (role, addresses) => addresses.filter((address) => at(role, address).length === 0),
+    unbound: (role, addresses) =>
+      addresses.filter((address) => findSockets(role, address).length === 0),
     count: (thread, words) => addCounters(words, counts?.[thread] ?? {}),
     closeRest() {
       for (const descriptor of free) closeSync(descriptor);

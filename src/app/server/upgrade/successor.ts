@@ -21,20 +21,29 @@ import {
   type ToSuccessor,
 } from "./handover.ts";
 
-/** Descriptors as the new program has them: behind the link, in their order. */
+/**
+ * Returns the descriptors with the numbers that they have in the new program: after the link, in
+ * their order.
+ */
 export function renumber({ sockets, links }: Descriptors): Descriptors {
   let last = LINK_DESCRIPTOR;
-  const move = <T extends OpenSocket | XdpLink>(one: T): T => ({ ...one, descriptor: ++last });
+  const move = <T extends OpenSocket | XdpLink>(entry: T): T => ({ ...entry, descriptor: ++last });
   return { sockets: sockets.map(move), links: links.map(move) };
 }
 
 export interface Successor {
   readonly link: Link<ToSuccessor, ToPredecessor>;
-  /** Its next message of that kind; rejects if it gives up, ends or takes too long. */
+  /**
+   * Waits for the new program's next message of that kind. Rejects if it gives up, ends or takes
+   * too long.
+   */
   receive<K extends "prepared" | "serving">(
     kind: K,
   ): Promise<Extract<ToPredecessor, { readonly kind: K }>>;
-  /** Has another process of the program compile the files; gives what it would lose of them. */
+  /**
+   * Compiles the files in another process of the new program, and returns what it would lose of
+   * them.
+   */
   tryFiles(stateFolder: string): Promise<readonly string[]>;
   kill(): void;
   /** Kills it; resolves when it has ended. */
@@ -42,25 +51,28 @@ export interface Successor {
 }
 
 /**
- * Starts a program and ends, so that it belongs to process 1 at once. systemd follows the main process of
- * a service only if that is its own child: otherwise it would kill it at a stop, and not ask it to end.
+ * A shell script that starts a program and ends, so that the program belongs to process 1 at once.
+ * systemd follows the main process of a service only if that is its own child. Otherwise it would
+ * kill the process at a stop instead of ending it cleanly.
  */
 const ORPHAN = '"$0" "$@" &';
 
-/** Starts the program that is requested, with these descriptors of this one. */
+/** Starts the requested program, and passes it these descriptors. */
 export function startSuccessor(
   configFile: string,
   { program, node, waitMs }: UpgradeRequest,
   descriptors: readonly number[],
 ): Successor {
   const env: NodeJS.ProcessEnv = { ...process.env };
-  // It stands for this process there, and would keep the new one from feeding the watchdog.
+  // It names this process, and would keep the new one from resetting the watchdog.
   delete env["WATCHDOG_PID"];
-  // What the launcher keeps beside this program (bin/azimuth.mjs); another one has a place of its own.
+  // The launcher keeps the compile cache beside this program (bin/azimuth.mjs). Another program has
+  // its own.
   const root = dirname(dirname(resolve(process.argv[1]!)));
   if (env["NODE_COMPILE_CACHE"]?.startsWith(`${root}/dist`)) delete env["NODE_COMPILE_CACHE"];
+
   const script = program ?? process.argv[1]!;
-  const words = [nodeOf(script, node), ...process.execArgv, script];
+  const words = [chooseNodeBinary(script, node), ...process.execArgv, script];
   const command = ["/bin/sh", "-c", ORPHAN, ...words, "serve", configFile];
   const { pid, stream, failure } = launch(
     command,
@@ -68,32 +80,37 @@ export function startSuccessor(
     descriptors,
   );
   const link = createLink<ToSuccessor, ToPredecessor>(stream);
-  // Runs while something is expected of the new program, and not while this one saves its table.
+
+  // The remaining time limit. It runs down only while the new program is awaited, and not while
+  // this one saves its table.
   let leftMs = waitMs;
   const killing = new AbortController();
   const kill = (): void => {
     killing.abort();
     try {
-      // Of the whole group: the first process has ended, and the launcher may have started another.
+      // The whole process group is killed, because the first process has ended, and the launcher
+      // may have started another.
       process.kill(-pid, "SIGKILL");
     } catch {
       // It has ended, or was never there.
     }
   };
+
   return {
     link,
     async receive(kind) {
-      const { promise: late, reject } = Promise.withResolvers<never>();
+      const { promise: timedOut, reject } = Promise.withResolvers<never>();
       const text = `the new program was not ready within ${Math.round(waitMs / 1000)} s`;
       const since = performance.now();
       const timer = setTimeout(() => reject(new Error(text)), leftMs);
       const failed = link.next("failed").then((message) => {
-        // Without a message it has ended: that is reported below.
+        // Without a message the program has ended, which is reported below.
         if (message === null) return new Promise<never>(() => {});
         throw new Error(`the new program cannot take over: ${message.reason}`);
       });
+
       try {
-        const received = await Promise.race([link.next(kind), failed, late]);
+        const received = await Promise.race([link.next(kind), failed, timedOut]);
         if (received !== null) return received as never;
         throw new Error(failure());
       } finally {
@@ -121,15 +138,18 @@ export function startSuccessor(
 }
 
 interface Launched {
-  /** Of the first process, and of its group; NaN if there is none. */
+  /** Id of the first process, and of its group; NaN if there is none. */
   readonly pid: number;
   /** Ends when all processes have ended. */
   readonly stream: Duplex;
-  /** Why it has ended, in words. */
+  /** Returns the reason why it has ended. */
   readonly failure: () => string;
 }
 
-/** In a group of its own: what a terminal sends to this process ends this one alone. */
+/**
+ * Starts the command in a process group of its own, so that a signal from a terminal ends only this
+ * process.
+ */
 function launch(
   command: readonly string[],
   env: NodeJS.ProcessEnv,
@@ -138,8 +158,8 @@ function launch(
   let failure = "the new program ended; the log has its reason";
   const { addon } = loadNative();
   if (addon !== null) {
-    const words = Object.entries(env).map(([name, value]) => `${name}=${value}`);
-    const started = addon.startProgram(command, words, Int32Array.from(descriptors));
+    const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
+    const started = addon.startProgram(command, variables, Int32Array.from(descriptors));
     if (typeof started === "number")
       throw new Error(`cannot start it: ${getSystemErrorName(-started)}`);
     const [pid, fd] = started;
@@ -149,6 +169,7 @@ function launch(
       failure: () => failure,
     };
   }
+
   const child = spawn(command[0]!, command.slice(1), {
     stdio: ["inherit", "inherit", "inherit", "pipe", ...descriptors],
     env,
@@ -162,15 +183,15 @@ function launch(
 }
 
 /**
- * The Node.js for a program: its own, else the one that is requested, else that of this process. Any of
- * them may have been removed, or belong to another user.
+ * Chooses the Node.js for a program: the one bundled with it, else the requested one, else that of
+ * this process. Any of them may have been removed, or belong to another user.
  */
-function nodeOf(script: string, requested: string | null): string {
-  const own = join(dirname(dirname(realpathOr(script))), "node_modules/node/bin/node");
-  return [own, requested ?? "", process.execPath].find(isExecutable) ?? "node";
+function chooseNodeBinary(script: string, requested: string | null): string {
+  const bundled = join(dirname(dirname(realpathIfExists(script))), "node_modules/node/bin/node");
+  return [bundled, requested ?? "", process.execPath].find(isExecutable) ?? "node";
 }
 
-function realpathOr(path: string): string {
+function realpathIfExists(path: string): string {
   return existsSync(path) ? realpathSync(path) : path;
 }
 

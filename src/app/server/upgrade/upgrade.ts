@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * An upgrade in the running server, which hands over, and in the new one (handover.ts).
+ * Runs an upgrade without losing a query. In the running server, `upgrade` starts the new program
+ * and hands over to it. In the new one, `relieve` completes the handover. handover.ts has the
+ * messages between them.
  *
  * Invariants
  *   U1  Queries are answered all the time: the old threads stop when the new program answers.
@@ -10,8 +12,8 @@
  *       nothing.
  *   U3  If anything fails before the new program answers, it is ended, and the old one goes on.
  *   U4  With a full or read-only state folder no thread is ended: it would forget what it cannot save.
- *   U5  Nothing is handed to a program that would serve less (fitness.ts). That is asked before any thread
- *       is ended, and once more when nothing can change any more.
+ *   U5  Nothing is handed to a program that would serve less (fitness.ts). That is checked before
+ *       any thread is ended, and once more when nothing can change any more.
  *   U6  A program that does not take over XDP links and stored descriptors finds none: they would keep it
  *       from its interfaces, and after a restart from its addresses.
  */
@@ -52,17 +54,20 @@ import { missingAbilities, readsTable, refuseLosses } from "./fitness.ts";
 import type { Counts, Offer, Prepared } from "./handover.ts";
 import { renumber, type Successor, startSuccessor } from "./successor.ts";
 
-/** Threads that write into the state folder, or need what does, in the order in which they end. */
+/**
+ * The threads that write into the state folder, or depend on one that does, in the order in which
+ * they end.
+ */
 const WRITERS = ["transfer", "raft", "control", "failover", "prober"] as const;
-/** The old program takes requests on open connections that long. Milliseconds. */
+/** The old program takes requests on open connections for this long. */
 const DRAIN_MS_MAX = 10_000;
-/** A program that was killed has ended by then, on a busy machine too. Milliseconds. */
+/** A program that was killed has ended within this time, even on a busy machine. */
 const END_MS_MAX = 10_000;
 
 const FIRST_PROCESS =
   "this server is process 1 of a container, which would end with it; replace the container";
 
-/** What a server hands over. */
+/** The threads and resources of the running server that an upgrade works with. */
 export interface Estate {
   readonly supervised: SupervisedThreads;
   readonly control: ControlThread;
@@ -70,7 +75,7 @@ export interface Estate {
   readonly xdp: XdpThread;
   readonly links: XdpLinks;
   readonly store: DescriptorStore;
-  /** Has the store follow the sockets and links of this server. */
+  /** Keeps systemd's descriptor store in step with the sockets and links of this server. */
   readonly storeDescriptors: () => void;
   readonly memory: Memory;
   readonly claim: Claim;
@@ -81,29 +86,32 @@ export interface Estate {
 
 export interface Upgrader {
   /**
-   * Has another program take over, the installed one unless the order names another one. Resolves when it
-   * is over; never rejects. Another one that is asked for meanwhile is ignored.
+   * Makes another program take over: the installed one, unless the order names another. Resolves
+   * when the upgrade has ended; never rejects. A second request meanwhile is ignored.
    */
   upgrade(order?: UpgradeOrder): Promise<void>;
   /** Notifies the previous server, if there is one, that this one answers. Resolves when it has ended. */
   relieve(): Promise<void>;
   /** Resolves when another program has taken over, and this one has nothing left to do. */
   readonly handedOver: Promise<void>;
-  /** The control thread takes messages now. */
+  /** Call it when the control thread is ready for messages. */
   controlIsUp(): void;
   /** The control thread has listed what the new program would not serve. */
   takeLosses(losses: readonly string[]): void;
-  /** This server is stopped: a program that has not taken over yet ends with it. */
+  /** Call it when this server stops. A new program that has not taken over yet is killed. */
   close(): void;
 }
 
-export function createUpgrader(options: DaemonOptions, estate: Estate): Upgrader {
+export function createUpgrader(options: DaemonOptions, resources: Estate): Upgrader {
   const { log, configFile, onUpgrade, predecessor = null } = options;
-  const { promise: handedOver, resolve: isHandedOver } = Promise.withResolvers<void>();
-  const { control, readers } = estate;
+  const { promise: handedOver, resolve: resolveHandedOver } = Promise.withResolvers<void>();
+  const { control, readers } = resources;
   let status = noUpgrade;
   let successor: Successor | null = null;
+  // True while this server is the new program of an upgrade, and could still be ended by the old
+  // one.
   let isOnTrial = predecessor !== null;
+
   const sendStatus = (): void =>
     control.send({ kind: "upgrade", status, isOnTrial, missing: losses.missing() });
   const losses = createLosses(sendStatus);
@@ -112,6 +120,7 @@ export function createUpgrader(options: DaemonOptions, estate: Estate): Upgrader
     sendStatus();
     onUpgrade?.(status);
   };
+
   return {
     handedOver,
     controlIsUp: sendStatus,
@@ -122,63 +131,72 @@ export function createUpgrader(options: DaemonOptions, estate: Estate): Upgrader
     async relieve() {
       if (predecessor === null) return;
       await readers.receiving();
+
       const { id, version: from } = predecessor.offer;
       const ended = predecessor.relieve();
-      estate.storeDescriptors();
+      resources.storeDescriptors();
       isOnTrial = false;
       status = { state: "done", id, from, to: version, reason: "" };
       sendStatus();
-      addLastCounts(estate, await ended);
+
+      addLastCounts(resources, await ended);
       // Until its end the previous server could hold an interface, or put its own program back.
-      estate.xdp.retry();
+      resources.xdp.retry();
     },
-    async upgrade(order = usualOrder()) {
+    async upgrade(order = createDefaultOrder()) {
       if (successor !== null || status.state === "running") return;
       setStatus({ state: "running", id: order.id, from: version, to: "", reason: "" });
       log.info({ program: order.program }, "upgrade: starting the new program");
-      const handed = { sockets: readers.sockets(), links: estate.links.list() };
-      const offer = offerOf(options, estate, order.id, handed);
-      const counts = createCounting(estate);
+
+      const handed = { sockets: readers.sockets(), links: resources.links.list() };
+      const offer = buildOffer(options, resources, order.id, handed);
+      const counts = createCountReader(resources);
       try {
         if (process.pid === 1) throw new Error(FIRST_PROCESS);
         await requireMemory(offer.stateFolder, order);
+
         successor = startSuccessor(configFile, order, listNumbers(handed));
-        const prepared = await prepare(successor, offer);
+        const prepared = await offerAndAwaitPrepared(successor, offer);
         setStatus({ to: prepared.version });
-        const found = await Promise.all([
+
+        const lossLists = await Promise.all([
           losses.ask(missingAbilities(prepared), order.waitMs),
-          readsTable(prepared, estate.memory) ? [] : successor.tryFiles(offer.stateFolder),
+          readsTable(prepared, resources.memory) ? [] : successor.tryFiles(offer.stateFolder),
         ]);
-        refuseLosses(found.flat());
-        await handOver(successor, prepared, offer, estate, counts, losses);
+        refuseLosses(lossLists.flat());
+        await handOver(successor, prepared, offer, resources, counts, losses);
       } catch (error) {
         losses.forget();
         await successor?.end();
         successor = null;
-        await goOn(options, estate);
+        await resumeAfterFailure(options, resources);
         const reason = reasonOf(error);
         log.error({ reason }, "the upgrade failed, and this program keeps running");
         setStatus({ state: "failed", reason });
         return;
       }
+
       log.info({ to: status.to }, "upgrade: the new program answers");
       status = { ...status, state: "done" };
       onUpgrade?.(status);
+
       const finishMs = options.node.limits.tcpTotalSecs * 1000;
       const drain = { kind: "drain", ms: DRAIN_MS_MAX, finishMs };
-      await estate.supervised.finish(drain, DRAIN_MS_MAX + finishMs + 2000);
+      await resources.supervised.finish(drain, DRAIN_MS_MAX + finishMs + 2000);
       await successor.link.send({ kind: "ended", counts: counts() });
       successor.link.close();
-      isHandedOver();
+      resolveHandedOver();
     },
   };
 }
 
-function usualOrder(): UpgradeOrder {
+function createDefaultOrder(): UpgradeOrder {
   return { id: randomUUID(), program: null, node: null, waitMs: UPGRADE_WAIT_SECS * 1000 };
 }
 
-/** Without room for both programs the kernel would kill the larger one, which answers. */
+/**
+ * Without memory for both programs, Linux would kill the larger one, which is the one that answers.
+ */
 async function requireMemory(stateFolder: string, { waitMs }: UpgradeOrder): Promise<void> {
   const need = estimateSuccessor(sizeOf(join(stateFolder, SAVED_TABLE_NAME)));
   try {
@@ -198,7 +216,7 @@ interface Losses {
   forget(): void;
 }
 
-/** `send` passes `missing` to the control thread. */
+/** `send` passes the missing abilities to the control thread, which replies through `take`. */
 function createLosses(send: () => void): Losses {
   let missing: readonly Ability[] = [];
   let latest: readonly string[] = [];
@@ -215,10 +233,10 @@ function createLosses(send: () => void): Losses {
       [missing, latest] = [lacked, []];
       if (missing.length === 0) return Promise.resolve([]);
       return new Promise((resolve, reject) => {
-        const late = new Error(
+        const timeout = new Error(
           "this server could not list in time what the new program would lose",
         );
-        setTimeout(reject, waitMs, late).unref();
+        setTimeout(reject, waitMs, timeout).unref();
         onTaken = () => resolve(latest);
         send();
       });
@@ -227,7 +245,10 @@ function createLosses(send: () => void): Losses {
 }
 
 /** Resolves when the new program is ready to take over; rejects with a reason. */
-async function prepare({ link, receive, tryFiles }: Successor, offer: Offer): Promise<Prepared> {
+async function offerAndAwaitPrepared(
+  { link, receive, tryFiles }: Successor,
+  offer: Offer,
+): Promise<Prepared> {
   await link.send(offer);
   try {
     return await receive("prepared");
@@ -248,12 +269,12 @@ async function handOver(
   losses: Losses,
 ): Promise<void> {
   if (!claim.isTaken()) throw new Error("the state folder cannot be written");
-  // U4
+  // With a full folder no thread is ended, because it would forget what it cannot save (U4).
   requireRoom(offer.stateFolder);
   await supervised.hold(keepsDescriptors ? WRITERS : [...WRITERS, "xdp"]);
   store.leave();
   if (!keepsDescriptors) {
-    // U6
+    // A program that cannot take over the XDP links and stored descriptors must find none (U6).
     links.keepOnly([]);
     await store.replace(null);
   }
@@ -266,21 +287,26 @@ async function handOver(
   await receive("serving");
 }
 
-/** Takes the state folder back, and starts what was ended for the new program. */
-async function goOn({ node, log }: DaemonOptions, estate: Estate): Promise<void> {
-  const { claim, supervised } = estate;
+/**
+ * After a failed upgrade, takes the state folder back, and restarts the threads that were ended for
+ * the new program.
+ */
+async function resumeAfterFailure({ node, log }: DaemonOptions, resources: Estate): Promise<void> {
+  const { claim, supervised } = resources;
   if (!supervised.isHolding) return;
-  if (!supervised.isStopping) estate.storeDescriptors();
+  if (!supervised.isStopping) resources.storeDescriptors();
+
   try {
     // The new program closes its end of the link a moment before the system has ended it.
     const isHeld = !claim.isTaken() && serverIn(node.stateFolder) !== null;
     if (isHeld) await untilReleased(node.stateFolder, END_MS_MAX);
     if (!claim.isTaken()) await claim.take();
-    // Threads of another version would read other things in the same memory.
+
+    // Threads of another version would interpret the shared memory differently.
     if (findVersion() !== version) throw new Error("another version was installed over this one");
     supervised.release();
     // The new program may have put its own XDP program into the links.
-    estate.xdp.retry();
+    resources.xdp.retry();
   } catch (error) {
     log.error(
       { reason: reasonOf(error) },
@@ -289,8 +315,13 @@ async function goOn({ node, log }: DaemonOptions, estate: Estate): Promise<void>
   }
 }
 
-function offerOf({ node }: DaemonOptions, estate: Estate, id: string, handed: Descriptors): Offer {
-  const url = estate.api().find((address) => /^https?:/.test(address));
+function buildOffer(
+  { node }: DaemonOptions,
+  resources: Estate,
+  id: string,
+  handed: Descriptors,
+): Offer {
+  const url = resources.api().find((address) => /^https?:/.test(address));
   return {
     kind: "offer",
     id,
@@ -298,7 +329,7 @@ function offerOf({ node }: DaemonOptions, estate: Estate, id: string, handed: De
     stateFolder: node.stateFolder,
     ...renumber(handed),
     apiPort: url === undefined ? 0 : Number(new URL(url).port) || 443,
-    cookieSecret: Buffer.from(estate.cookieSecret).toString("hex"),
+    cookieSecret: Buffer.from(resources.cookieSecret).toString("hex"),
   };
 }
 
@@ -311,8 +342,8 @@ function addLastCounts({ readers, xdp }: Estate, last: Counts): void {
   }
 }
 
-/** Gives what was counted since the last call, by thread. */
-function createCounting({ readers, memory }: Estate): () => Counts {
+/** Returns a function that gives the counts since its last call, by thread. */
+function createCountReader({ readers, memory }: Estate): () => Counts {
   let before: Counts = {};
   return () => {
     const blocks = readers.counting.map(
