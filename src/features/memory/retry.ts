@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** An operator's reload asks again for all work that was set aside, or refused for a lack of memory. */
+/**
+ * Retries, when the operator reloads, the zones and maps whose work had a setback: it was set
+ * aside, or refused for lack of memory.
+ */
 
 import { forgetSetbacks } from "../../base/system/budget/setbacks.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
@@ -11,7 +14,7 @@ export function retrySetbacks({ loop, transfer, now }: Host): void {
   const maps = subjects.filter((subject) => loop.core.maps.has(subject));
   if (zones.length + maps.length === 0) return;
 
-  // Their files have not changed, so the reload itself would pass over them.
+  // Their files have not changed, so the reload itself would skip them.
   const apexes = zones.map(({ apex }) => apex);
   loop.feed({ kind: "files-changed", now: now(), zones: apexes, maps });
   loop.signing.changed(apexes);

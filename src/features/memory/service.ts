@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reports what the budget of memory has on record, as troubles and metrics. */
+/**
+ * Reports the ledger of the memory budget as symptoms and metrics: recent incidents, work that is
+ * set aside, and a lack of memory.
+ */
 
 import { findLedger, type Ledger } from "../../base/system/budget/ledger.ts";
 import type { Incident } from "../../base/system/budget/record.ts";
@@ -10,7 +13,7 @@ import { single } from "../../runtime/telemetry/metrics.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
 import { warned } from "../../state/documents/symptom.ts";
 
-/** As long as a restarted thread is shown. Milliseconds. */
+/** How long an incident is shown. A restarted thread is shown equally long. */
 const INCIDENT_SHOWN_MS = 3_600_000;
 
 export const service = defineService("memory", () => {
