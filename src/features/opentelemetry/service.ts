@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Sends data of the control thread to an OpenTelemetry collector: all metrics, and spans of its own
- * work.
- */
+/** Sends all metrics, and the trace spans of the control thread, to an OpenTelemetry collector. */
 
 import { otlpOf } from "../../reconciler/service-host/node-settings.ts";
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
@@ -14,7 +11,7 @@ import { createTracer, type Tracer } from "../../runtime/telemetry/tracer.ts";
 
 export interface OtlpService {
   readonly tracer: Tracer;
-  /** Sends the metrics now and then, from the first call on. */
+  /** Starts sending the metrics at the configured interval. Later calls do nothing. */
   start(metrics: () => readonly Family[]): void;
   metrics(): readonly Family[];
   close(): void;
@@ -25,6 +22,7 @@ export const service = defineService(
   ({ data, log, services }): Service & { readonly tracer: Tracer | null } => {
     const settings = otlpOf(data.node);
     if (settings === null) return { tracer: null };
+
     const { tracer, start, metrics, close } = createOtlpService(settings, log);
     return {
       tracer,
@@ -43,16 +41,17 @@ export function createOtlpService(
   const sender = createOtlpSender(settings, log);
   const results = { delivered: 0, failed: 0 };
   let timer: NodeJS.Timeout | undefined;
-  let reasonBefore: string | null = null;
+  let previousReason: string | null = null;
 
   const send = async (metrics: () => readonly Family[]): Promise<void> => {
     const reason = await sender.metrics(metrics());
     results[reason === null ? "delivered" : "failed"] += 1;
-    // Once for an outage, not with each try.
-    if (reason !== null && reasonBefore === null)
+
+    // An outage is logged once, not at each attempt.
+    if (reason !== null && previousReason === null)
       log.warn({ reason }, "metrics could not be exported to the collector");
-    if (reason === null && reasonBefore !== null) log.info("the collector accepts metrics again");
-    reasonBefore = reason;
+    if (reason === null && previousReason !== null) log.info("the collector accepts metrics again");
+    previousReason = reason;
   };
 
   return {
