@@ -2,8 +2,9 @@
 /**
  * Estimates the busiest zones, names and networks of the last minute from the samples of all threads.
  *
- * A sample counts for the queries that it stands for, and the counters say how many there were in all.
- * While nobody asks, few samples are read, so that the first request has a rough answer at once.
+ * A sample is weighted by the number of queries that it represents, and the threads' counters give
+ * the total. While no client requests the list, only a few samples are read, so that the first
+ * request has a rough answer at once.
  *
  * Invariants
  *   U1  The samples that are read in a second are limited, and a finished period keeps only its
@@ -22,11 +23,14 @@ import type { BusiestDocument } from "../../state/documents/documents.ts";
 import { createSampleReader, OTHER } from "./causes.ts";
 import { networkText } from "./networks.ts";
 
-/** Milliseconds. */
 const WINDOW_MS = 60_000;
 const PERIOD_MS = 10_000;
+/** Entries of each kind that a finished period keeps. */
 export const KEPT_MAX = 200;
-/** While somebody has asked within the window, and otherwise. `samples` are of all threads. */
+/**
+ * The interval of reads, and the samples of all threads in one read. WATCHED applies while the list
+ * was requested within the window.
+ */
 const WATCHED = { everyMs: 0, samples: 128 };
 const UNWATCHED = { everyMs: 4000, samples: 32 };
 
@@ -35,6 +39,7 @@ interface Estimate {
   variance: number;
 }
 
+/** The estimates for one part of the window, about PERIOD_MS long. */
 interface Period {
   readonly since: number;
   until: number;
@@ -49,9 +54,9 @@ interface Period {
 /** Times are milliseconds of the monotonic clock. */
 export interface Busiest {
   tick(now: number): void;
-  /** The `limit` largest of each kind. */
+  /** Returns the `limit` busiest zones, names and networks. */
   list(now: number, limit: number): BusiestDocument;
-  /** Entries in memory. */
+  /** Returns the number of entries in memory. */
   size(): number;
 }
 
@@ -65,44 +70,58 @@ export function watchBusiest(
   let readAt = startedAt;
   // Periods leave the window as a whole, so it may begin later than WINDOW_MS ago.
   let knownSince = startedAt;
-  let askedAt = Number.NEGATIVE_INFINITY;
-  const read = (now: number, samplesMax: number): void => {
+  let requestedAt = Number.NEGATIVE_INFINITY;
+
+  const readSamples = (now: number, samplesMax: number): void => {
     const since = readAt;
     readAt = now;
+
     while (periods.length > 0 && periods[0]!.since < now - WINDOW_MS)
       knownSince = periods.shift()!.until;
     knownSince = Math.max(knownSince, Math.min(since, now - WINDOW_MS));
-    const busy = threads.filter((one) => one.unsampled() > 0);
-    if (busy.length === 0) return;
+
+    const busyThreads = threads.filter((thread) => thread.unsampled() > 0);
+    if (busyThreads.length === 0) return;
+
     const last = periods.at(-1);
     if (last === undefined || since >= last.since + PERIOD_MS) {
-      if (last !== undefined) for (const map of [last.zones, last.names, last.networks]) trim(map);
-      periods.push({
-        since,
-        until: now,
-        queries: 0,
-        variance: 0,
-        samples: 0,
-        zones: new Map(),
-        names: new Map(),
-        networks: new Map(),
-      });
+      if (last !== undefined)
+        for (const map of [last.zones, last.names, last.networks]) keepLargest(map);
+      periods.push(createPeriod(since, now));
     }
+
     periods.at(-1)!.until = now;
-    addSamples(periods.at(-1)!, memory, busy, samplesMax);
+    addSamples(periods.at(-1)!, memory, busyThreads, samplesMax);
   };
+
   return {
     tick(now) {
-      const { everyMs, samples } = now < askedAt + WINDOW_MS ? WATCHED : UNWATCHED;
-      if (now >= readAt + everyMs) read(now, samples);
+      const { everyMs, samples } = now < requestedAt + WINDOW_MS ? WATCHED : UNWATCHED;
+      if (now >= readAt + everyMs) readSamples(now, samples);
     },
     list(now, limit) {
-      if (now >= askedAt + WINDOW_MS) read(now, WATCHED.samples);
-      askedAt = now;
-      return documentOf(periods, Math.max(readAt - knownSince, 1) / 1000, limit);
+      if (now >= requestedAt + WINDOW_MS) readSamples(now, WATCHED.samples);
+      requestedAt = now;
+      return buildBusiestDocument(periods, Math.max(readAt - knownSince, 1) / 1000, limit);
     },
     size: () =>
-      periods.reduce((sum, one) => sum + one.zones.size + one.names.size + one.networks.size, 0),
+      periods.reduce(
+        (sum, period) => sum + period.zones.size + period.names.size + period.networks.size,
+        0,
+      ),
+  };
+}
+
+function createPeriod(since: number, until: number): Period {
+  return {
+    since,
+    until,
+    queries: 0,
+    variance: 0,
+    samples: 0,
+    zones: new Map(),
+    names: new Map(),
+    networks: new Map(),
   };
 }
 
@@ -110,88 +129,118 @@ type Thread = ReturnType<typeof followThread>;
 
 function followThread(memory: Memory, reader: number) {
   const counters = counterBlock(memory.shared, reader);
-  const samplesOf = followSamples(memory.overload, reader);
-  const count = (): number => queriesOf(memory, reader) + counters[COUNTER_DROPPED_LATE]!;
-  let sampled = count();
+  const readNewSamples = followSamples(memory.overload, reader);
+  const countQueries = (): number => queriesOf(memory, reader) + counters[COUNTER_DROPPED_LATE]!;
+  let sampled = countQueries();
+
   return {
-    /** Queries that no sample stands for yet. */
-    unsampled: (): number => count() - sampled,
-    /** The new samples, with shares of those queries. */
-    take(most: number) {
-      const samples = samplesOf(most).filter(({ queries }) => queries > 0);
+    /** Returns the number of queries that no sample represents yet. */
+    unsampled: (): number => countQueries() - sampled,
+    /**
+     * Returns at most `limit` new samples, weighted so that together they represent the unsampled
+     * queries.
+     */
+    take(limit: number) {
+      const samples = readNewSamples(limit).filter(({ queries }) => queries > 0);
       const sum = samples.reduce((total, { queries }) => total + queries, 0);
-      const queries = sum === 0 ? 0 : count() - sampled;
+      const queries = sum === 0 ? 0 : countQueries() - sampled;
       sampled += queries;
-      return samples.map((one) => ({ ...one, queries: (one.queries * queries) / sum }));
+      return samples.map((sample) => ({ ...sample, queries: (sample.queries * queries) / sum }));
     },
   };
 }
 
-function addSamples(period: Period, memory: Memory, busy: readonly Thread[], most: number): void {
-  const read = createSampleReader(memory.table, currentRoot(memory.control));
-  for (const sample of busy.flatMap((one) => one.take(Math.ceil(most / busy.length)))) {
+function addSamples(
+  period: Period,
+  memory: Memory,
+  busyThreads: readonly Thread[],
+  samplesMax: number,
+): void {
+  const readSample = createSampleReader(memory.table, currentRoot(memory.control));
+
+  for (const sample of busyThreads.flatMap((thread) =>
+    thread.take(Math.ceil(samplesMax / busyThreads.length)),
+  )) {
     const { queries, network } = sample;
-    const { zone, name } = read(sample);
-    // That of a sample that was drawn with the chance 1 / queries (Horvitz and Thompson).
+    const { zone, name } = readSample(sample);
+    // The variance of a sample that was drawn with probability 1 / queries (Horvitz and Thompson).
     const estimate = { queries, variance: Math.max(0, queries * (queries - 1)) };
-    add(period.zones, zone, estimate);
-    add(period.names, name(), estimate);
-    add(period.networks, network, estimate);
+
+    addEstimate(period.zones, zone, estimate);
+    addEstimate(period.names, name(), estimate);
+    addEstimate(period.networks, network, estimate);
     period.queries += queries;
     period.variance += estimate.variance;
     period.samples += 1;
   }
 }
 
-function add<Key>(map: Map<Key, Estimate>, key: Key, { queries, variance }: Estimate): void {
+function addEstimate<Key>(
+  map: Map<Key, Estimate>,
+  key: Key,
+  { queries, variance }: Estimate,
+): void {
   const known = map.get(key);
   if (known === undefined) map.set(key, { queries, variance });
   else [known.queries, known.variance] = [known.queries + queries, known.variance + variance];
 }
 
-function largest<Key>(entries: Iterable<[Key, Estimate]>): [Key, Estimate][] {
+function sortLargestFirst<Key>(entries: Iterable<[Key, Estimate]>): [Key, Estimate][] {
   return [...entries].sort(([, a], [, b]) => b.queries - a.queries);
 }
 
-function trim(map: Map<unknown, Estimate>): void {
-  if (map.size > KEPT_MAX) for (const [key] of largest(map).slice(KEPT_MAX)) map.delete(key);
+function keepLargest(map: Map<unknown, Estimate>): void {
+  if (map.size > KEPT_MAX)
+    for (const [key] of sortLargestFirst(map).slice(KEPT_MAX)) map.delete(key);
 }
 
-function documentOf(periods: readonly Period[], secs: number, limit: number): BusiestDocument {
+function buildBusiestDocument(
+  periods: readonly Period[],
+  secs: number,
+  limit: number,
+): BusiestDocument {
   const sum = (key: "queries" | "variance" | "samples"): number =>
-    periods.reduce((total, one) => total + one[key], 0);
-  // An entry that only light samples have met may also have been among the queries of heavy ones.
-  const usual = sum("variance") / sum("queries");
+    periods.reduce((total, period) => total + period[key], 0);
+
+  // An entry that was seen only in samples of low weight may also be among the queries behind
+  // samples of high weight. So its variance is at least the average.
+  const variancePerQuery = sum("variance") / sum("queries");
   const marginOf = ({ queries, variance }: Estimate): number =>
-    2 * Math.sqrt(Math.max(variance, queries * usual));
+    2 * Math.sqrt(Math.max(variance, queries * variancePerQuery));
   const rate = (queries: number): number => Number((queries / secs).toPrecision(3));
-  const listOf = <Key>(maps: readonly Map<Key, Estimate>[], textOf: (key: Key) => string) => {
+
+  const rankEntries = <Key>(
+    maps: readonly Map<Key, Estimate>[],
+    keyToText: (key: Key) => string,
+  ) => {
     const sums = new Map<Key, Estimate>();
-    for (const map of maps) for (const [key, one] of map) add(sums, key, one);
-    const sure = sums
+    for (const map of maps) for (const [key, estimate] of map) addEstimate(sums, key, estimate);
+
+    const significant = sums
       .entries()
-      .filter(([key, one]) => key !== OTHER && one.queries > marginOf(one));
-    return largest(sure)
+      .filter(([key, estimate]) => key !== OTHER && estimate.queries > marginOf(estimate));
+    return sortLargestFirst(significant)
       .slice(0, limit)
-      .map(([key, one]) => ({
-        name: textOf(key),
-        queriesPerSecond: rate(one.queries),
-        marginPerSecond: rate(marginOf(one)),
+      .map(([key, estimate]) => ({
+        name: keyToText(key),
+        queriesPerSecond: rate(estimate.queries),
+        marginPerSecond: rate(marginOf(estimate)),
       }));
   };
+
   return {
     windowSecs: Math.round(secs),
     samples: sum("samples"),
     queriesPerSecond: rate(sum("queries")),
-    zones: listOf(
+    zones: rankEntries(
       periods.map(({ zones }) => zones),
       String,
     ),
-    names: listOf(
+    names: rankEntries(
       periods.map(({ names }) => names),
       String,
     ),
-    networks: listOf(
+    networks: rankEntries(
       periods.map(({ networks }) => networks),
       networkText,
     ),

@@ -2,8 +2,8 @@
 /**
  * Estimates from samples which zones and networks the queries of an overload belong to.
  *
- * Only a few large ones are named. Otherwise a flood with forged senders would make new series of metrics
- * at each scrape.
+ * Only a few large ones are listed by name. Otherwise a flood with forged senders would create new
+ * metric series at each scrape.
  */
 
 import { VERDICT_OK } from "../../base/layout/gen/enums.ts";
@@ -17,14 +17,17 @@ import type { TableViews } from "../../serving/table/reader.ts";
 import { networkText, widened } from "./networks.ts";
 
 export const NAMED_MAX = 10;
-/** Of all queries. */
+/** The smallest fraction of all queries that is listed by name. */
 const NAMED_PART_MIN = 0.02;
-/** A smaller number may be chance. */
+/** Fewer samples than this may be a coincidence. */
 const NAMED_SAMPLES_MIN = 5;
-/** For all that are not named, and for queries in no zone. Names of zones end with a dot. */
+/**
+ * The entry for all that are not listed by name, and for queries in no zone. It cannot clash with a
+ * zone, whose name ends with a dot.
+ */
 export const OTHER = "other";
 
-/** A sample that stands for `queries`. */
+/** A sample, and the number of queries that it represents. */
 export interface Observation {
   readonly zone: string;
   readonly network: Network;
@@ -36,71 +39,87 @@ export interface Cause {
   readonly queriesPerSecond: number;
 }
 
-/** The largest first, then OTHER. */
+/** Each list has the largest cause first, and OTHER last. */
 export interface Causes {
   readonly zones: readonly Cause[];
   readonly networks: readonly Cause[];
 }
 
-/** Of what was observed in `secs`. */
-export function causesOf(all: readonly Observation[], secs: number): Causes {
-  const total = sumOf(all);
-  const largest = <Key>(some: readonly Observation[], keyOf: (one: Observation) => Key) =>
-    [...Map.groupBy(some, keyOf)]
+/** Ranks the zones and networks of the observations, which were made over `secs` seconds. */
+export function causesOf(observations: readonly Observation[], secs: number): Causes {
+  const total = sumQueries(observations);
+  const findLargeGroups = <Key>(
+    subset: readonly Observation[],
+    keyOf: (observation: Observation) => Key,
+  ) =>
+    [...Map.groupBy(subset, keyOf)]
       .filter(([, group]) => group.length >= NAMED_SAMPLES_MIN)
-      .map(([key, group]) => [key, sumOf(group)] as const)
+      .map(([key, group]) => [key, sumQueries(group)] as const)
       .filter(([, queries]) => queries >= total * NAMED_PART_MIN);
-  const listOf = (named: (readonly [string, number])[]): readonly Cause[] => {
-    const first = named.sort(([, a], [, b]) => b - a).slice(0, NAMED_MAX);
-    const rest = first.reduce((left, [, queries]) => left - queries, total);
-    return [...first, [OTHER, rest] as const]
+
+  const toCauses = (named: (readonly [string, number])[]): readonly Cause[] => {
+    const listed = named.sort(([, a], [, b]) => b - a).slice(0, NAMED_MAX);
+    const rest = listed.reduce((left, [, queries]) => left - queries, total);
+    return [...listed, [OTHER, rest] as const]
       .map(([name, queries]) => ({ name, queriesPerSecond: Math.round(queries / secs) }))
       .filter(({ queriesPerSecond }) => queriesPerSecond > 0);
   };
-  const narrow = new Map(largest(all, ({ network }) => network));
-  const spread = all.filter(({ network }) => !narrow.has(network));
-  const wide = largest(spread, ({ network }) => widened(network));
+
+  // Networks that are too small as a /24 or /48 may still be large together, as a /16 or /32.
+  const narrow = new Map(findLargeGroups(observations, ({ network }) => network));
+  const spread = observations.filter(({ network }) => !narrow.has(network));
+  const wide = findLargeGroups(spread, ({ network }) => widened(network));
+
   return {
-    zones: listOf(largest(all, ({ zone }) => zone).filter(([zone]) => zone !== OTHER)),
-    networks: listOf([
+    zones: toCauses(
+      findLargeGroups(observations, ({ zone }) => zone).filter(([zone]) => zone !== OTHER),
+    ),
+    networks: toCauses([
       ...[...narrow].map(([network, queries]) => [networkText(network), queries] as const),
       ...wide.map(([network, queries]) => [networkText(network, true), queries] as const),
     ]),
   };
 }
 
-function sumOf(some: readonly Observation[]): number {
-  return some.reduce((sum, { queries }) => sum + queries, 0);
+function sumQueries(observations: readonly Observation[]): number {
+  return observations.reduce((sum, { queries }) => sum + queries, 0);
 }
 
-/** In lower case. Each is OTHER if the sample has none. */
+/** The zone and name of a sampled query, in lower case. Each is OTHER if the sample has none. */
 export interface Asked {
   readonly zone: string;
   name(): string;
 }
 
-/** Reads samples by the table at `root`. `name` is valid until the next sample is read. */
+/**
+ * Returns a function that looks up a sample in the table at `root`. The `name` of its result is
+ * valid until the next call.
+ */
 export function createSampleReader(
   table: TableViews,
   root: number,
-): (one: Pick<QuerySample, "name">) => Asked {
+): (sample: Pick<QuerySample, "name">) => Asked {
   const [name, question, found] = [createName(), createQuestion(), createFound()];
-  // One question, of type and class 0.
+  // The sampled name is put into a query with one question, of type and class 0.
   const query = new Uint8Array(HEADER_SIZE + NAME_SIZE_MAX + 5).fill(1, 5, 6);
-  const texts = new Map<number, string>();
+  const zoneNames = new Map<number, string>();
   const nameText = (): string => nameToText(name.octets);
-  const unsound: Asked = { zone: OTHER, name: () => OTHER };
+  const malformed: Asked = { zone: OTHER, name: () => OTHER };
+
   return (sample) => {
-    // Copied before it is checked: its thread may overwrite it.
+    // The name is copied before it is checked, because its thread may overwrite it.
     query.set(sample.name, HEADER_SIZE);
     const size = nameSize(query, HEADER_SIZE, HEADER_SIZE + NAME_SIZE_MAX);
-    if (size < 0) return unsound;
+    if (size < 0) return malformed;
+
     const end = HEADER_SIZE + size;
     query.fill(0, end, end + 4);
-    if (parse(query, 0, end + 4, name, question) !== VERDICT_OK) return unsound;
+    if (parse(query, 0, end + 4, name, question) !== VERDICT_OK) return malformed;
+
     if (lookup(table, root, name, 0, found) === REFUSED) return { zone: OTHER, name: nameText };
-    const apexAt = name.labelAt[name.labelCount - found.apexLabels]!;
-    if (!texts.has(found.zone)) texts.set(found.zone, nameToText(name.octets, apexAt));
-    return { zone: texts.get(found.zone)!, name: nameText };
+
+    const apexOffset = name.labelAt[name.labelCount - found.apexLabels]!;
+    if (!zoneNames.has(found.zone)) zoneNames.set(found.zone, nameToText(name.octets, apexOffset));
+    return { zone: zoneNames.get(found.zone)!, name: nameText };
   };
 }

@@ -5,28 +5,30 @@ import { rounded } from "../../runtime/telemetry/breakdown.ts";
 import type { BusiestDocument } from "../../state/documents/documents.ts";
 import { addSum, rankedSums, type Sums, type Survey, sumOf } from "../../state/documents/survey.ts";
 
-/** Entries of each list that one server adds. */
+/** The number of entries of each list that one server contributes. */
 export const SHARED_MAX = 20;
 
 const LISTS = ["zones", "names", "networks"] as const;
-/** Places in the list of an entry. Variances add up, and margins do not. */
+/** Indexes into the sums of an entry. Variances can be added up, and margins cannot. */
 const [RATE, VARIANCE] = [0, 1];
 
 export function sumsOfBusiest(busiest: BusiestDocument): Sums {
   const sums: Sums = new Map();
   for (const key of ["windowSecs", "samples", "queriesPerSecond"] as const)
     addSum(sums, key, busiest[key]);
+
   for (const list of LISTS) {
     for (const { name, queriesPerSecond, marginPerSecond } of busiest[list]) {
       addSum(sums, `${list} ${name}`, queriesPerSecond, RATE);
       addSum(sums, `${list} ${name}`, marginPerSecond ** 2, VARIANCE);
     }
   }
+
   return sums;
 }
 
 export function busiestOfSurvey({ sums, coverage }: Survey, limit: number): BusiestDocument {
-  const listOf = (list: (typeof LISTS)[number]) =>
+  const rankEntries = (list: (typeof LISTS)[number]) =>
     rankedSums(sums, `${list} `)
       .slice(0, limit)
       .map(([name, rate]) => ({
@@ -34,13 +36,14 @@ export function busiestOfSurvey({ sums, coverage }: Survey, limit: number): Busi
         queriesPerSecond: rounded(rate),
         marginPerSecond: rounded(Math.sqrt(sumOf(sums, `${list} ${name}`, VARIANCE))),
       }));
+
   return {
     windowSecs: Math.round(sumOf(sums, "windowSecs") / Math.max(1, coverage.counted)),
     samples: Math.round(sumOf(sums, "samples")),
     queriesPerSecond: rounded(sumOf(sums, "queriesPerSecond")),
-    zones: listOf("zones"),
-    names: listOf("names"),
-    networks: listOf("networks"),
+    zones: rankEntries("zones"),
+    names: rankEntries("names"),
+    networks: rankEntries("networks"),
     coverage,
   };
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the regular resolvers over a restart: `regulars.json` in the state folder. It has durations and
- * no dates, so the time in which the server is stopped does not count.
+ * Saves the learned regular resolvers to `regulars.json` in the state folder, and reads them after
+ * a restart. The file has durations and no dates, so the time in which the server is stopped does
+ * not count.
  */
 import type { Network } from "../../runtime/dataplane/overload.ts";
 import { parseRows, type ReadStatus, stateFile } from "../../state/files/state-file.ts";
@@ -38,9 +39,9 @@ function parseRow({
   activeSecs,
   idleSecs,
 }: Readonly<Record<string, unknown>>): Row | null {
-  const [number] = typeof network === "string" ? networksOf(network, 1) : [];
-  if (number === undefined || !isSecs(activeSecs) || !isSecs(idleSecs)) return null;
-  return [number, { activeSecs, idleSecs }];
+  const [parsedNetwork] = typeof network === "string" ? networksOf(network, 1) : [];
+  if (parsedNetwork === undefined || !isSecs(activeSecs) || !isSecs(idleSecs)) return null;
+  return [parsedNetwork, { activeSecs, idleSecs }];
 }
 
 const isSecs = (value: unknown): value is number => Number.isFinite(value) && Number(value) >= 0;

@@ -6,22 +6,26 @@
  * row becomes regular. Its number of queries does not matter, so a flood gains nothing by its size.
  *
  * Invariants
- *   R1  Only calm time with traffic counts. The caller passes neither the samples nor the time of an
- *       overload, and a period without a sample changes nothing.
- *   R2  Only queries that got NOERROR count, so random names teach nothing at any rate.
+ *   R1  Only calm time (without an overload) that has traffic counts. The caller passes neither the
+ *       samples nor the time of an overload, and a period without a sample changes nothing.
+ *   R2  Only queries that got NOERROR count, so a flood of random names has no effect, whatever its
+ *       rate.
  *   R3  Candidates have a table of their own. A new network replaces a regular one only if the list is
  *       full, and that one has been silent for longer than it was ever active.
  */
 import type { Network, QuerySample } from "../../runtime/dataplane/overload.ts";
 
 const PERIODS = 4;
-/** A full table takes no more until the period ends. Busy resolvers are among the first in it. */
+/**
+ * A full table takes no more candidates until the period ends. Busy resolvers are among the first
+ * to enter it.
+ */
 export const CANDIDATES_MAX = 65_536;
 
 export interface Regular {
-  /** Sum of the periods in which it was seen. */
+  /** Total length of the periods in which the network was seen. */
   activeSecs: number;
-  /** Since the last of them. */
+  /** Time since the last period in which it was seen. */
   idleSecs: number;
 }
 
@@ -33,10 +37,14 @@ export interface LearnLimits {
 
 export interface Regulars {
   readonly members: Map<Network, Regular>;
-  /** With the number of finished periods in a row in which each was seen. */
+  /**
+   * Networks that are not yet regular, with the number of consecutive finished periods in which
+   * each was seen.
+   */
   candidates: Map<Network, number>;
   /** Members and candidates that were seen in this period. */
   readonly seen: Set<Network>;
+  /** Time that has passed in the current period. */
   periodSecs: number;
 }
 
@@ -44,7 +52,10 @@ export function createRegulars(saved: Iterable<readonly [Network, Regular]> = []
   return { members: new Map(saved), candidates: new Map(), seen: new Set(), periodSecs: 0 };
 }
 
-/** Takes `secs` of calm time with their samples. True if a period has ended, and the members may differ. */
+/**
+ * Records the samples of `secs` seconds without an overload. Returns true if a period has ended, so
+ * that the members may have changed.
+ */
 export function learn(
   regulars: Regulars,
   samples: readonly Pick<QuerySample, "network" | "isNoerror">[],
@@ -60,12 +71,14 @@ export function learn(
     }
     seen.add(network);
   }
+
   regulars.periodSecs += secs;
   if (regulars.periodSecs < limits.learnSecs / PERIODS) return false;
   regulars.periodSecs = 0;
   if (seen.size === 0) return false;
-  age(regulars, limits);
-  promote(regulars, limits);
+
+  ageMembers(regulars, limits);
+  promoteCandidates(regulars, limits);
   seen.clear();
   return true;
 }
@@ -73,17 +86,19 @@ export function learn(
 /** Removes the members that are beyond `networksMax`, the least active first. */
 export function trimRegulars({ members }: Regulars, networksMax: number): void {
   if (members.size <= networksMax) return;
-  for (const [network] of byMerit([...members]).slice(0, members.size - networksMax)) {
+  for (const [network] of sortLeastActiveFirst([...members]).slice(0, members.size - networksMax)) {
     members.delete(network);
   }
 }
 
-function byMerit(members: (readonly [Network, Regular])[]): (readonly [Network, Regular])[] {
+function sortLeastActiveFirst(
+  members: (readonly [Network, Regular])[],
+): (readonly [Network, Regular])[] {
   const merit = ({ activeSecs, idleSecs }: Regular): number => activeSecs - idleSecs;
   return members.sort(([, a], [, b]) => merit(a) - merit(b));
 }
 
-function age({ members, seen }: Regulars, { learnSecs, forgetSecs }: LearnLimits): void {
+function ageMembers({ members, seen }: Regulars, { learnSecs, forgetSecs }: LearnLimits): void {
   const secs = learnSecs / PERIODS;
   members.forEach((member, network) => {
     if (seen.has(network)) {
@@ -96,21 +111,27 @@ function age({ members, seen }: Regulars, { learnSecs, forgetSecs }: LearnLimits
   });
 }
 
-function promote(regulars: Regulars, { learnSecs, networksMax }: LearnLimits): void {
+/**
+ * Makes members of the candidates that were seen in PERIODS consecutive periods, and drops the
+ * candidates that were not seen in this one.
+ */
+function promoteCandidates(regulars: Regulars, { learnSecs, networksMax }: LearnLimits): void {
   const { members, candidates, seen } = regulars;
-  const ripe: Network[] = [];
+  const qualified: Network[] = [];
   regulars.candidates = new Map();
   candidates.forEach((periods, network) => {
     if (!seen.has(network)) return;
-    if (periods + 1 === PERIODS) ripe.push(network);
+    if (periods + 1 === PERIODS) qualified.push(network);
     else regulars.candidates.set(network, periods + 1);
   });
-  const lacking = members.size + ripe.length - networksMax;
-  if (lacking > 0) {
-    const silent = [...members].filter(([, one]) => one.idleSecs > one.activeSecs);
-    for (const [network] of byMerit(silent).slice(0, lacking)) members.delete(network);
+
+  const excess = members.size + qualified.length - networksMax;
+  if (excess > 0) {
+    const silent = [...members].filter(([, member]) => member.idleSecs > member.activeSecs);
+    for (const [network] of sortLeastActiveFirst(silent).slice(0, excess)) members.delete(network);
   }
-  for (const network of ripe.slice(0, Math.max(0, networksMax - members.size))) {
+
+  for (const network of qualified.slice(0, Math.max(0, networksMax - members.size))) {
     members.set(network, { activeSecs: learnSecs, idleSecs: 0 });
   }
 }

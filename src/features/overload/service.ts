@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the list of regular resolvers, which the threads that answer prefer in an overload, and reports
- * an overload with its causes. From the same samples it estimates the busiest names.
+ * Keeps the list of regular resolvers, whose queries are answered first in an overload, and reports
+ * an overload with its causes. From the same query samples it estimates the busiest names.
  *
  * Each server learns for itself, also in a cluster: with anycast they have different resolvers. The list
  * stays in shared memory while this thread is restarted.
@@ -26,7 +26,7 @@ import { networksOf } from "./networks.ts";
 import { createRegulars, learn, trimRegulars } from "./regulars.ts";
 import { type OverloadWatch, watchOverload } from "./watch.ts";
 
-/** From one writing of the file to the next. Milliseconds. */
+/** Interval between writes of the file. */
 const WRITE_MS = 60_000;
 
 type OverloadHost = Pick<Host, "data" | "memory" | "stateFolder" | "log" | "now" | "timeText">;
@@ -36,22 +36,22 @@ export interface OverloadService extends Service {
 }
 
 export const service = defineService("overload", (host) => {
-  const own = createOverloadService(host);
+  const local = createOverloadService(host);
   return {
-    ...own,
+    ...local,
     surveyPart: ({ topic }) =>
-      topic === "busiest" ? { sums: sumsOfBusiest(own.busiest(SHARED_MAX)) } : null,
+      topic === "busiest" ? { sums: sumsOfBusiest(local.busiest(SHARED_MAX)) } : null,
     async busiestIn(scope: Scope, limit: number): Promise<BusiestDocument> {
       const survey =
         scope === "cluster" ? await getCluster(host.services).survey({ topic: "busiest" }) : null;
-      return survey === null ? own.busiest(limit) : busiestOfSurvey(survey, limit);
+      return survey === null ? local.busiest(limit) : busiestOfSurvey(survey, limit);
     },
   };
 });
 
 export function createOverloadService(host: OverloadHost): OverloadService {
   const { data, memory, log, now } = host;
-  const list = keepList(host);
+  const regularList = createRegularList(host);
   const udp = data.readers.filter(({ name }) => name.startsWith("udp")).map(({ reader }) => reader);
   const xdp = data.xdpReader === null ? [] : [data.xdpReader];
   const watch = watchOverload(memory, [...udp, ...xdp], now());
@@ -60,38 +60,52 @@ export function createOverloadService(host: OverloadHost): OverloadService {
     [...data.readers.map(({ reader }) => reader), ...xdp],
     now(),
   );
+
+  // Returns why regular resolvers get no priority, or null if they do.
   const refusal = (): string | null => {
-    if (!list.config().priority) return "node.overload.priority is false";
+    if (!regularList.config().priority) return "node.overload.priority is false";
     return data.dataPlane.pump === "native" ? null : "it needs the native pump";
   };
+
   return {
-    configured: ({ node }) => list.configure(overloadOf(node)),
+    configured: ({ node }) => regularList.configure(overloadOf(node)),
     busiest: (limit) => busiest.list(now(), limit),
     tick() {
       busiest.tick(now());
       const wasActive = watch.isActive();
-      list.tick(watch.tick(now()));
+      regularList.tick(watch.tick(now()));
       if (watch.isActive() === wasActive) return;
+
       if (wasActive) log.info({ dropped: watch.last()?.dropped }, "the overload has ended");
       else log.warn(watch.causes(), "overload: more queries arrive than can be answered");
     },
     statusPart: () => ({
-      overload: { refusal: refusal(), regularNetworks: list.size(), last: lastOf(watch, host) },
+      overload: {
+        refusal: refusal(),
+        regularNetworks: regularList.size(),
+        last: describeLastOverload(watch, host),
+      },
     }),
-    symptoms: () => (watch.isActive() ? [symptomOf(lastOf(watch, host)!)] : []),
-    metrics: () => familiesOf(watch, list.size()),
-    close: list.close,
+    symptoms: () =>
+      watch.isActive() ? [overloadToSymptom(describeLastOverload(watch, host)!)] : [],
+    metrics: () => listOverloadMetrics(watch, regularList.size()),
+    close: regularList.close,
   };
 }
 
-/** The learned and the configured networks, in shared memory and in the state folder. */
-function keepList({ data, memory, stateFolder, log, now }: OverloadHost) {
+/**
+ * Keeps the learned and the configured networks in shared memory, and saves the learned ones in the
+ * state folder.
+ */
+function createRegularList({ data, memory, stateFolder, log, now }: OverloadHost) {
   const saved = readRegularsFile(stateFolder);
   logProblem(log, REGULARS_FILE_NAME, saved);
   const regulars = createRegulars(saved.rows);
+
   let config = overloadOf(data.node);
   let size = 0;
   let isUnsaved = false;
+
   const publish = (): void => {
     trimRegulars(regulars, config.networksMax);
     const networks = new Set(config.regular.flatMap((text) => networksOf(text, 256)));
@@ -100,6 +114,7 @@ function keepList({ data, memory, stateFolder, log, now }: OverloadHost) {
     writeRegulars(memory.overload, networks, randomInt(2 ** 32));
     writePriority(memory.overload, config.priority, config.xdpQueriesPerSecond);
   };
+
   const writes = scheduleWrites({
     name: REGULARS_FILE_NAME,
     log,
@@ -114,21 +129,27 @@ function keepList({ data, memory, stateFolder, log, now }: OverloadHost) {
       });
     },
   });
+
   publish();
   return {
     config: () => config,
     size: () => size,
     configure(next: OverloadConfig): void {
       if (JSON.stringify(next) === JSON.stringify(config)) return;
-      const before = regulars.members.size;
+      const sizeBefore = regulars.members.size;
       config = next;
       publish();
-      isUnsaved ||= regulars.members.size < before;
+      isUnsaved ||= regulars.members.size < sizeBefore;
     },
+    /**
+     * `calm` has the samples since the last tick. It is null during an overload, when nothing is
+     * learned.
+     */
     tick(calm: ReturnType<OverloadWatch["tick"]>): void {
-      const before = regulars.members.size;
-      const hasEnded = calm && config.priority && learn(regulars, calm.samples, calm.secs, config);
-      if (hasEnded && before + regulars.members.size > 0) {
+      const sizeBefore = regulars.members.size;
+      const hasPeriodEnded =
+        calm && config.priority && learn(regulars, calm.samples, calm.secs, config);
+      if (hasPeriodEnded && sizeBefore + regulars.members.size > 0) {
         publish();
         isUnsaved = true;
       }
@@ -138,35 +159,40 @@ function keepList({ data, memory, stateFolder, log, now }: OverloadHost) {
   };
 }
 
-function lastOf(watch: OverloadWatch, { timeText }: OverloadHost): OverloadStatus["last"] {
+function describeLastOverload(
+  watch: OverloadWatch,
+  { timeText }: OverloadHost,
+): OverloadStatus["last"] {
   const last = watch.last();
   if (last === null) return null;
   const until = watch.isActive() ? null : timeText(last.lastDropAt);
   return { since: timeText(last.since), until, dropped: last.dropped, ...watch.causes() };
 }
 
-function symptomOf({
+function overloadToSymptom({
   since,
   dropped,
   zones,
   networks,
 }: NonNullable<OverloadStatus["last"]>): Symptom {
-  const largest = (what: string, causes: readonly Cause[]) =>
-    causes.slice(0, 2).map((one) => `${one.queriesPerSecond} queries/s ${what} ${one.name}`);
+  const describeLargest = (preposition: string, causes: readonly Cause[]) =>
+    causes
+      .slice(0, 2)
+      .map((cause) => `${cause.queriesPerSecond} queries/s ${preposition} ${cause.name}`);
   const details = [
     `${dropped} queries were dropped`,
-    ...largest("for", zones),
-    ...largest("from", networks),
+    ...describeLargest("for", zones),
+    ...describeLargest("from", networks),
   ];
   return { kind: "overload", subject: "", details, sinceMs: Date.parse(since) };
 }
 
-function familiesOf(watch: OverloadWatch, regulars: number): readonly Family[] {
+function listOverloadMetrics(watch: OverloadWatch, regularCount: number): readonly Family[] {
   const isActive = watch.isActive();
   const { zones, networks } = isActive ? watch.causes() : { zones: [], networks: [] };
   return [
     single("azimuth_overload", +isActive),
-    single("azimuth_overload_regular_networks", regulars),
+    single("azimuth_overload_regular_networks", regularCount),
     family(
       "azimuth_overload_zone_queries_per_second",
       zones.map(({ name, queriesPerSecond }) => ({

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Notices an overload by the queries that the threads drop, and keeps what is known of the last one. */
+/**
+ * Detects an overload from the queries that the answering threads drop, and records the time and
+ * causes of the latest one.
+ */
 
 import { COUNTER_DROPPED_LATE, COUNTER_QUERIES_UDP } from "../../base/layout/gen/counters.ts";
 import { counterBlock, type Memory } from "../../runtime/dataplane/memory.ts";
@@ -7,11 +10,14 @@ import { followSamples, type QuerySample } from "../../runtime/dataplane/overloa
 import { currentRoot } from "../../serving/table/publish.ts";
 import { type Causes, causesOf, createSampleReader, type Observation } from "./causes.ts";
 
-/** An overload ends when no query was dropped for that long. Milliseconds. */
+/** An overload ends when no query was dropped for this long. */
 export const CALM_MS = 10_000;
-/** Of all threads in one tick. */
+/** Samples that one tick reads from all threads together. */
 const SAMPLES_READ_MAX = 512;
-/** The causes are those of the last ticks with drops: five seconds of a steady overload. */
+/**
+ * The causes are computed from this many recent ticks with drops: five seconds of a steady
+ * overload.
+ */
 const TICKS_KEPT = 20;
 
 /** Times are of the monotonic clock. */
@@ -22,10 +28,13 @@ export interface Overload {
 }
 
 export interface OverloadWatch {
-  /** Reads the threads. Gives the samples and the time since the last call; null in an overload. */
+  /**
+   * Reads the threads' counters. Returns the samples and the time since the last call, or null
+   * during an overload.
+   */
   tick(now: number): { readonly samples: readonly QuerySample[]; readonly secs: number } | null;
   isActive(): boolean;
-  /** The present one, or the one before; null if there was none. */
+  /** Returns the current or else the latest overload, or null if there was none. */
   last(): Overload | null;
   causes(): Causes;
 }
@@ -41,6 +50,7 @@ export function watchOverload(
   let last: Overload | null = null;
   let ticks: { readonly secs: number; readonly observed: readonly Observation[] }[] = [];
   const isActive = (): boolean => last !== null && tickedAt < last.lastDropAt + CALM_MS;
+
   return {
     isActive,
     last: () => last,
@@ -52,48 +62,57 @@ export function watchOverload(
     tick(now) {
       const secs = Math.max(now - tickedAt, 1) / 1000;
       tickedAt = now;
-      const news = threads.map((read) => read(samplesMax));
-      const dropping = news.filter(({ dropped }) => dropped > 0);
+
+      const activities = threads.map((read) => read(samplesMax));
+      const dropping = activities.filter(({ dropped }) => dropped > 0);
       if (dropping.length === 0) {
-        return isActive() ? null : { samples: news.flatMap(({ samples }) => samples), secs };
+        return isActive() ? null : { samples: activities.flatMap(({ samples }) => samples), secs };
       }
-      const before = isActive() ? last : null;
-      const dropped = dropping.reduce((sum, one) => sum + one.dropped, before?.dropped ?? 0);
-      last = { since: before?.since ?? now, lastDropAt: now, dropped };
-      const earlier = before === null ? [] : ticks.slice(1 - TICKS_KEPT);
-      ticks = [...earlier, { secs, observed: observe(memory, dropping) }];
+
+      const ongoing = isActive() ? last : null;
+      const dropped = dropping.reduce(
+        (sum, activity) => sum + activity.dropped,
+        ongoing?.dropped ?? 0,
+      );
+      last = { since: ongoing?.since ?? now, lastDropAt: now, dropped };
+      const earlier = ongoing === null ? [] : ticks.slice(1 - TICKS_KEPT);
+      ticks = [...earlier, { secs, observed: listObservations(memory, dropping) }];
       return null;
     },
   };
 }
 
-/** Of one thread since the last tick. */
-interface News {
+/** The queries of one thread since the last tick. */
+interface ThreadActivity {
   /** Including the dropped ones. */
   readonly queries: number;
   readonly dropped: number;
   readonly samples: readonly QuerySample[];
 }
 
-function followThread(memory: Memory, reader: number): (samplesMax: number) => News {
+function followThread(memory: Memory, reader: number): (samplesMax: number) => ThreadActivity {
   const counters = counterBlock(memory.shared, reader);
-  const samplesOf = followSamples(memory.overload, reader);
+  const readNewSamples = followSamples(memory.overload, reader);
   let answeredBefore = counters[COUNTER_QUERIES_UDP]!;
   let droppedBefore = counters[COUNTER_DROPPED_LATE]!;
+
   return (samplesMax) => {
     const answered = counters[COUNTER_QUERIES_UDP]! - answeredBefore;
     const dropped = counters[COUNTER_DROPPED_LATE]! - droppedBefore;
     answeredBefore += answered;
     droppedBefore += dropped;
-    return { queries: answered + dropped, dropped, samples: samplesOf(samplesMax) };
+    return { queries: answered + dropped, dropped, samples: readNewSamples(samplesMax) };
   };
 }
 
-function observe({ table, control }: Memory, news: readonly News[]): readonly Observation[] {
-  const read = createSampleReader(table, currentRoot(control));
-  return news.flatMap(({ queries, samples }) =>
+function listObservations(
+  { table, control }: Memory,
+  activities: readonly ThreadActivity[],
+): readonly Observation[] {
+  const readSample = createSampleReader(table, currentRoot(control));
+  return activities.flatMap(({ queries, samples }) =>
     samples.map((sample) => ({
-      zone: read(sample).zone,
+      zone: readSample(sample).zone,
       network: sample.network,
       queries: queries / samples.length,
     })),
