@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The history of all servers together. Each server has steps of its own, and divides them among common
- * steps that are aligned with UNIX time. Nothing is saved: a server that is missing takes its past with it.
+ * Adds up the traffic history of all servers of a cluster. A history is a series of steps (time
+ * intervals) with their rates. Each server spreads its own steps over common steps that are aligned
+ * with UNIX time. Nothing is saved, so the history of an unreachable server is missing from the
+ * sum.
  *
- * Past steps do not change, so only the last few are asked for again while the same servers answer.
+ * Past steps do not change, so only the last few are requested again while the same servers
+ * respond.
  */
 
 import {
@@ -30,56 +33,69 @@ import {
 import { LATE_MS } from "./columns.ts";
 import { SAMPLE_MS } from "./overview.ts";
 
-/** POPs that one server names; the rest is added to the others. */
+/** POPs that one server reports by name. The rest are summed under OTHER_POPS. */
 const POPS_MAX = 32;
-/** A history that nobody has asked for so long is forgotten. Milliseconds. */
+/** A cached history is dropped when it has not been requested for this long. */
 const KEPT_MS = 300_000;
 const KEPT_MAX = 16;
 
-/** Keys beside those of a breakdown. Times are multiplied by `TIMED`, the queries that have one. */
+/**
+ * Keys of the sums, besides those of a breakdown. RUNNING counts the servers that ran in a step.
+ * P50 and P99 are weighted by TIMED, the rate of the queries whose time was measured.
+ */
 const [RUNNING, QUERIES, TIMED, P50, P99] = ["running", "queries", "timed", "p50", "p99"];
 
 const stepMsOf = (span: HistorySpan): number => SPAN_MS[span] / POINTS_MAX;
 
-/** The rates of this server in the steps of the question. A step's place is its start ÷ its length. */
+/**
+ * Returns this server's rates in the common steps of the requested period. The index of a step is
+ * its start ÷ its length.
+ */
 export function sumsOfHistory(history: Pick<History, "steps">, question: HistoryQuestion): Sums {
   const { span, toMs, pop } = question;
   const fromMs = Math.max(question.fromMs, toMs - SPAN_MS[span]);
   const { stepMs, points, breakdown, openSinceMs } = history.steps(span);
-  const rowAt = new Map(breakdown.times.map((atMs, row) => [atMs, row]));
-  const columns = sharedColumns(breakdown, pop);
+  const rowByTime = new Map(breakdown.times.map((atMs, row) => [atMs, row]));
+  const columns = selectSharedColumns(breakdown, pop);
+
   const sums: Sums = new Map();
   let lastMs = Number.NEGATIVE_INFINITY;
   points.forEach(({ at, queriesPerSecond, p50Micros, p99Micros }, i) => {
     const atMs = Date.parse(at);
     const isLast = i === points.length - 1;
-    const usualMs = atMs - lastMs > stepMs + LATE_MS ? atMs - stepMs : lastMs;
-    const startMs = Math.max(fromMs, isLast ? (openSinceMs ?? usualMs) : usualMs);
+    // A point starts where the previous one ended. After a gap it starts one step before its end.
+    const defaultStartMs = atMs - lastMs > stepMs + LATE_MS ? atMs - stepMs : lastMs;
+    const startMs = Math.max(fromMs, isLast ? (openSinceMs ?? defaultStartMs) : defaultStartMs);
     // The last sample is some seconds old, and its rates count until now.
     const endMs = isLast && toMs < atMs + SAMPLE_MS + LATE_MS ? toMs : Math.min(atMs, toMs);
     lastMs = Math.max(lastMs, atMs);
+
     for (
       let step = Math.floor(startMs / stepMs);
       startMs < endMs && step * stepMs < endMs;
       step += 1
     ) {
       const [from, to] = [step * stepMs, Math.min((step + 1) * stepMs, toMs)];
-      const part = (Math.min(to, endMs) - Math.max(from, startMs)) / (to - from);
-      const add = (key: string, rate = 0): void => addSum(sums, key, part * rate, step);
+      const overlap = (Math.min(to, endMs) - Math.max(from, startMs)) / (to - from);
+      const add = (key: string, rate = 0): void => addSum(sums, key, overlap * rate, step);
       const timed = p50Micros === null ? 0 : queriesPerSecond;
       add(RUNNING, 1);
       add(QUERIES, queriesPerSecond);
       add(TIMED, timed);
       add(P50, timed * (p50Micros ?? 0));
       add(P99, timed * (p99Micros ?? 0));
-      for (const [key, column] of columns) add(key, column[rowAt.get(atMs) ?? -1]);
+      for (const [key, column] of columns) add(key, column[rowByTime.get(atMs) ?? -1]);
     }
   });
+
   return sums;
 }
 
-function sharedColumns(breakdown: Steps["breakdown"], wanted: string): Map<string, Float32Array> {
-  const { pops, others } = largestPops(breakdown, [...breakdown.times.keys()], POPS_MAX, wanted);
+function selectSharedColumns(
+  breakdown: Steps["breakdown"],
+  wantedPop: string,
+): Map<string, Float32Array> {
+  const { pops, others } = largestPops(breakdown, [...breakdown.times.keys()], POPS_MAX, wantedPop);
   const columns = new Map([...breakdown.columns].filter(([key]) => /^(code|type):/.test(key)));
   for (const { name, column } of pops) columns.set(keyOf("pop", name), column);
   return others === null ? columns : columns.set(OTHER_POPS, others);
@@ -89,58 +105,85 @@ export interface ClusterSteps extends Steps {
   readonly coverage: Coverage;
 }
 
-interface Known extends Pick<Survey, "sums" | "counted" | "coverage"> {
+interface CachedHistory extends Pick<Survey, "sums" | "counted" | "coverage"> {
   readonly toMs: number;
-  /** UNIX time from which it is asked for again. */
+  /** UNIX time after which the servers are queried again. */
   readonly staleAtMs: number;
 }
 
-export function createClusterHistory(ask: (question: HistoryQuestion) => Promise<Survey>) {
-  const kept = new Map<string, { known: Promise<Known>; timer: NodeJS.Timeout }>();
-  const renew = async (span: HistorySpan, pop: string, old: Known | null): Promise<Known> => {
+export function createClusterHistory(
+  surveyServers: (question: HistoryQuestion) => Promise<Survey>,
+) {
+  const cache = new Map<string, { known: Promise<CachedHistory>; timer: NodeJS.Timeout }>();
+
+  const refresh = async (
+    span: HistorySpan,
+    pop: string,
+    cached: CachedHistory | null,
+  ): Promise<CachedHistory> => {
     const [nowMs, stepMs] = [Date.now(), stepMsOf(span)];
-    if (old !== null && nowMs < old.staleAtMs && nowMs >= old.toMs) return old;
+    if (cached !== null && nowMs < cached.staleAtMs && nowMs >= cached.toMs) return cached;
+
     const toMs = nowMs - (nowMs % SAMPLE_MS);
-    const first = Math.ceil(toMs / stepMs) - POINTS_MAX;
-    // The step that a server had not ended reaches back so far.
-    const changed =
-      old === null ? first : Math.floor((Math.min(old.toMs, toMs) - LATE_MS) / stepMs) - 2;
-    const from = Math.max(first, changed);
-    const survey = await ask({ topic: "history", span, fromMs: from * stepMs, toMs, pop });
+    const firstStep = Math.ceil(toMs / stepMs) - POINTS_MAX;
+    // The last steps are fetched again, because a server's unfinished step can reach back this far.
+    const firstChangedStep =
+      cached === null
+        ? firstStep
+        : Math.floor((Math.min(cached.toMs, toMs) - LATE_MS) / stepMs) - 2;
+    const fromStep = Math.max(firstStep, firstChangedStep);
+
+    const survey = await surveyServers({
+      topic: "history",
+      span,
+      fromMs: fromStep * stepMs,
+      toMs,
+      pop,
+    });
     const { counted, coverage, freshMs } = survey;
-    if (old !== null && !isSame(counted, old.counted)) return renew(span, pop, null);
+    if (cached !== null && !isSameSet(counted, cached.counted)) return refresh(span, pop, null);
+
     const sums: Sums = new Map();
-    copySteps(sums, old?.sums ?? new Map(), first, from);
-    copySteps(sums, survey.sums, from, first + POINTS_MAX);
+    copySteps(sums, cached?.sums ?? new Map(), firstStep, fromStep);
+    copySteps(sums, survey.sums, fromStep, firstStep + POINTS_MAX);
     return { sums, counted, coverage, toMs, staleAtMs: Date.now() + freshMs };
   };
-  const read = (span: HistorySpan, pop: string): Promise<Known> => {
+
+  // Requests for the same span and POP run one after another. The least recently used entry is
+  // evicted.
+  const readCached = (span: HistorySpan, pop: string): Promise<CachedHistory> => {
     const key = `${span} ${pop}`;
-    const last = kept.get(key);
-    const known = (last?.known.catch(() => null) ?? Promise.resolve(null)).then((old) =>
-      renew(span, pop, old),
+    const entry = cache.get(key);
+    const known = (entry?.known.catch(() => null) ?? Promise.resolve(null)).then((cached) =>
+      refresh(span, pop, cached),
     );
-    clearTimeout(last?.timer);
-    kept.delete(key);
-    kept.set(key, { known, timer: setTimeout(() => kept.delete(key), KEPT_MS).unref() });
-    if (kept.size > KEPT_MAX) kept.delete(kept.keys().next().value!);
+
+    clearTimeout(entry?.timer);
+    cache.delete(key);
+    cache.set(key, { known, timer: setTimeout(() => cache.delete(key), KEPT_MS).unref() });
+    if (cache.size > KEPT_MAX) cache.delete(cache.keys().next().value!);
     return known;
   };
+
   return {
-    steps: async (span: HistorySpan): Promise<ClusterSteps> => stepsOf(await read(span, ""), span),
-    /** With the smaller steps of a shorter span, while that holds all that is known. */
+    steps: async (span: HistorySpan): Promise<ClusterSteps> =>
+      buildClusterSteps(await readCached(span, ""), span),
+    /**
+     * Like `steps`, but uses the finer steps of a shorter span if that span covers all the data.
+     */
     async finest(span: HistorySpan, pop: string): Promise<ClusterSteps> {
-      const wanted = await read(span, pop);
+      const wanted = await readCached(span, pop);
       const oldestMs = Math.min(...(wanted.sums.get(RUNNING)?.keys() ?? [])) * stepMsOf(span);
-      const finer = historySpans.find((one) => oldestMs > wanted.toMs - SPAN_MS[one]) ?? span;
+      const finer =
+        historySpans.find((candidate) => oldestMs > wanted.toMs - SPAN_MS[candidate]) ?? span;
       return SPAN_MS[finer] < SPAN_MS[span]
-        ? stepsOf(await read(finer, pop), finer)
-        : stepsOf(wanted, span);
+        ? buildClusterSteps(await readCached(finer, pop), finer)
+        : buildClusterSteps(wanted, span);
     },
   };
 }
 
-const isSame = (a: ReadonlySet<string>, b: ReadonlySet<string>): boolean =>
+const isSameSet = (a: ReadonlySet<string>, b: ReadonlySet<string>): boolean =>
   a.size === b.size && a.values().every((name) => b.has(name));
 
 function copySteps(into: Sums, sums: Sums, first: number, end: number): void {
@@ -149,22 +192,28 @@ function copySteps(into: Sums, sums: Sums, first: number, end: number): void {
   }
 }
 
-function stepsOf({ sums, toMs, coverage }: Known, span: HistorySpan): ClusterSteps {
+function buildClusterSteps(
+  { sums, toMs, coverage }: CachedHistory,
+  span: HistorySpan,
+): ClusterSteps {
   const stepMs = stepMsOf(span);
   const breakdown = createBreakdown(POINTS_MAX);
   const keys = [...sums.keys()].filter((key) => key.includes(":") || key === OTHER_POPS);
   const steps = [...(sums.get(RUNNING)?.keys() ?? [])].sort((a, b) => a - b);
+
   const points = steps.map((step): HistoryPoint => {
     const atMs = Math.min((step + 1) * stepMs, toMs);
-    const of = (key: string): number => sumOf(sums, key, step);
-    const micros = (key: string) => (of(TIMED) === 0 ? null : Math.round(of(key) / of(TIMED)));
-    addRow(breakdown, atMs, new Map(keys.map((key) => [key, of(key)])));
+    const sumInStep = (key: string): number => sumOf(sums, key, step);
+    const micros = (key: string) =>
+      sumInStep(TIMED) === 0 ? null : Math.round(sumInStep(key) / sumInStep(TIMED));
+    addRow(breakdown, atMs, new Map(keys.map((key) => [key, sumInStep(key)])));
     return {
       at: new Date(atMs).toISOString(),
-      queriesPerSecond: Math.round(100 * of(QUERIES)) / 100,
+      queriesPerSecond: Math.round(100 * sumInStep(QUERIES)) / 100,
       p50Micros: micros(P50),
       p99Micros: micros(P99),
     };
   });
+
   return { stepMs, points, breakdown, coverage };
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The history as columns, for charts. */
+/**
+ * Converts the traffic history into columns for charts: one array for each series, with one value
+ * for each step of time.
+ */
 
 import { largestPops, ranked, rounded } from "../../runtime/telemetry/breakdown.ts";
 import { type History, SPAN_MS, type Steps } from "../../runtime/telemetry/history.ts";
@@ -12,44 +15,53 @@ import {
 
 export interface TrafficQuery {
   readonly span: HistorySpan;
-  /** How many have a series of their own, */
+  /** The number of largest POPs that get a series of their own. */
   readonly pops: number;
-  /** and one more that has. */
+  /** One more POP that gets a series, however small it is. */
   readonly pop?: string | undefined;
 }
 
-/** gRPC has no null in a list. */
+/** Marks an unknown value, because gRPC has no null in a list. */
 const UNKNOWN = -1;
-/** A step ends with the first sample after its time, and a busy machine delays that. Milliseconds. */
+/**
+ * How late a step may end. It ends with the first sample after its time, and a busy machine delays
+ * that sample.
+ */
 export const LATE_MS = 8000;
 
-/** Without a point it is a gap. */
+/** A step whose `point` is null marks a gap in the history. */
 interface Step {
   readonly atMs: number;
   readonly point: HistoryPoint | null;
 }
 
 export function columnsOf(history: History, query: TrafficQuery, nowMs: number): TrafficDocument {
-  return columnsOfSteps(history.steps(finestSpan(history, query.span, nowMs)), query, nowMs);
+  return columnsOfSteps(history.steps(chooseFinestSpan(history, query.span, nowMs)), query, nowMs);
 }
 
-export function columnsOfSteps(all: Steps, query: TrafficQuery, nowMs: number): TrafficDocument {
+export function columnsOfSteps(
+  history: Steps,
+  query: TrafficQuery,
+  nowMs: number,
+): TrafficDocument {
   const fromMs = nowMs - SPAN_MS[query.span];
-  const { stepMs, points, breakdown } = all;
-  const steps = stepsOf(points, fromMs, stepMs);
-  const rowAt = new Map(breakdown.times.map((atMs, row) => [atMs, row]));
-  const rows = steps.flatMap(({ atMs }) => rowAt.get(atMs) ?? []);
-  const ratesOf = (column: Float32Array): number[] =>
+  const { stepMs, points, breakdown } = history;
+  const steps = listStepsWithGaps(points, fromMs, stepMs);
+  const rowByTime = new Map(breakdown.times.map((atMs, row) => [atMs, row]));
+  const rows = steps.flatMap(({ atMs }) => rowByTime.get(atMs) ?? []);
+
+  const listRates = (column: Float32Array): number[] =>
     steps.map(({ atMs, point }) => {
       // An idle server saves no breakdown.
       if (point?.queriesPerSecond === 0) return 0;
-      const rate = point === null ? undefined : column[rowAt.get(atMs) ?? -1];
+      const rate = point === null ? undefined : column[rowByTime.get(atMs) ?? -1];
       return rate === undefined || Number.isNaN(rate) ? UNKNOWN : rounded(rate);
     });
-  const seriesOf = ({ name, column }: { name: string; column: Float32Array }) => ({
+  const toSeries = ({ name, column }: { name: string; column: Float32Array }) => ({
     name,
-    perSecond: ratesOf(column),
+    perSecond: listRates(column),
   });
+
   const { pops, others } = largestPops(breakdown, rows, query.pops, query.pop);
   return {
     fromSecs: Math.round(fromMs / 1000),
@@ -59,28 +71,37 @@ export function columnsOfSteps(all: Steps, query: TrafficQuery, nowMs: number): 
     queriesPerSecond: steps.map(({ point }) => point?.queriesPerSecond ?? UNKNOWN),
     p50Micros: steps.map(({ point }) => point?.p50Micros ?? UNKNOWN),
     p99Micros: steps.map(({ point }) => point?.p99Micros ?? UNKNOWN),
-    pops: pops.map(seriesOf),
-    otherPops: others === null ? [] : ratesOf(others),
-    codes: ranked(breakdown, "code", rows).map(seriesOf),
-    types: ranked(breakdown, "type", rows).map(seriesOf),
+    pops: pops.map(toSeries),
+    otherPops: others === null ? [] : listRates(others),
+    codes: ranked(breakdown, "code", rows).map(toSeries),
+    types: ranked(breakdown, "type", rows).map(toSeries),
   };
 }
 
-/** A shorter span has smaller steps. It serves for a longer one while it holds all that is known. */
-function finestSpan(history: History, wanted: HistorySpan, nowMs: number): HistorySpan {
+/**
+ * Returns the shortest span, up to `wanted`, that covers all the data, because a shorter span has
+ * finer steps.
+ */
+function chooseFinestSpan(history: History, wanted: HistorySpan, nowMs: number): HistorySpan {
   const spans = historySpans.filter((span) => SPAN_MS[span] <= SPAN_MS[wanted]);
   const starts = spans.flatMap((span) => history.list(span).slice(0, 1));
   const oldestMs = Math.min(...starts.map(({ at }) => Date.parse(at)));
   return spans.find((span) => oldestMs > nowMs - SPAN_MS[span]) ?? wanted;
 }
 
-function stepsOf(points: readonly HistoryPoint[], fromMs: number, stepMs: number): readonly Step[] {
+/** Lists the points after `fromMs`, and inserts a gap wherever two points are too far apart. */
+function listStepsWithGaps(
+  points: readonly HistoryPoint[],
+  fromMs: number,
+  stepMs: number,
+): readonly Step[] {
   const steps: Step[] = [];
   for (const point of points) {
     const atMs = Date.parse(point.at);
-    // The clock was set back between two runs.
+    // Drops the steps that overlap this one: the clock was set back between two runs.
     while ((steps.at(-1)?.atMs ?? 0) > atMs - 1000 && steps.length > 0) steps.pop();
     if (atMs <= fromMs) continue;
+
     const lastMs = steps.at(-1)?.atMs ?? atMs;
     if (atMs - lastMs > stepMs + LATE_MS) steps.push({ atMs: (lastMs + atMs) / 2, point: null });
     steps.push({ atMs, point });

@@ -23,7 +23,7 @@ import { type Top, topText } from "./text.ts";
 const POLL_MS = 2000;
 /** Changes that one poll requests; more than fit on the screen. */
 const CHANGES = 20;
-/** Names in the line of the busiest. */
+/** Number of busiest names that are shown. */
 const BUSIEST = 3;
 
 const verbs: readonly Verb[] = [
@@ -48,10 +48,12 @@ async function runTop(context: ServerContext): Promise<number> {
   const { terminal, json, color } = context;
   const first = await poll(context);
   if ("code" in first) return first.code;
+
   if (json) {
     terminal.out(jsonText(first));
     return exitCodes.GOOD;
   }
+
   const colour = isColoured(terminal, "out", color);
   const { openScreen } = terminal;
   const isLive = terminal.outIsTerminal && terminal.environment["TERM"] !== "dumb";
@@ -59,14 +61,17 @@ async function runTop(context: ServerContext): Promise<number> {
     terminal.out(topText(first, Number.POSITIVE_INFINITY, colour));
     return exitCodes.GOOD;
   }
+
   let top: Top = first;
   let problem = "";
   const screen = openScreen();
   try {
     const draw = (): void => {
-      const foot = problem === "" ? "q: quit" : `${problem.split("\n", 1)[0]} (old data; q: quit)`;
-      screen.draw(`${topText(top, screen.size().rows - 1, colour)}${foot}\n`);
+      const footer =
+        problem === "" ? "q: quit" : `${problem.split("\n", 1)[0]} (old data; q: quit)`;
+      screen.draw(`${topText(top, screen.size().rows - 1, colour)}${footer}\n`);
     };
+
     for (draw(); await screen.wait(POLL_MS); draw()) {
       problem = "";
       const err = (text: string): void => void (problem += text);
@@ -79,7 +84,7 @@ async function runTop(context: ServerContext): Promise<number> {
   }
 }
 
-/** All data of the screen; or the exit code, after the error has been printed. */
+/** Fetches all data of the screen. On failure it prints the error and returns the exit code. */
 async function poll(context: ServerContext): Promise<Top | { readonly code: number }> {
   const readers = await context.actions.readers();
   const paths = ["status", "pops", "history", `transitions?limit=${CHANGES}`];
@@ -89,6 +94,7 @@ async function poll(context: ServerContext): Promise<Top | { readonly code: numb
     if ("code" in reply) return reply;
     documents.push(reply.document);
   }
+
   const status = readers.status(documents[0]);
   const pops = readers.pops(documents[1]);
   const rates: readonly HistoryPoint[] | null = readers.history(documents[2]);
@@ -96,7 +102,8 @@ async function poll(context: ServerContext): Promise<Top | { readonly code: numb
   if (status === null || pops === null || rates === null || changes === null) {
     return { code: printUnreadable(context) };
   }
-  // An older server does not have it.
+
+  // An older server lacks this route, so its error is not printed.
   const quiet = { ...context, terminal: { ...context.terminal, err() {} } };
   const reply = await fetchDocument(quiet, `/api/v1/busiest?limit=${BUSIEST}`);
   const busiest = "code" in reply ? null : readers.busiest(reply.document);

@@ -16,9 +16,9 @@ import { type ReadStatus, stateFile } from "../../state/files/state-file.ts";
 
 export const RECENT_FILE_NAME = "recent.json";
 const VERSION = 1;
-/** 4096 changes with the longest reasons that are kept, and the points. */
+/** Enough for 4096 changes with reasons of REASON_MAX, and the points. */
 const SIZE_MAX = 8 * 1024 * 1024;
-/** Characters of a reason: the log has all of it. */
+/** Characters of a reason that are saved. The log has the whole reason. */
 const REASON_MAX = 1000;
 
 const pointShape = z.object({
@@ -66,10 +66,10 @@ const file = stateFile<Recent>(RECENT_FILE_NAME, {
   },
 });
 
-/** Rejects with errors of the file system. Only one at a time. */
+/** Rejects with errors of the file system. Calls must not overlap. */
 export async function writeRecent(stateFolder: string, recent: Recent): Promise<void> {
-  const transitions = recent.transitions.map((one) => {
-    return { ...one, reason: one.reason.slice(0, REASON_MAX) };
+  const transitions = recent.transitions.map((transition) => {
+    return { ...transition, reason: transition.reason.slice(0, REASON_MAX) };
   });
   await file.writeInBackground(stateFolder, { version: VERSION, ...recent, transitions });
 }

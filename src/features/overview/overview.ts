@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The documents about POPs, policies and rates for the console and `azimuth top`. */
+/**
+ * Builds this server's documents about POPs, policies and query rates, for the console and `azimuth
+ * top`. It samples the counters every few seconds to record the history.
+ */
 
 import { isHidden } from "../../base/common/alias-id.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
@@ -31,44 +34,47 @@ import { columnsOf, type TrafficQuery } from "./columns.ts";
 
 export interface OverviewInput {
   readonly core: CoreView;
-  /** Since the start. */
+  /** Queries since the start. */
   readonly queries: () => number;
   /** Answers since the start, by the time they took (src/base/layout/counters.ts). */
   readonly durations: () => ArrayLike<number>;
-  /** Since the start, by policy and POP; null if they are the same as at the last call. */
+  /** Answers since the start, by policy and POP; null if unchanged since the last call. */
   readonly answers: () => readonly { readonly pop: string; readonly answers: number }[] | null;
   /** Without it, the traffic of regions is unknown. */
   readonly traffic?: () => Traffic;
-  /** Since the start, by response code and type, with the keys of a breakdown. */
+  /** Counts since the start, by response code and query type, with the keys of a breakdown. */
   readonly kinds?: () => Iterable<readonly [string, number]>;
-  /** Of an earlier run. */
+  /** The history that an earlier run saved. */
   readonly points?: HistoryPoints | null;
   readonly breakdowns?: SavedBreakdowns | null;
 }
 
 export interface Overview extends Pick<History, "breakdowns" | "busyAtMs" | "steps"> {
-  /** To be called often; counts every few seconds. */
+  /** May be called often. It takes a sample at most every SAMPLE_MS. */
   sample(atMs: number): void;
   pops(): readonly PopStatus[];
-  /** `traffic`: another one than that of this server. */
+  /** `traffic` replaces this server's own traffic, for example with that of the cluster. */
   policies(traffic?: Traffic): readonly PolicyStatus[];
   destinations(policy: string, traffic?: Traffic): readonly Destination[] | null;
   history(span: HistorySpan): readonly HistoryPoint[];
   columns(query: TrafficQuery): TrafficDocument;
 }
 
-/** From one count to the next. Milliseconds. */
+/** Interval between samples. */
 export const SAMPLE_MS = 5000;
 
-/** Keeps the last answer while its reasons are the same: a page asks again and again. */
+/**
+ * Caches the region groups of the last call while their inputs are unchanged, because the console
+ * polls.
+ */
 function createDestinations(core: CoreView, traffic: () => Traffic): Overview["destinations"] {
-  let last: readonly unknown[] = [];
-  let known: RegionGroups | null = null;
-  return (policy, given) => {
-    const now = [core.policies.get(policy), core.planned.strengths, core.planned.balance?.moved];
-    if (now.some((one, i) => one !== last[i])) known = groupRegions(core, policy);
-    last = now;
-    return known && withTraffic(known, (given ?? traffic()).byRegion(policy));
+  let lastInputs: readonly unknown[] = [];
+  let groups: RegionGroups | null = null;
+  return (policy, otherTraffic) => {
+    const inputs = [core.policies.get(policy), core.planned.strengths, core.planned.balance?.moved];
+    if (inputs.some((input, i) => input !== lastInputs[i])) groups = groupRegions(core, policy);
+    lastInputs = inputs;
+    return groups && withTraffic(groups, (otherTraffic ?? traffic()).byRegion(policy));
   };
 }
 
@@ -79,26 +85,29 @@ export function createOverview(input: OverviewInput): Overview {
   const destinations = createDestinations(core, traffic);
   let byPop = new Map<string, number>();
   let sampledAt = Number.NEGATIVE_INFINITY;
+
   return {
     sample(atMs) {
       // A clock that was set back must not end the counting.
       if (atMs >= sampledAt && atMs < sampledAt + SAMPLE_MS) return;
       sampledAt = atMs;
+
       const counted = answers();
       if (counted !== null) byPop = new Map();
-      for (const one of counted ?? []) {
-        const key = keyOf("pop", one.pop);
-        if (!isHidden(one.pop)) byPop.set(key, (byPop.get(key) ?? 0) + one.answers);
+      for (const count of counted ?? []) {
+        const key = keyOf("pop", count.pop);
+        if (!isHidden(count.pop)) byPop.set(key, (byPop.get(key) ?? 0) + count.answers);
       }
+
       const parts = new Map([...byPop, ...(kinds?.() ?? [])]);
       history.note({ atMs, queries: queries(), durations: durations(), parts });
     },
     pops: () =>
-      popStatuses(core).map((one) => ({
-        ...one,
-        answersPerSecond: history.answersPerSecond(one.pop),
+      listPopStatuses(core).map((status) => ({
+        ...status,
+        answersPerSecond: history.answersPerSecond(status.pop),
       })),
-    policies: (given = traffic()) => policyStatuses(core, given),
+    policies: (policyTraffic = traffic()) => listPolicyStatuses(core, policyTraffic),
     destinations,
     history: history.list,
     columns: (query) => columnsOf(history, query, Date.now()),
@@ -108,7 +117,7 @@ export function createOverview(input: OverviewInput): Overview {
   };
 }
 
-function policyStatuses(core: CoreView, traffic: Traffic): readonly PolicyStatus[] {
+function listPolicyStatuses(core: CoreView, traffic: Traffic): readonly PolicyStatus[] {
   return [...core.policies]
     .filter(([id]) => !isBranch(id) && !isHidden(id))
     .map(([policy, { structure }]) => {
@@ -122,7 +131,7 @@ function policyStatuses(core: CoreView, traffic: Traffic): readonly PolicyStatus
     });
 }
 
-function popStatuses(core: CoreView): readonly Omit<PopStatus, "answersPerSecond">[] {
+function listPopStatuses(core: CoreView): readonly Omit<PopStatus, "answersPerSecond">[] {
   const { endpoints: index } = served(core);
   const byPop = Map.groupBy(index.endpoints.keys(), (i) => index.endpoints[i]!.pop.id);
   return index.pops

@@ -11,7 +11,8 @@ import { service } from "./service.ts";
 
 const route = routeOf(service);
 
-const replyOf = ({ value, coverage }: Counted<unknown>) => withCoverage(jsonReply(value), coverage);
+const replyWithCoverage = ({ value, coverage }: Counted<unknown>) =>
+  withCoverage(jsonReply(value), coverage);
 
 const historyQuery = scopeQuery.extend({
   span: z.enum(historySpans).default("hour").describe("The period that the history covers."),
@@ -37,7 +38,7 @@ export const routes: readonly RouteRow[] = [
     doc: "All POPs, with place, health, load and answers per second.",
     query: scopeQuery,
     replies: [list("Pop", `The POPs. ${MISSING_DOC}`)],
-    handle: async (overview, { scope }) => replyOf(await overview.pops(scope)),
+    handle: async (overview, { scope }) => replyWithCoverage(await overview.pops(scope)),
   }),
   route({
     id: "listPolicies",
@@ -47,7 +48,7 @@ export const routes: readonly RouteRow[] = [
     doc: "The policies in force.",
     query: scopeQuery,
     replies: [list("Policy", `The policies. ${MISSING_DOC}`)],
-    handle: async (overview, { scope }) => replyOf(await overview.policies(scope)),
+    handle: async (overview, { scope }) => replyWithCoverage(await overview.policies(scope)),
   }),
   route({
     id: "listDestinations",
@@ -66,10 +67,10 @@ export const routes: readonly RouteRow[] = [
     ],
     handle: async (overview, { scope }, request) => {
       const policy = request.params["policy"] ?? "";
-      const found = await overview.destinations(scope, policy);
-      return found.value === null
+      const destinations = await overview.destinations(scope, policy);
+      return destinations.value === null
         ? problemReply(404, `There is no policy ${policy} in force.`)
-        : replyOf(found);
+        : replyWithCoverage(destinations);
     },
   }),
   route({
@@ -80,7 +81,8 @@ export const routes: readonly RouteRow[] = [
     doc: "Query rate and time to answer of the last hour, day or week. Oldest first. With `scope=cluster` the times are means of all servers, weighted by their queries.",
     query: historyQuery,
     replies: [list("HistoryPoint", `Up to 360 points. ${MISSING_DOC}`)],
-    handle: async (overview, { scope, span }) => replyOf(await overview.history(scope, span)),
+    handle: async (overview, { scope, span }) =>
+      replyWithCoverage(await overview.history(scope, span)),
   }),
   route({
     id: "getTraffic",
@@ -90,7 +92,7 @@ export const routes: readonly RouteRow[] = [
     doc: "The history as columns for charts, also by POP, response code and type.",
     query: trafficQuery,
     replies: [one("Traffic", "Up to 360 steps, and the gaps between them. Oldest first.")],
-    // A line for each number would make it three times as large.
+    // The JSON is not indented: a line for each number would make it three times as large.
     handle: async (overview, query) =>
       jsonReply(await overview.columns(query.scope, query), 200, 0),
   }),

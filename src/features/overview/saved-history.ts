@@ -18,7 +18,7 @@ import { scheduleWrites } from "../../state/files/write-schedule.ts";
 import { RECENT_FILE_NAME, readRecent, writeRecent } from "./file.ts";
 import { readTraffic, TRAFFIC_FILE_NAME, writeTraffic } from "./traffic-file.ts";
 
-/** Between two writes. Milliseconds. */
+/** Interval between writes. */
 const WRITE_MS = 60_000;
 const BREAKDOWNS_WRITE_MS = 300_000;
 
@@ -30,11 +30,17 @@ interface HistoryOwner {
 export interface EarlierHistory {
   readonly points: HistoryPoints | null;
   readonly transitions: readonly Transition[];
-  /** To be recorded first; null for the first start. */
+  /**
+   * The entry for this start, to be recorded first. Null if no history was saved, or if only the
+   * control thread restarted.
+   */
   readonly start: TransitionInput | null;
 }
 
-/** What an earlier run has left. `startedAtMs`: of this process, whose control thread may be a second one. */
+/**
+ * Reads the history of an earlier run, and adds an entry for its stop. `startedAtMs` is the start
+ * of the process: if the file is newer, only the control thread was restarted.
+ */
 export function readHistory(
   { node: { stateFolder, name }, startedAtMs }: HistoryOwner,
   log: Pick<Log, "warn">,
@@ -42,22 +48,24 @@ export function readHistory(
   const { recent, ...status } = readRecent(stateFolder);
   logProblem(asWarnings(log), RECENT_FILE_NAME, status);
   if (recent === null) return { points: null, transitions: [], start: null };
+
   const { points, savedAtMs } = recent;
-  // The kinds of a later version are words like others.
+  // Kinds that a later version wrote are kept as they are.
   const transitions = recent.transitions as readonly Transition[];
   if (savedAtMs >= startedAtMs) return { points, transitions, start: null };
-  const about = { kind: "server", subject: name, reason: "" } as const;
+
+  const serverFields = { kind: "server", subject: name, reason: "" } as const;
   const sequence = (transitions.at(-1)?.sequence ?? 0) + 1;
-  const at = { sequence, at: new Date(savedAtMs).toISOString(), atMs: savedAtMs };
-  const stopped: Transition = { ...about, ...at, from: "running", to: "stopped" };
+  const stopTime = { sequence, at: new Date(savedAtMs).toISOString(), atMs: savedAtMs };
+  const stopped: Transition = { ...serverFields, ...stopTime, from: "running", to: "stopped" };
   return {
     points,
     transitions: [...transitions, stopped],
-    start: { ...about, atMs: startedAtMs, from: "stopped", to: "running" },
+    start: { ...serverFields, atMs: startedAtMs, from: "stopped", to: "running" },
   };
 }
 
-/** All spans. */
+/** Collects the points of all spans. */
 export const pointsOf = (history: (span: HistorySpan) => HistoryPoints["hour"]): HistoryPoints => ({
   hour: history("hour"),
   day: history("day"),
@@ -65,9 +73,9 @@ export const pointsOf = (history: (span: HistorySpan) => HistoryPoints["hour"]):
 });
 
 export interface SavedHistory {
-  /** Writes now and then. */
+  /** Writes the file when it is due. */
   tick(): void;
-  /** Writes once more: the server ends. */
+  /** Writes the file a last time, at shutdown. */
   close(): Promise<void>;
 }
 
@@ -106,11 +114,14 @@ export function readBreakdowns(
 
 export interface SavedBreakdownsOptions extends Pick<SavedHistoryOptions, "stateFolder" | "log"> {
   readonly breakdowns: () => SavedBreakdowns;
-  /** Whether they may have changed since a UNIX time in milliseconds. */
+  /** Whether the breakdowns may have changed since a UNIX time in milliseconds. */
   readonly hasTrafficSince: (atMs: number) => boolean;
 }
 
-/** An idle server does not write them. */
+/**
+ * Saves the breakdowns (rates by POP, response code and type) periodically, unless the server is
+ * idle.
+ */
 export function createSavedBreakdowns(options: SavedBreakdownsOptions): SavedHistory {
   const { stateFolder, breakdowns, hasTrafficSince, log } = options;
   let savedAtMs = Date.now();

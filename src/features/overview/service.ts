@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Samples the counters for the overview, and saves its history. */
+/**
+ * The service behind the console's overview and `azimuth top`. It samples the query counters into a
+ * history, and saves that history to the state folder.
+ */
 
 import { counters } from "../../base/layout/counters.ts";
 import { impactService } from "../../reconciler/impact/service.ts";
@@ -25,16 +28,17 @@ import { SAVED_POPS_MAX } from "./traffic-file.ts";
 
 export const service = defineService("overview", (host): Scoped & Service => {
   const { data, loop, memory, stateFolder, log, transitions } = host;
-  const counting = countingReaders(data).map(({ reader }) => reader);
+  const readers = countingReaders(data).map(({ reader }) => reader);
   const { tallies } = loop.publisher;
-  const hasNews = watchTallies(tallies, readersEnd(data));
-  const codes = followMetric(memory, counting, counters.noerror.metric);
-  const types = followMetric(memory, counting, counters.typeOther.metric);
+  const haveTalliesChanged = watchTallies(tallies, readersEnd(data));
+  const codes = followMetric(memory, readers, counters.noerror.metric);
+  const types = followMetric(memory, readers, counters.typeOther.metric);
+
   const overview = createOverview({
     core: loop.core,
-    queries: () => counting.reduce((sum, reader) => sum + queriesOf(memory, reader), 0),
+    queries: () => readers.reduce((sum, reader) => sum + queriesOf(memory, reader), 0),
     durations: () => allAnswerTimes(memory, data.readers),
-    answers: () => (hasNews() ? totalsByPop(tallies, readersEnd(data)) : null),
+    answers: () => (haveTalliesChanged() ? totalsByPop(tallies, readersEnd(data)) : null),
     traffic: host.services.get(impactService).traffic,
     kinds: () => [
       ...codes().map(([name, count]) => [keyOf("code", name), count] as const),
@@ -43,24 +47,31 @@ export const service = defineService("overview", (host): Scoped & Service => {
     points: host.earlierPoints,
     breakdowns: readBreakdowns(stateFolder, log),
   });
+
   const points = () => pointsOf(overview.history);
-  const saved = createSavedHistory({ stateFolder, log, transitions: transitions.list, points });
+  const savedHistory = createSavedHistory({
+    stateFolder,
+    log,
+    transitions: transitions.list,
+    points,
+  });
   const savedBreakdowns = createSavedBreakdowns({
     stateFolder,
     log,
     breakdowns: () => overview.breakdowns(SAVED_POPS_MAX),
     hasTrafficSince: (atMs) => overview.busyAtMs() > atMs,
   });
+
   return {
     ...createScoped(overview, host),
     surveyPart: (question) => surveyPartOf(overview, question),
     tick() {
       overview.sample(Date.now());
-      saved.tick();
+      savedHistory.tick();
       savedBreakdowns.tick();
     },
     async close() {
-      await Promise.all([saved.close(), savedBreakdowns.close()]);
+      await Promise.all([savedHistory.close(), savedBreakdowns.close()]);
     },
   };
 });

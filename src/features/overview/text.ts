@@ -23,56 +23,65 @@ export interface Top {
   readonly busiest?: BusiestDocument;
 }
 
-/** Lines for changes, if the POPs leave them. */
+/** The most changes that are shown, if the POPs leave room for them. */
 const CHANGES_MAX = 8;
 const BAR_WIDTH = 20;
 
-/** At most `rows` lines. */
+/** Formats the screen in at most `rows` lines. */
 export function topText(top: Top, rows: number, colour: boolean): string {
-  const head = headLines(top, colour);
+  const head = formatHeadLines(top, colour);
   const room = Math.max(2, rows - head.length);
-  // A heading, and an empty line before it.
-  const changes = Math.max(
+
+  // Each of the two tables needs two more lines: its heading, and an empty line before it.
+  const changeRows = Math.max(
     0,
     Math.min(CHANGES_MAX, top.changes.length, room - top.pops.length - 4),
   );
-  const popRows = room - (changes === 0 ? 0 : changes + 2) - 2;
-  const pops = popsText(top.pops, Math.max(1, popRows), colour);
-  const last = changes === 0 ? "" : `\n${changesText(top.changes.slice(-changes), colour)}`;
-  const lines = `${head.join("\n")}\n\n${pops}${last}`.split("\n").slice(0, rows);
+  const popRows = room - (changeRows === 0 ? 0 : changeRows + 2) - 2;
+
+  const pops = formatPopTable(top.pops, Math.max(1, popRows), colour);
+  const changesTable =
+    changeRows === 0 ? "" : `\n${formatChangeTable(top.changes.slice(-changeRows), colour)}`;
+  const lines = `${head.join("\n")}\n\n${pops}${changesTable}`.split("\n").slice(0, rows);
   return `${lines.join("\n").trimEnd()}\n`;
 }
 
-function headLines({ status, rates, busiest }: Top, colour: boolean): string[] {
+function formatHeadLines({ status, rates, busiest }: Top, colour: boolean): string[] {
   const { ok, reasons, warnings = [] } = status.ready;
   const { queriesPerSecond = 0, p99Micros = null } = rates.at(-1) ?? {};
   const { up, total } = status.endpoints;
+
   const facts = [
-    `${numberText(queriesPerSecond)} queries/s`,
-    ...(p99Micros === null ? [] : [`99 % within ${numberText(p99Micros)} µs`]),
+    `${formatNumber(queriesPerSecond)} queries/s`,
+    ...(p99Micros === null ? [] : [`99 % within ${formatNumber(p99Micros)} µs`]),
     `${up} of ${total} endpoints up`,
     `${status.zones} ${status.zones === 1 ? "zone" : "zones"}`,
   ];
   const names = (busiest?.names ?? []).map(
-    (one) => `${one.name} ${numberText(one.queriesPerSecond)}/s`,
+    (entry) => `${entry.name} ${formatNumber(entry.queriesPerSecond)}/s`,
   );
   const ready = paint(ok ? "ready" : "not ready", ok ? "good" : "bad", colour);
+
   return [
     `${paint(status.name, "bold", colour)}  ${ready}  ${facts.join(", ")}`,
     ...(names.length === 0 ? [] : [`busiest: ${names.join(", ")}`]),
-    ...[...reasons, ...warnings].map((one) => paint(one, ok ? "warn" : "bad", colour)),
+    ...[...reasons, ...warnings].map((message) => paint(message, ok ? "warn" : "bad", colour)),
   ];
 }
 
-/** POPs in trouble first, then those with the most answers. */
-function popsText(pops: readonly PopStatus[], rows: number, colour: boolean): string {
+/** Lists the POPs with an endpoint that is not up first, then those with the most answers. */
+function formatPopTable(pops: readonly PopStatus[], rows: number, colour: boolean): string {
   if (pops.length === 0) return "There are no POPs.\n";
-  const most = Math.max(1, ...pops.map(({ answersPerSecond }) => answersPerSecond ?? 0));
-  const isWell = ({ endpoints }: PopStatus): number => (endpoints.up === endpoints.total ? 1 : 0);
+
+  const highestRate = Math.max(1, ...pops.map(({ answersPerSecond }) => answersPerSecond ?? 0));
+  const healthRank = ({ endpoints }: PopStatus): number =>
+    endpoints.up === endpoints.total ? 1 : 0;
   const sorted = pops.toSorted(
-    (a, b) => isWell(a) - isWell(b) || (b.answersPerSecond ?? 0) - (a.answersPerSecond ?? 0),
+    (a, b) =>
+      healthRank(a) - healthRank(b) || (b.answersPerSecond ?? 0) - (a.answersPerSecond ?? 0),
   );
   const shown = sorted.length > rows ? sorted.slice(0, Math.max(1, rows - 1)) : sorted;
+
   const hasLoad = pops.some(({ fullRatio }) => fullRatio !== null);
   const table = tableText(
     [
@@ -86,16 +95,19 @@ function popsText(pops: readonly PopStatus[], rows: number, colour: boolean): st
       cell(pop, "bold"),
       countsCell(endpoints.total, (status) => endpoints[status]),
       ...(hasLoad ? [cell(fullRatio === null ? "-" : `${Math.round(100 * fullRatio)} %`)] : []),
-      cell(answersPerSecond === null ? "-" : numberText(answersPerSecond)),
-      cell("=".repeat(Math.round((BAR_WIDTH * (answersPerSecond ?? 0)) / most)), "good"),
+      cell(answersPerSecond === null ? "-" : formatNumber(answersPerSecond)),
+      cell("=".repeat(Math.round((BAR_WIDTH * (answersPerSecond ?? 0)) / highestRate)), "good"),
     ]),
     colour,
   );
-  const more = pops.length - shown.length;
-  return more === 0 ? table : `${table}${paint(`and ${more} more POPs`, "dim", colour)}\n`;
+
+  const hiddenCount = pops.length - shown.length;
+  return hiddenCount === 0
+    ? table
+    : `${table}${paint(`and ${hiddenCount} more POPs`, "dim", colour)}\n`;
 }
 
-function changesText(changes: readonly TransitionDocument[], colour: boolean): string {
+function formatChangeTable(changes: readonly TransitionDocument[], colour: boolean): string {
   return tableText(
     ["LAST CHANGES", "SUBJECT", "STATE", "REASON"].map((heading) => ({ heading })),
     changes
@@ -110,6 +122,6 @@ function changesText(changes: readonly TransitionDocument[], colour: boolean): s
   );
 }
 
-function numberText(value: number): string {
+function formatNumber(value: number): string {
   return new Intl.NumberFormat("en", { maximumFractionDigits: value < 10 ? 1 : 0 }).format(value);
 }

@@ -2,8 +2,8 @@
 /**
  * Keeps the rates by POP, response code and type over a restart: `traffic.json` in the state folder.
  *
- * It is a file of its own, since it is written less often than `recent.json`, and since earlier
- * versions would drop what they do not know of that one.
+ * It is separate from `recent.json`, because it is written less often, and because earlier versions
+ * would drop unknown fields of that file.
  */
 import * as z from "zod";
 import { COLUMNS_MAX } from "../../runtime/telemetry/breakdown.ts";
@@ -11,7 +11,7 @@ import type { SavedBreakdowns } from "../../runtime/telemetry/history.ts";
 import { stateFile } from "../../state/files/state-file.ts";
 
 export const TRAFFIC_FILE_NAME = "traffic.json";
-/** Of each span. The others are saved as their sum. */
+/** POPs that are saved by name for each span. The others are saved as one sum. */
 export const SAVED_POPS_MAX = 16;
 const VERSION = 1;
 const SIZE_MAX = 2 * 1024 * 1024;
@@ -22,8 +22,8 @@ const spanShape = z
     columns: z.record(z.string(), z.array(z.number().nonnegative().nullable())),
   })
   .refine(({ times, columns }) => {
-    const all = Object.values(columns);
-    return all.length <= COLUMNS_MAX && all.every(({ length }) => length === times.length);
+    const series = Object.values(columns);
+    return series.length <= COLUMNS_MAX && series.every(({ length }) => length === times.length);
   });
 const fileShape = z.object({
   version: z.literal(VERSION),
@@ -40,7 +40,7 @@ const file = stateFile<SavedBreakdowns>(TRAFFIC_FILE_NAME, {
 
 export const readTraffic = file.read;
 
-/** Rejects with errors of the file system. Only one at a time. */
+/** Rejects with errors of the file system. Calls must not overlap. */
 export async function writeTraffic(stateFolder: string, spans: SavedBreakdowns): Promise<void> {
   await file.writeInBackground(stateFolder, { version: VERSION, spans });
 }
