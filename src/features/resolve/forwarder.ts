@@ -2,16 +2,16 @@
 /**
  * Answers queries for forwarded zones: from the cache, or by asking upstream resolvers.
  *
- * The threads that answer read the same cache (src/serving/answer/cached.ts). They hand over the queries for
- * zones without data that it does not answer.
+ * It runs in the transfer thread. The answering threads read the same cache
+ * (src/serving/answer/cached.ts), and pass on the queries that they cannot answer from it.
  *
  * Invariants
  *   F1  Only clients that the zone allows are answered from upstream or cache. Others are REFUSED.
- *   F2  Equal questions are asked once at a time.
- *   F3  At most WAITING_MAX clients wait. Those above that get an old answer, or SERVFAIL.
- *       Dead resolvers soon hold all these places, so there is a reserve for zones with other ones.
+ *   F2  Identical questions share one upstream query.
+ *   F3  At most WAITING_MAX clients wait. Further ones get a stale answer, or SERVFAIL. Dead
+ *       upstreams soon fill all these slots, so there is a reserve for zones with other upstreams.
  *   F4  A zone that changes loses its access list in the cache. So its next query comes here, and
- *       empties the cache if the upstreams are others.
+ *       empties the cache if the upstreams have changed.
  */
 
 import { randomInt } from "node:crypto";
@@ -42,32 +42,41 @@ import { type CachedAnswer, keepAnswer, writeAnswer } from "../../serving/forwar
 import { createUpstreams } from "./upstreams.ts";
 
 const SWEEP_MS = 3_600_000;
-/** Fewer than a reader may hand over, so that there is always room for NOTIFY and UPDATE. */
+/**
+ * Fewer than an answering thread may pass on, so that there is always room for NOTIFY and UPDATE.
+ */
 const WAITING_MAX = 800;
-/** F3: places beyond those, and how many of them the same resolvers may have. */
+/**
+ * Slots beyond WAITING_MAX. A query may use them only while fewer than RESERVE_SHARE clients wait
+ * for its upstreams (F3).
+ */
 const RESERVE_MAX = 128;
 const RESERVE_SHARE = 64;
-/** RFC 8767 §5: so long a client waits if there is an old answer. */
+/** How long a client waits for the upstreams if there is a stale answer (RFC 8767 §5). */
 const STALE_WAIT_MS = 1800;
 
-/** RFC 8914 §4. */
+/** Extended DNS errors (RFC 8914 §4). */
 const EDE_PROHIBITED = 18;
 const EDE_NO_AUTHORITY = 22;
 
-type Forwarded = WantedZone & Required<Pick<WantedZone, "forward">>;
+type ForwardedZone = WantedZone & Required<Pick<WantedZone, "forward">>;
 
-/** Questions that upstreams are being asked (F2). */
-type Running = Map<string, Promise<CachedAnswer | null>>;
+/** Upstream queries in flight, by question, so that identical questions share one (F2). */
+type QueriesInFlight = Map<string, Promise<CachedAnswer | null>>;
 
-interface Found {
+interface Resolution {
   /** Null if there is no answer. */
   readonly cached: Cached | null;
+  /** The counter that records this outcome. */
   readonly counter: number;
 }
 
 export interface Forwarder {
   readonly handle: Handler;
-  /** To be called when the configuration has changed (F4). */
+  /**
+   * Call it when the configuration has changed. It removes the access lists of changed zones from
+   * the cache (F4).
+   */
   wanted(): void;
 }
 
@@ -75,104 +84,128 @@ export interface Forwarder {
 export function createForwarder(context: TransferContext, next: Handler): Forwarder {
   const cache = createAnswerCache(context.memory.forwarded, randomInt(2 ** 32));
   setInterval(() => cache.sweep(monotonicMs()), SWEEP_MS).unref();
-  const running: Running = new Map();
+
+  const inFlight: QueriesInFlight = new Map();
   const upstreams = createUpstreams(context, () => {
     cache.clear();
-    running.clear();
+    inFlight.clear();
   });
-  const find = createSearch(cache, running);
+  const resolve = createResolver(cache, inFlight);
+
   /** Zones whose access lists the cache may have, with their apex in wire form. */
-  const shared = new Map<Forwarded, Uint8Array>();
-  const share = (zone: Forwarded): Uint8Array => {
-    const apex = shared.get(zone) ?? nameFromText(zone.apex)!;
-    shared.set(zone, apex);
+  const sharedZones = new Map<ForwardedZone, Uint8Array>();
+
+  // Puts the zone's access rules that need no TSIG key into the cache, for the answering threads.
+  // Returns the apex in wire form.
+  const shareAccessList = (zone: ForwardedZone): Uint8Array => {
+    const apex = sharedZones.get(zone) ?? nameFromText(zone.apex)!;
+    sharedZones.set(zone, apex);
     if (cache.hasRules(apex)) return apex;
     const unsigned = checksOf(zone.forward.allow).filter(({ key }) => key === null);
     cache.allow(apex, unsigned, monotonicMs());
     return apex;
   };
-  const forward = async (asked: Asked, zone: Forwarded): Promise<void> => {
-    const { message, room } = asked;
+
+  const forward = async (request: Asked, zone: ForwardedZone): Promise<void> => {
+    const { message, room } = request;
     const servers = upstreams(zone.forward);
-    if (servers.some((one) => one.hasSent(message))) {
-      await asked.refuse(Rcode.SERVFAIL);
+    // A query that this server sent itself has come back: a forwarding loop.
+    if (servers.some((server) => server.hasSent(message))) {
+      await request.refuse(Rcode.SERVFAIL);
       return;
     }
-    if (!mayAsk(context, zone.forward.allow, asked)) {
+
+    if (!mayAsk(context, zone.forward.allow, request)) {
       context.count(COUNTER_FORWARD_REFUSED);
-      await asked.refuse(Rcode.REFUSED, EDE_PROHIBITED);
+      await request.refuse(Rcode.REFUSED, EDE_PROHIBITED);
       return;
     }
-    const apexLabels = labelCount(share(zone));
+
+    const apexLabels = labelCount(shareAccessList(zone));
     const dnssecOk = message.edns?.dnssecOk ?? false;
     const query = { ...message.questions[0]!, dnssecOk, cd: message.cd, apexLabels };
-    const { cached, counter } = await find(query, servers);
+    const { cached, counter } = await resolve(query, servers);
     context.count(counter);
-    if (cached === null) await asked.refuse(Rcode.SERVFAIL, EDE_NO_AUTHORITY);
-    else await asked.reply(writeAnswer(cached.answer, message, cached.ageSecs, asked.edns(), room));
+    if (cached === null) await request.refuse(Rcode.SERVFAIL, EDE_NO_AUTHORITY);
+    else
+      await request.reply(
+        writeAnswer(cached.answer, message, cached.ageSecs, request.edns(), room),
+      );
   };
+
   return {
-    handle(asked) {
-      const zone = zoneOf(context, asked.message);
-      return zone === null ? next(asked) : forward(asked, zone);
+    handle(request) {
+      const zone = findForwardedZone(context, request.message);
+      return zone === null ? next(request) : forward(request, zone);
     },
     wanted() {
-      for (const [zone, apex] of shared) {
+      for (const [zone, apex] of sharedZones) {
         if (context.zoneOf(zone.apex) === zone) continue;
         cache.forbid(apex);
-        shared.delete(zone);
+        sharedZones.delete(zone);
       }
     },
   };
 }
 
-/** Gives the answer that is kept, or that of the first upstream that has one. */
-function createSearch(cache: AnswerCache, running: Running) {
+/**
+ * Returns a function that resolves a query: from the cache if the entry is fresh, else from the
+ * first upstream that answers, else from a stale entry.
+ */
+function createResolver(cache: AnswerCache, inFlight: QueriesInFlight) {
   let waiting = 0;
-  /** By the first upstream of their zone. */
+  /** The number of waiting clients, by the first upstream of their zone. */
   const waitingFor = new WeakMap<Upstream, number>();
 
-  const ask = (query: CacheKey, upstreams: readonly Upstream[]) => {
-    const key = keyOf(query);
-    const before = running.get(key);
-    if (before !== undefined) return before;
-    const asked: Promise<CachedAnswer | null> = firstAnswer(upstreams, query).then((message) => {
-      // If not, the upstreams have changed meanwhile.
-      const isCurrent = running.get(key) === asked;
-      if (isCurrent) running.delete(key);
+  const queryUpstreams = (query: CacheKey, upstreams: readonly Upstream[]) => {
+    const key = questionToKey(query);
+    const existing = inFlight.get(key);
+    if (existing !== undefined) return existing;
+
+    const pending: Promise<CachedAnswer | null> = firstAnswer(upstreams, query).then((message) => {
+      // The query is no longer current if the upstreams have changed meanwhile. Its answer is then
+      // not cached.
+      const isCurrent = inFlight.get(key) === pending;
+      if (isCurrent) inFlight.delete(key);
       if (message === null) return null;
-      const kept = keepAnswer(message, query);
-      if (!isCurrent) return kept;
+
+      const answer = keepAnswer(message, query);
+      if (!isCurrent) return answer;
+
       const now = monotonicMs();
-      const isWorse = isFailure(kept) && !isFailure(cache.find(query, now)?.answer ?? kept);
-      // RFC 8767 §4: an answer replaces what was known, also one that cannot be kept.
-      if (kept.ttlSecs === 0) cache.remove(query);
-      else if (!isWorse) cache.put(query, kept, now);
-      return kept;
+      const isWorse = isFailure(answer) && !isFailure(cache.find(query, now)?.answer ?? answer);
+      // A new answer replaces the cached one, even if it cannot be cached itself (RFC 8767 §4).
+      if (answer.ttlSecs === 0) cache.remove(query);
+      else if (!isWorse) cache.put(query, answer, now);
+      return answer;
     });
-    running.set(key, asked);
-    return asked;
+
+    inFlight.set(key, pending);
+    return pending;
   };
 
-  return async (query: CacheKey, upstreams: readonly Upstream[]): Promise<Found> => {
+  return async (query: CacheKey, upstreams: readonly Upstream[]): Promise<Resolution> => {
     const cached = cache.find(query, monotonicMs());
     if (cached?.isFresh === true) return { cached, counter: COUNTER_FORWARD_CACHED };
+
     const counter = cached === null ? COUNTER_FORWARD_FAILED : COUNTER_FORWARD_STALE;
-    const first = upstreams[0]!;
-    const own = waitingFor.get(first) ?? 0;
-    const room = own < RESERVE_SHARE ? WAITING_MAX + RESERVE_MAX : WAITING_MAX;
-    if (waiting >= room) return { cached, counter };
+    const firstUpstream = upstreams[0]!;
+    const waitingForUpstream = waitingFor.get(firstUpstream) ?? 0;
+    const waitingLimit =
+      waitingForUpstream < RESERVE_SHARE ? WAITING_MAX + RESERVE_MAX : WAITING_MAX;
+    if (waiting >= waitingLimit) return { cached, counter };
+
     waiting += 1;
-    waitingFor.set(first, own + 1);
+    waitingFor.set(firstUpstream, waitingForUpstream + 1);
     try {
-      const asked = ask(query, upstreams);
-      // With an old answer at hand nobody waits for long.
-      const answer = await (cached === null ? asked : atMost(asked, STALE_WAIT_MS));
+      const pending = queryUpstreams(query, upstreams);
+      // If there is a stale answer, the client waits only briefly.
+      const answer = await (cached === null ? pending : withTimeout(pending, STALE_WAIT_MS));
       if (answer === null || (cached !== null && isFailure(answer))) return { cached, counter };
       return { cached: { answer, ageSecs: 0, isFresh: true }, counter: COUNTER_FORWARD_ASKED };
     } finally {
       waiting -= 1;
-      waitingFor.set(first, waitingFor.get(first)! - 1);
+      waitingFor.set(firstUpstream, waitingFor.get(firstUpstream)! - 1);
     }
   };
 }
@@ -181,37 +214,41 @@ function isFailure({ rcode }: CachedAnswer): boolean {
   return rcode === Rcode.SERVFAIL;
 }
 
-/** The forwarded zone that a query is for; null if the nearest zone around the name is another. */
-function zoneOf(context: TransferContext, { questions }: Message): Forwarded | null {
+/**
+ * Returns the forwarded zone of a query, or null if the closest enclosing zone is not forwarded.
+ */
+function findForwardedZone(context: TransferContext, { questions }: Message): ForwardedZone | null {
   const [question] = questions;
   if (question === undefined) return null;
+
   const name = lowerName(question.name);
-  // RFC 4035 §3.1.4.1: DS of a zone is data of the one above it, if that is here too.
-  const above = question.type === Type.DS && name[0] !== 0 ? 1 + name[0]! : 0;
-  const zone = nearestZone(context, name, above) ?? nearestZone(context, name, 0);
-  return zone?.forward === undefined ? null : (zone as Forwarded);
+  // The DS record of a zone belongs to its parent, if this server has the parent too (RFC 4035
+  // §3.1.4.1).
+  const startOffset = question.type === Type.DS && name[0] !== 0 ? 1 + name[0]! : 0;
+  const zone = findEnclosingZone(context, name, startOffset) ?? findEnclosingZone(context, name, 0);
+  return zone?.forward === undefined ? null : (zone as ForwardedZone);
 }
 
-/** The zone around the part of a name that begins `at` there. */
-function nearestZone({ zoneOf }: TransferContext, name: Uint8Array, from: number) {
-  for (let at = from; ; at += 1 + name[at]!) {
-    const zone = zoneOf(nameToText(name, at));
-    if (zone !== undefined || name[at] === 0) return zone;
+/** Returns the closest enclosing zone of the part of `name` that begins at offset `from`. */
+function findEnclosingZone({ zoneOf }: TransferContext, name: Uint8Array, from: number) {
+  for (let offset = from; ; offset += 1 + name[offset]!) {
+    const zone = zoneOf(nameToText(name, offset));
+    if (zone !== undefined || name[offset] === 0) return zone;
   }
 }
 
-function keyOf({ name, type, class: cls, dnssecOk, cd }: UpstreamQuery): string {
+function questionToKey({ name, type, class: cls, dnssecOk, cd }: UpstreamQuery): string {
   const flags = (dnssecOk ? 1 : 0) | (cd ? 2 : 0);
   return String.fromCharCode(type, cls, flags, ...lowerName(name));
 }
 
-/** Null if it takes longer. */
-async function atMost<T>(promise: Promise<T>, ms: number): Promise<T | null> {
+/** Resolves to null if the promise takes longer than `ms`. */
+async function withTimeout<T>(promise: Promise<T>, ms: number): Promise<T | null> {
   let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<null>((resolve) => {
+  const timeout = new Promise<null>((resolve) => {
     timer = setTimeout(resolve, ms, null);
   });
-  const first = await Promise.race([promise, late]);
+  const result = await Promise.race([promise, timeout]);
   clearTimeout(timer);
-  return first;
+  return result;
 }

@@ -9,6 +9,7 @@ import { type UpstreamStatus, upstreamStatuses } from "../../state/documents/ups
 export const service = defineService("resolve", ({ loop }): Service => {
   let reported: readonly UpstreamStatus[] = [];
   const upstreams = () => upstreamStatuses(loop.core.zones.unsettled.values(), reported);
+
   return {
     onTransfer(report) {
       if (report.kind === "upstreams") reported = report.list;
@@ -21,21 +22,22 @@ export const service = defineService("resolve", ({ loop }): Service => {
       );
     },
     statusPart: () => ({ upstreams: upstreams() }),
-    metrics: () => upstreamFamilies(upstreams()),
+    metrics: () => listUpstreamMetrics(upstreams()),
   };
 });
 
+/** `state` is that of the upstream's circuit breaker, so "closed" means healthy. */
 const isFailing = ({ state }: UpstreamStatus): boolean => state !== "closed";
 
-function upstreamFamilies(all: readonly UpstreamStatus[]): readonly Family[] {
-  const queries = all.flatMap(({ upstream, answered, failed }) => [
+function listUpstreamMetrics(statuses: readonly UpstreamStatus[]): readonly Family[] {
+  const queries = statuses.flatMap(({ upstream, answered, failed }) => [
     { labels: { upstream, result: "answered" }, value: answered },
     { labels: { upstream, result: "failed" }, value: failed },
   ]);
   return [
     family(
       "azimuth_upstream_up",
-      all.map(({ upstream, state }) => {
+      statuses.map(({ upstream, state }) => {
         return { labels: { upstream }, value: state === "closed" ? 1 : 0 };
       }),
     ),

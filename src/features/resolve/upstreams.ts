@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The upstream resolvers of all forwarded zones. */
+/**
+ * Keeps one client for each upstream resolver of the forwarded zones, and reports their status to
+ * the control thread.
+ */
 
 import { createFilter } from "../../base/common/sorted-list.ts";
 import { monotonicMs } from "../../base/system/clock.ts";
@@ -10,31 +13,37 @@ import { apexOf } from "../../steering/resource/changes.ts";
 import { printServer } from "../../steering/resource/server-address.ts";
 import type { Forwarding } from "../../steering/resource/types.ts";
 
-/** Longer than an upstream may take, so that what came of the query is in the report. */
+/**
+ * Delay of a status report. It is longer than an upstream may take, so that the report includes the
+ * outcome of the query.
+ */
 const REPORT_MS = 3500;
 
 /**
- * Gives the upstreams of a zone. `onChange` is called when the configuration has others, or for other
- * zones. How they fare is reported a moment after some are wanted.
+ * Returns a function that returns the upstreams of a zone. `onChange` is called when the configured
+ * upstreams or forwarded zones change. The status of all upstreams is reported REPORT_MS after a
+ * use.
  */
 export function createUpstreams(
   { wanted, report, log }: Pick<TransferContext, "wanted" | "report" | "log">,
   onChange: () => void,
 ): (forward: Forwarding) => readonly Upstream[] {
-  let seen: TransferWanted | null = null;
-  let known = "";
+  let lastConfig: TransferWanted | null = null;
+  let lastForwardsJson = "";
   let byAddress = new Map<string, Upstream>();
   let isReporting = false;
-  const forwardedIn = createFilter<WantedZone>(apexOf, ({ forward }) => forward !== undefined);
-  const follow = (): void => {
-    seen = wanted();
-    const forwards = [...forwardedIn(seen.zones).values()]
+  const filterForwarded = createFilter<WantedZone>(apexOf, ({ forward }) => forward !== undefined);
+
+  const applyConfig = (): void => {
+    lastConfig = wanted();
+    const forwards = [...filterForwarded(lastConfig.zones).values()]
       .map(({ apex, forward }) => ({ apex, servers: forward!.upstreams }))
       .sort((a, b) => (a.apex < b.apex ? -1 : 1));
-    const text = JSON.stringify(forwards);
-    if (text === known) return;
-    known = text;
-    const servers = forwards.flatMap((one) => one.servers);
+    const forwardsJson = JSON.stringify(forwards);
+    if (forwardsJson === lastForwardsJson) return;
+    lastForwardsJson = forwardsJson;
+
+    const servers = forwards.flatMap((zone) => zone.servers);
     byAddress = new Map(
       servers.map((server) => {
         const address = printServer(server);
@@ -43,15 +52,20 @@ export function createUpstreams(
     );
     onChange();
   };
+
   const reportSoon = (): void => {
     isReporting = true;
     setTimeout(() => {
       isReporting = false;
-      report({ kind: "upstreams", list: [...byAddress.values()].map((one) => one.status()) });
+      report({
+        kind: "upstreams",
+        list: [...byAddress.values()].map((upstream) => upstream.status()),
+      });
     }, REPORT_MS).unref();
   };
+
   return ({ upstreams }) => {
-    if (seen !== wanted()) follow();
+    if (lastConfig !== wanted()) applyConfig();
     if (!isReporting) reportSoon();
     return upstreams.map((server) => byAddress.get(printServer(server))!);
   };
