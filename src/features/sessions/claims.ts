@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads a person from the provider's claims, and believes them only as far as the provider vouches for them.
+ * Reads a person's name and groups from the claims of an OpenID Connect provider (ID token and
+ * UserInfo). An email address is trusted only if the provider has verified it.
  *
  * Invariants
  *   token-first  UserInfo only fills the gaps of the ID token.
@@ -13,14 +14,14 @@ import { NAME_MAX, type Person } from "./person.ts";
 export type Claims = Readonly<Record<string, unknown>>;
 export type TokenClaims = Claims & { readonly sub: string };
 
-type Reading = Pick<OidcConfig, "issuer" | "groupsClaim">;
+type ClaimConfig = Pick<OidcConfig, "issuer" | "groupsClaim">;
 
 const GOOGLE_HOST = "accounts.google.com";
 const GMAIL_ADDRESS = /@(gmail|googlemail)\.com$/i;
 /** Levels that are searched for a claim; Keycloak's `resource_access.CLIENT.roles` has three. */
 const DEPTH_MAX = 4;
 
-export function readPerson(config: Reading, token: TokenClaims, userInfo: Claims = {}): Person {
+export function readPerson(config: ClaimConfig, token: TokenClaims, userInfo: Claims = {}): Person {
   const sources = [token, userInfo];
   const address = readAddress(config, token, userInfo);
 
@@ -32,8 +33,8 @@ export function readPerson(config: Reading, token: TokenClaims, userInfo: Claims
   const groups = claim === undefined ? null : [claim].flat().filter((g) => typeof g === "string");
 
   // If the token is enough to sign in, the name must not depend on whether UserInfo answers.
-  const ownName = hasGroups(config, token) ? findName(config, token, {}) : undefined;
-  const name = ownName ?? findName(config, token, userInfo) ?? [token.sub].find(isName) ?? "?";
+  const tokenName = hasGroups(config, token) ? findName(config, token, {}) : undefined;
+  const name = tokenName ?? findName(config, token, userInfo) ?? [token.sub].find(isName) ?? "?";
 
   const others = sources.flatMap((claims) => [claims["email"], claims["preferred_username"]]);
   const aliases = [name, token.sub, ...others].filter(isName).map((text) => text.toLowerCase());
@@ -46,7 +47,7 @@ export function readPerson(config: Reading, token: TokenClaims, userInfo: Claims
 }
 
 /** Whether the ID token alone decides the role. */
-export function hasGroups(config: Reading, token: Claims): boolean {
+export function hasGroups(config: ClaimConfig, token: Claims): boolean {
   if (config.groupsClaim === "email") return readAddress(config, token, {}).verified !== undefined;
   return isGroupList(findClaim(token, config.groupsClaim));
 }
@@ -56,14 +57,16 @@ export function hasAllNames(token: Claims): boolean {
   return isName(token["email"]) && isName(token["preferred_username"]);
 }
 
-function findName(config: Reading, token: Claims, userInfo: Claims): string | undefined {
+function findName(config: ClaimConfig, token: Claims, userInfo: Claims): string | undefined {
   const { verified } = readAddress(config, token, userInfo);
   return [verified, token["preferred_username"], userInfo["preferred_username"]].find(isName);
 }
 
-/** `doubt` says why an address is not believed. */
+/**
+ * Returns the email address if it is verified, or else in `doubt` the reason why it is not trusted.
+ */
 function readAddress(
-  { issuer }: Reading,
+  { issuer }: ClaimConfig,
   token: Claims,
   userInfo: Claims,
 ): { readonly verified?: string; readonly doubt?: string } {

@@ -12,7 +12,7 @@ export interface Person {
   readonly aliases: readonly string[];
   /** Null if the claim is missing. */
   readonly groups: readonly string[] | null;
-  /** The cause of that and its remedy, without the last full stop. */
+  /** Why `groups` is null, and the remedy, without the last full stop. */
   readonly whyNoGroups?: string;
 }
 
@@ -24,11 +24,11 @@ export const NAME_MAX = 255;
  * `read` in all zones and `operate` in one must not become `operate` in all.
  */
 export function findPermission({ groups }: OidcConfig, person: Person): Permission | null {
-  const own = groups.filter(({ name }) => person.groups?.includes(name));
-  const role = roles.findLast((candidate) => own.some((group) => group.role === candidate));
+  const memberships = groups.filter(({ name }) => person.groups?.includes(name));
+  const role = roles.findLast((candidate) => memberships.some((group) => group.role === candidate));
   if (role === undefined) return null;
 
-  const highest = own.filter((group) => group.role === role);
+  const highest = memberships.filter((group) => group.role === role);
   if (highest.some(({ rights }) => rights === undefined)) return { role };
   return { role, rights: highest.flatMap(({ rights = [] }) => rights) };
 }

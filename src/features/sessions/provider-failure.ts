@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Says why a sign-in has failed, and what to do. The errors of the library hold tokens in their causes,
- * so only these texts go to the browser and the log.
+ * Explains why a sign-in has failed, and what to do. The errors of the openid-client library hold
+ * tokens in their causes, so only these texts go to the browser and the log.
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import { readProxyState } from "../../runtime/net/http-client.ts";
 import type { OidcConfig } from "../../state/config/node/api.ts";
 
 export class SignInFailure extends Error {
-  /** Of the page that shows it. */
+  /** HTTP status of the page that shows the failure. */
   readonly status: number;
 
   constructor(status: number, message: string) {
@@ -51,11 +51,11 @@ interface Detail {
   readonly body?: { readonly issuer?: string };
   readonly alg?: string;
   readonly signature?: unknown;
-  /** Of a reply that was not expected. */
+  /** HTTP status of an unexpected reply. */
   readonly status?: number;
 }
 
-/** Characters of a text from the provider. */
+/** Characters that are quoted from a text of the provider. */
 const QUOTE_MAX = 300;
 const DEPTH_MAX = 5;
 
@@ -63,12 +63,16 @@ const quote = (text: unknown): string => JSON.stringify(String(text).slice(0, QU
 
 export function explainFailure(error: unknown, config: OidcConfig): SignInFailure {
   const chain: Detail[] = [];
-  for (let at = error as Detail | undefined; at && chain.length < DEPTH_MAX; at = at.cause) {
-    chain.push(at);
+  for (
+    let link = error as Detail | undefined;
+    link && chain.length < DEPTH_MAX;
+    link = link.cause
+  ) {
+    chain.push(link);
   }
 
-  const own = chain.find((link) => link instanceof SignInFailure);
-  if (own instanceof SignInFailure) return own;
+  const explained = chain.find((link) => link instanceof SignInFailure);
+  if (explained instanceof SignInFailure) return explained;
 
   const known = chain.map((link) => explainDetail(link, config)).find((text) => text !== null);
   // The innermost error of the library is the most exact one. Those below it may quote a reply.

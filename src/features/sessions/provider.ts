@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The authorization code flow with PKCE, state and nonce. This file is loaded by the first sign-in.
+ * Signs a user in at an OpenID Connect provider, by the authorization code flow with PKCE, state
+ * and nonce. This file is loaded at the first sign-in.
  *
- * Each step reads the provider's metadata anew, and each sign-in its keys. Sign-ins are rare, so a cache
- * would save little. Without one, a rotated key counts at once, a withdrawn key never, and a provider that
- * is down is reported before the browser is sent to it.
+ * Each step fetches the provider's metadata again, and each sign-in fetches its keys. Sign-ins are
+ * rare, so a cache would save little. Without one, a rotated key is accepted at once, a withdrawn
+ * key is refused at once, and a provider that is down is reported before the browser is sent to it.
  *
  * OpenID Connect Core §3.1, Discovery §4; RFC 7636.
  */
@@ -33,7 +34,7 @@ const REPLY_SIZE_MAX = 256 * 1024;
 
 const findAuthorities = createAuthorities();
 
-/** Where the browser is sent. Rejects with a `SignInFailure`. */
+/** Returns the provider's URL to which the browser is sent. Rejects with a `SignInFailure`. */
 export function beginFlow(flow: Flow): Promise<string> {
   return withMetadata(flow, async (metadata) => {
     const { state, nonce, verifier } = deriveValues(flow);
@@ -49,7 +50,9 @@ export function beginFlow(flow: Flow): Promise<string> {
   });
 }
 
-/** `query`: what the browser has brought from the provider. Rejects with a `SignInFailure`. */
+/**
+ * Completes a sign-in with the `query` of the provider's redirect. Rejects with a `SignInFailure`.
+ */
 export async function finishFlow(flow: Flow, query: URLSearchParams): Promise<Person> {
   if (query.get("state") !== deriveValues(flow).state) {
     throw new SignInFailure(
@@ -82,7 +85,7 @@ type Method = (typeof METHODS)[number];
 /** The method that the provider took after it had refused the other one. */
 const acceptedMethods = new WeakMap<OidcConfig, Method>();
 
-/** In the order in which they are tried. */
+/** Lists the methods of client authentication in the order in which they are tried. */
 function listMethods(config: OidcConfig, metadata: client.ServerMetadata): [Method, Method?] {
   const offered = metadata.token_endpoint_auth_methods_supported ?? METHODS;
   const [first = "client_secret_post", second] = METHODS.filter((name) => offered.includes(name));
@@ -183,7 +186,7 @@ function discover(config: OidcConfig): Promise<client.ServerMetadata> {
   return metadata;
 }
 
-/** The configuration allows that on loopback alone. */
+/** The configuration allows plain HTTP only on loopback. */
 const isPlainHttp = ({ issuer }: OidcConfig): boolean => new URL(issuer).protocol === "http:";
 
 /** RFC 6749 §2.3.1. The library also escapes `-`, `_` and `.`, which fails with providers that decode nothing. */

@@ -29,7 +29,8 @@ export const routes: readonly RouteRow[] = [
     doc: "Your sessions on this server. An admin who is not limited by `rights` gets the sessions of all users.",
     query: noQuery,
     replies: [list(SESSION, "The sessions, oldest first.")],
-    handle: (sessions, _, request) => jsonReply(listVisible(sessions, request).map(describe)),
+    handle: (sessions, _, request) =>
+      jsonReply(listVisible(sessions, request).map(sessionToDocument)),
   }),
   route({
     id: "endSession",
@@ -46,17 +47,17 @@ export const routes: readonly RouteRow[] = [
     ],
     handle(sessions, _, request) {
       const id = request.params["session"];
-      const found = listVisible(sessions, request).find((session) => session.id === id);
+      const target = listVisible(sessions, request).find((session) => session.id === id);
       // Every reader can ask, and must not be able to flood the audit log.
-      if (found === undefined) {
+      if (target === undefined) {
         return {
           ...problemReply(404, "There is no such session on this server."),
           isRoutine: true,
         };
       }
 
-      sessions.end((session) => session === found);
-      return { ...jsonReply(describe(found)), audited: { user: found.person.name } };
+      sessions.end((session) => session === target);
+      return { ...jsonReply(sessionToDocument(target)), audited: { user: target.person.name } };
     },
   }),
   route({
@@ -85,7 +86,7 @@ function listVisible(sessions: SessionService, request: RouteRequest): readonly 
   return all.filter(({ person }) => person.subject === subject);
 }
 
-function describe(session: Session): SessionDocument {
+function sessionToDocument(session: Session): SessionDocument {
   const { id, person, permission, from } = session;
   return {
     id,

@@ -2,9 +2,11 @@
 /**
  * Keeps the sessions in step with the configuration, and with orders to end all sessions of a user.
  *
- * Such an order reaches the cluster as a row of the store: a random mark under the name that was given. Each
- * server ends the sessions of which one alias had another mark when they began. No clocks are compared, and a
- * server that was cut off follows the order when it returns. A survey then asks how many that mark has ended.
+ * Such an order reaches the cluster as a row of the store: a random value, the mark, stored under
+ * the user's name. A session remembers the marks of its user's aliases at the sign-in, and each
+ * server ends it when one of them changes. No clocks are compared, and a server that was cut off
+ * follows the order when it returns. A survey of the servers then counts the sessions that this
+ * mark has ended.
  */
 
 import { randomUUID } from "node:crypto";
@@ -22,19 +24,21 @@ import { createSessionTable, type Session, type SessionTable } from "./table.ts"
 export interface SessionService extends Service, Pick<SessionTable, "find" | "list" | "end"> {
   /** Null if sign-in is off. */
   config(): OidcConfig | null;
-  /** The last good content of the file. */
+  /** Returns the last valid content of the secret's file. */
   clientSecret(config: OidcConfig): string | Error;
   start(person: Person, from: string): ReturnType<SessionTable["start"]>;
-  /** The sessions on this server end in any case. */
+  /**
+   * Ends all sessions of a user. Those on this server end even if the cluster cannot be reached.
+   */
   signOut(user: string): Promise<SignedOut>;
 }
 
 interface SignedOut {
   readonly endedHere: number;
-  /** On all servers that `coverage` counts. */
+  /** Sessions ended on all servers that `coverage` counts. */
   readonly ended: number;
   readonly coverage?: Coverage;
-  /** Null without a cluster. */
+  /** The outcome of committing the order to the store; null without a cluster. */
   readonly shared: Committed<never> | null;
 }
 
@@ -48,7 +52,8 @@ export const service = defineService("sessions", (host): SessionService => {
   let config: OidcConfig | null = null;
   const endedByMark = new Map<string, number>();
 
-  // Also at each use: a server that waits for its first revision has an API, but gets no `configured`.
+  // This also runs at each use, because a server that waits for its first revision has an API, but
+  // gets no `configured` call.
   const followConfig = (): OidcConfig | null => {
     const next = host.configuration.state.loaded.node.apiAccess?.oidc ?? null;
     if (next !== config) table.configure(next);
@@ -79,7 +84,7 @@ export const service = defineService("sessions", (host): SessionService => {
 
       for (const session of table.list()) {
         const marks = readMarks(host, session.person);
-        const newMark = marks.find((mark, at) => mark !== session.signOutMarks[at]);
+        const newMark = marks.find((mark, index) => mark !== session.signOutMarks[index]);
         if (newMark !== undefined) endByOrder(session, newMark);
       }
     },
@@ -92,14 +97,14 @@ export const service = defineService("sessions", (host): SessionService => {
     },
     async signOut(user) {
       const [alias, mark] = [user.toLowerCase(), randomUUID()];
-      const own = table.list().filter(({ person }) => person.aliases.includes(alias));
-      for (const session of own) endByOrder(session, mark);
+      const userSessions = table.list().filter(({ person }) => person.aliases.includes(alias));
+      for (const session of userSessions) endByOrder(session, mark);
 
-      const here = { endedHere: own.length, ended: own.length };
+      const here = { endedHere: userSessions.length, ended: userSessions.length };
       if (!host.data.node.cluster) return { ...here, shared: null };
 
       const order = await shareOrder(host, alias, mark);
-      if (order.coverage?.missingCount) await orderByNames(host, own, mark);
+      if (order.coverage?.missingCount) await orderByNames(host, userSessions, mark);
       return { ...here, ...order };
     },
   };

@@ -30,13 +30,13 @@ export type NewSession = Pick<Session, "person" | "from" | "signOutMarks">;
 export interface SessionTable {
   /** Null turns sign-in off. */
   configure(config: OidcConfig | null): void;
-  /** Null if the person has no role. */
-  start(given: NewSession): { readonly secret: string; readonly session: Session } | null;
+  /** Starts a session. Returns null if the person has no role. */
+  start(newSession: NewSession): { readonly secret: string; readonly session: Session } | null;
   find(secret: string): Session | null;
   /** Oldest first. */
   list(): readonly Session[];
   /** Returns how many have ended. */
-  end(isMeant: (session: Session) => boolean): number;
+  end(shouldEnd: (session: Session) => boolean): number;
 }
 
 /** Beyond either limit, the oldest session ends. One person cannot push out the others. */
@@ -50,9 +50,9 @@ export function createSessionTable(nowMs: () => number = Date.now): SessionTable
   const sessions = new Map<string, Session>();
   let config: OidcConfig | null = null;
 
-  const end: SessionTable["end"] = (isMeant) => {
+  const end: SessionTable["end"] = (shouldEnd) => {
     const before = sessions.size;
-    for (const [key, session] of sessions) if (isMeant(session)) sessions.delete(key);
+    for (const [key, session] of sessions) if (shouldEnd(session)) sessions.delete(key);
     return before - sessions.size;
   };
   const list = (): readonly Session[] => {
@@ -61,8 +61,9 @@ export function createSessionTable(nowMs: () => number = Date.now): SessionTable
   };
   const makeRoom = ({ subject }: Person): void => {
     const all = list();
-    const own = all.filter(({ person }) => person.subject === subject);
-    if (own.length >= SESSIONS_MAX.ofPerson) end((session) => session === own[0]);
+    const personSessions = all.filter(({ person }) => person.subject === subject);
+    if (personSessions.length >= SESSIONS_MAX.ofPerson)
+      end((session) => session === personSessions[0]);
     else if (all.length >= SESSIONS_MAX.ofServer) end((session) => session === all[0]);
   };
 
@@ -82,15 +83,15 @@ export function createSessionTable(nowMs: () => number = Date.now): SessionTable
         else sessions.set(key, { ...session, permission, expiresAtMs });
       }
     },
-    start(given) {
-      const permission = config && findPermission(config, given.person);
+    start(newSession) {
+      const permission = config && findPermission(config, newSession.person);
       if (config === null || permission === null) return null;
-      makeRoom(given.person);
+      makeRoom(newSession.person);
 
       const id = randomBytes(ID_OCTETS).toString("hex");
       const startedAtMs = nowMs();
       const expiresAtMs = startedAtMs + config.sessionSecs * 1000;
-      const session = { ...given, id, startedAtMs, expiresAtMs, permission };
+      const session = { ...newSession, id, startedAtMs, expiresAtMs, permission };
 
       const secret = randomBytes(SECRET_OCTETS).toString("base64url");
       sessions.set(hash("sha256", secret), session);
@@ -107,7 +108,7 @@ export function createSessionTable(nowMs: () => number = Date.now): SessionTable
   };
 }
 
-/** Whether groups that were read under one configuration say the same under the other. */
+/** Whether groups that were read under one configuration have the same meaning under the other. */
 export function hasSameMeaning(before: OidcConfig | null, after: OidcConfig | null): boolean {
   const keys = ["issuer", "clientId", "groupsClaim", "consoleUrl"] as const;
   return keys.every((key) => before?.[key] === after?.[key]);
