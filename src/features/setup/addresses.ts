@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Where a new server listens, and whether it can. */
+/**
+ * Helpers for the addresses of a server that is being set up: they parse addresses, find this
+ * machine's own, and check that ports are free.
+ */
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { isIPv6 } from "node:net";
@@ -12,17 +15,21 @@ import type { NodeConfig } from "../../state/config/node.ts";
 const CLUSTER_PORT = 5301;
 const CONNECT_MS = 5000;
 
+/** Splits `host:port` or `[host]:port`. The port is optional. */
 export function splitAddress(
   text: string,
-  usualPort = CLUSTER_PORT,
+  defaultPort = CLUSTER_PORT,
 ): { readonly host: string; readonly port: number } {
-  const [, host = text, port = usualPort] = /^(\[.*\]|[^:]*)(?::(\d+))?$/.exec(text) ?? [];
+  const [, host = text, port = defaultPort] = /^(\[.*\]|[^:]*)(?::(\d+))?$/.exec(text) ?? [];
   return { host: host.replace(/^\[|\]$/g, ""), port: Number(port) };
 }
 
-/** As the roster has it. Throws if others could not connect to it. */
-export function voterAddress(text: string, usualPort = CLUSTER_PORT): string {
-  const { host, port } = splitAddress(text, usualPort);
+/**
+ * Returns `address:port` in the form that the cluster's list of members uses. Throws if it is not a
+ * single IP address that others could connect to.
+ */
+export function voterAddress(text: string, defaultPort = CLUSTER_PORT): string {
+  const { host, port } = splitAddress(text, defaultPort);
   const address = lastAddress(`${isIPv6(host) ? `[${host}]` : host}:${port}`);
   if (address === null || address.every || port === 0)
     throw new Error(
@@ -31,16 +38,20 @@ export function voterAddress(text: string, usualPort = CLUSTER_PORT): string {
   return listenText(address);
 }
 
-const placeOf = (host: string, port: number) =>
+const toBindAddress = (host: string, port: number) =>
   ({ host, port, family: isIPv6(host) ? 6 : 4 }) as const;
 
-/** False behind NAT. */
+/** Whether this machine has the address. A public address in front of NAT is not its own. */
 export const isOwnAddress = async (host: string): Promise<boolean> =>
-  (await whyMissing(placeOf(host, 0))) === null;
+  (await whyMissing(toBindAddress(host, 0))) === null;
 
-const ownAddresses = () => Object.values(networkInterfaces()).flatMap((all) => all ?? []);
+const listInterfaceAddresses = () =>
+  Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
 
-/** That of the default route, or else the first one. To connect a UDP socket sends nothing. */
+/**
+ * Returns the source address of the default route, or else the first external one. Connecting a UDP
+ * socket sends no packet.
+ */
 export async function usualAddress(): Promise<string> {
   const socket = createSocket("udp4");
   try {
@@ -48,8 +59,10 @@ export async function usualAddress(): Promise<string> {
     await once(socket, "connect");
     return socket.address().address;
   } catch {
-    const own = ownAddresses().find(({ internal, scopeid }) => !internal && !scopeid);
-    return own?.address ?? "127.0.0.1";
+    const external = listInterfaceAddresses().find(
+      ({ internal, scopeid }) => !internal && !scopeid,
+    );
+    return external?.address ?? "127.0.0.1";
   } finally {
     socket.close();
   }
@@ -63,31 +76,40 @@ export const quoteAddress = (text: string): string => (text.includes("[") ? `'${
 export const canConnect = ({ address, port }: PeerAddress): Promise<boolean> =>
   acceptsTcp(address, port, CONNECT_MS);
 
+/** Returns `*:53`, or `*:5300` if this user may not bind port 53. */
 export async function chooseListen(): Promise<string> {
-  const error = await claimAddresses([placeOf("127.0.0.1", 53)], ["UDP"]).catch(
-    (one: Error) => one.cause,
+  const error = await claimAddresses([toBindAddress("127.0.0.1", 53)], ["UDP"]).catch(
+    (failure: Error) => failure.cause,
   );
   return (error as NodeJS.ErrnoException | undefined)?.code === "EACCES" ? "*:5300" : "*:53";
 }
 
-/** Throws with the option that names another address. */
+/**
+ * Throws if the port cannot be bound. The message names `option` as the way to choose another
+ * address.
+ */
 export async function requireFree(option: string, host: string, port: number, isUdp = false) {
-  await claimAddresses([placeOf(host, port)], isUdp ? ["UDP", "TCP"] : ["TCP"]).catch(
+  await claimAddresses([toBindAddress(host, port)], isUdp ? ["UDP", "TCP"] : ["TCP"]).catch(
     (error: Error) => {
       throw new Error(`${error.message}. Choose another address with ${option}`);
     },
   );
 }
 
-/** For a server that does not run yet. */
+/**
+ * Throws unless all DNS and API ports of the configuration are free. It is for a server that does
+ * not run yet.
+ */
 export async function requirePorts({ listen, api }: NodeConfig): Promise<void> {
-  const hosts = ({ every, family, address }: NodeConfig["listen"][number]): string[] =>
+  const listHosts = ({ every, family, address }: NodeConfig["listen"][number]): string[] =>
     every
-      ? ownAddresses().flatMap((one) =>
-          one.family === `IPv${family}` && !one.scopeid ? one.address : [],
+      ? listInterfaceAddresses().flatMap((candidate) =>
+          candidate.family === `IPv${family}` && !candidate.scopeid ? candidate.address : [],
         )
       : [address];
-  for (const one of listen)
-    for (const host of hosts(one)) await requireFree("--listen", host, one.port, true);
-  if (api) for (const host of hosts(api)) await requireFree("--api", host, api.port);
+
+  for (const listener of listen)
+    for (const host of listHosts(listener))
+      await requireFree("--listen", host, listener.port, true);
+  if (api) for (const host of listHosts(api)) await requireFree("--api", host, api.port);
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The commands that set up a server and a cluster. They work on this machine. */
+/**
+ * Defines the commands that set up a server or a cluster: init, invite, join, move, xdp and
+ * install-agent. They act on the local machine. Each handler is loaded when its command runs.
+ */
 
 import { SERVER_NAME } from "../../cluster/identity/token.ts";
 import { durationCheck, must, serverAddressCheck } from "../../runtime/terminal/checks.ts";
@@ -18,7 +21,7 @@ import type { AgentSetupOptions } from "./install-agent.ts";
 import type { SetupOptions } from "./site.ts";
 import type { XdpOptions } from "./xdp/obstacles.ts";
 
-const own = {
+const handlers = {
   runInit: lazy(async () => (await import("./init.ts")).runInit),
   runInvite: lazy(async () => (await import("./invite.ts")).runInvite),
   runMove: lazy(async () => (await import("./move.ts")).runMove),
@@ -27,7 +30,7 @@ const own = {
   runInstallAgent: lazy(async () => (await import("./install-agent.ts")).runInstallAgent),
 };
 
-export type SetupActions = typeof own;
+export type SetupActions = typeof handlers;
 
 const address: OptionRow = {
   flags: "--address <address>",
@@ -42,7 +45,7 @@ const start: OptionRow = {
 
 const FORCES_XDP = "Use XDP although it bypasses rules of the firewall.";
 
-const ofNewServer: readonly OptionRow[] = [
+const newServerOptions: readonly OptionRow[] = [
   {
     flags: "--name <name>",
     check: must((text) => SERVER_NAME.test(text), "It must be a host name, such as ns1."),
@@ -51,7 +54,7 @@ const ofNewServer: readonly OptionRow[] = [
   {
     flags: "--listen <addresses>",
     check: must(
-      (text) => text.split(",").every((one) => typeof parseListen(one.trim()) !== "string"),
+      (text) => text.split(",").every((entry) => typeof parseListen(entry.trim()) !== "string"),
       "It must be addresses with ports, such as 192.0.2.53:53,[2001:db8::53]:53.",
     ),
     doc: "Where to answer queries, separated by commas. Default: `*:53`, or `*:5300` for a user who may not use port 53.",
@@ -95,7 +98,7 @@ const verbs: readonly Verb<SetupActions>[] = [
         flags: "--cluster",
         doc: "Make it the first server of a cluster, and print the command with which others join.",
       },
-      ...ofNewServer,
+      ...newServerOptions,
       { flags: "--force", doc: FORCES_XDP },
     ],
     negative:
@@ -105,7 +108,7 @@ const verbs: readonly Verb<SetupActions>[] = [
       { line: "azimuth init --cluster", doc: "the first of several" },
     ],
     run: (call: Call<SetupOptions, SetupActions>) =>
-      attempt(call, () => call.actions.runInit(call)),
+      runAndReportErrors(call, () => call.actions.runInit(call)),
   },
   {
     name: "invite",
@@ -146,7 +149,7 @@ const verbs: readonly Verb<SetupActions>[] = [
     ],
     run: (call: Call<SetupOptions, SetupActions>) =>
       withConfig(call, undefined, (file) =>
-        attempt(call, () => call.actions.runInvite(call, file)),
+        runAndReportErrors(call, () => call.actions.runInvite(call, file)),
       ),
   },
   {
@@ -166,7 +169,7 @@ const verbs: readonly Verb<SetupActions>[] = [
       },
     ],
     options: [
-      ...ofNewServer,
+      ...newServerOptions,
       {
         flags: "--force",
         doc: `Join although the configuration has zones. Those that the cluster lacks are no longer served. ${FORCES_XDP}`,
@@ -178,7 +181,7 @@ const verbs: readonly Verb<SetupActions>[] = [
       { line: "azimuth join 192.0.2.53 TOKEN", doc: "as `azimuth invite` has printed it" },
     ],
     run: (call: Call<SetupOptions, SetupActions>) =>
-      attempt(call, () => call.actions.runJoin(call)),
+      runAndReportErrors(call, () => call.actions.runJoin(call)),
   },
   {
     name: "move",
@@ -213,7 +216,9 @@ const verbs: readonly Verb<SetupActions>[] = [
       },
     ],
     run: (call: Call<SetupOptions, SetupActions>) =>
-      withConfig(call, undefined, (file) => attempt(call, () => call.actions.runMove(call, file))),
+      withConfig(call, undefined, (file) =>
+        runAndReportErrors(call, () => call.actions.runMove(call, file)),
+      ),
   },
   {
     name: "xdp",
@@ -252,7 +257,9 @@ const verbs: readonly Verb<SetupActions>[] = [
       { line: "azimuth xdp check", doc: "before that, or after a change of the firewall" },
     ],
     run: (call: Call<SetupOptions & XdpOptions, SetupActions>) =>
-      withConfig(call, undefined, (file) => attempt(call, () => call.actions.runXdp(call, file))),
+      withConfig(call, undefined, (file) =>
+        runAndReportErrors(call, () => call.actions.runXdp(call, file)),
+      ),
   },
   {
     name: "install-agent",
@@ -285,19 +292,22 @@ const verbs: readonly Verb<SetupActions>[] = [
       },
     ],
     run: (call: Call<AgentSetupOptions, SetupActions>) =>
-      attempt(call, () => call.actions.runInstallAgent(call)),
+      runAndReportErrors(call, () => call.actions.runInstallAgent(call)),
   },
 ];
 
-export const commands: Commands = { heading: "Run", verbs: withActions(own, verbs) };
+export const commands: Commands = { heading: "Run", verbs: withActions(handlers, verbs) };
 
 const REMEDIES: Readonly<Record<string, string>> = {
   EACCES: ". Run this as root, or as the user of the server",
   ENOSPC: ". Free some space for the configuration and the state folder, and repeat this command",
 };
 
-/** These commands fail by an error with words for people, or by one of the system. */
-async function attempt(call: Call, run: () => Promise<number>): Promise<number> {
+/**
+ * Runs a command, and prints a thrown error as a refusal. The commands throw errors with a message
+ * for the operator, or system errors. A TypeError is a bug, and is thrown again.
+ */
+async function runAndReportErrors(call: Call, run: () => Promise<number>): Promise<number> {
   try {
     return await run();
   } catch (error) {

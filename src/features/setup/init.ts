@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth init`. */
+/**
+ * `azimuth init`: writes the configuration of a new server, starts it, and prints a summary. With
+ * `--cluster` the server founds a cluster. `site` is the installation on this machine (site.ts).
+ */
 import { isIP } from "node:net";
 import type { Call } from "../../runtime/terminal/command.ts";
 import { printable } from "../../runtime/terminal/table.ts";
@@ -21,7 +24,7 @@ import { bringUp, logOf, prepare } from "./start.ts";
 import { withXdp } from "./xdp/command.ts";
 import { reportXdp } from "./xdp/report.ts";
 
-const INVITED_MS = 3_600_000;
+const INVITATION_LIFETIME_MS = 3_600_000;
 
 /**
  * The default expire time is longer than signatures may last, and Zonemaster asks for a refresh of four hours.
@@ -48,6 +51,7 @@ export async function runInit(call: Call<SetupOptions>): Promise<number> {
   site = { ...site, text, loaded: loadText(site.file, text) };
   site = await withPublicNames(call, site, options.cluster === true);
   if (options.xdp) site = await withXdp(call, site);
+
   await prepare(call, site);
   if (options.cluster) site = await asFounder(site, options.address);
   await bringUp(call, site);
@@ -57,13 +61,13 @@ export async function runInit(call: Call<SetupOptions>): Promise<number> {
   const code = await concludeSetup(call, site);
   if (options.cluster)
     terminal.out(
-      `\n${invitationText(site, "voter", await invitation(call, site, "voter", INVITED_MS))}`,
+      `\n${invitationText(site, "voter", await invitation(call, site, "voter", INVITATION_LIFETIME_MS))}`,
     );
   else terminal.out("\nNext: azimuth zone add example.org --nameservers ns1.example.net\n");
   return code;
 }
 
-/** The exit code for a server that has started. With --xdp, this reports what XDP does. */
+/** Returns the exit code after a setup. With --xdp, it first reports what XDP answers. */
 export async function concludeSetup(call: Call<SetupOptions>, site: Installation): Promise<number> {
   if (!call.options.xdp || site.start === "no") return exitCodes.GOOD;
 
@@ -71,6 +75,7 @@ export async function concludeSetup(call: Call<SetupOptions>, site: Installation
   return (await reportXdp(call, site)) ? exitCodes.GOOD : exitCodes.NEGATIVE;
 }
 
+/** Describes the new server for the operator: its addresses, configuration, log and console. */
 export async function summary(call: Call<SetupOptions>, site: Installation): Promise<string> {
   const { name, listen, api } = site.loaded.node;
   const { address } = call.options;
@@ -84,7 +89,9 @@ export async function summary(call: Call<SetupOptions>, site: Installation): Pro
   const lines = [`Configuration  ${site.file}`];
   if (site.start === "no") lines.push(`Start it       azimuth serve ${site.file}`);
   else {
-    const addresses = new Set(listen.map((one) => (one.every ? `*:${one.port}` : listenText(one))));
+    const addresses = new Set(
+      listen.map((listener) => (listener.every ? `*:${listener.port}` : listenText(listener))),
+    );
     const how =
       site.start === "service"
         ? "as the service azimuth"
@@ -93,12 +100,14 @@ export async function summary(call: Call<SetupOptions>, site: Installation): Pro
     lines.push(`Log            ${logOf(site)}`);
     if (site.start === "background") lines.push(`Start again    azimuth serve ${site.file}`);
   }
+
   if (api) {
     const host = advertised ?? (address && splitAddress(address).host);
     const links = await listConsoleLinks(site, api, host);
     lines.push(...links.map((link) => `Console        ${link}`));
     lines.push("Sign in        with the token from `azimuth token add NAME --role admin`");
   }
+
   return lines.map((line) => `${printable(line)}\n`).join("");
 }
 

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth install-agent`: writes the token and the configuration of an agent, starts it, and asks it for a report. */
+/**
+ * `azimuth install-agent`: writes the token and the configuration of an agent, starts it, and
+ * requests a first report. The agent runs on an edge server, and reports its load and its clients'
+ * latencies.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -37,8 +41,8 @@ export async function runInstallAgent(call: Call<AgentSetupOptions>): Promise<nu
   if (!TOKEN.test(token))
     throw new Error("the token must have 16 characters or more: `openssl rand -hex 32` makes one");
 
-  const usual = process.geteuid?.() === 0 ? AGENT_CONFIG : "agent.yaml";
-  const file = pathOf(call, options.config ?? usual);
+  const defaultFile = process.geteuid?.() === 0 ? AGENT_CONFIG : "agent.yaml";
+  const file = pathOf(call, options.config ?? defaultFile);
   const canBeService = file === AGENT_CONFIG && canUseSystemd();
   const start = options.start ?? (canBeService ? "service" : "background");
   if (start === "service" && !canBeService)
@@ -52,10 +56,15 @@ export async function runInstallAgent(call: Call<AgentSetupOptions>): Promise<nu
     start === "service" ? handOverKey(KEY_NAME) : `keys/${KEY_NAME}`,
   );
   const agent = readOptions(file, text);
-  refuseOther(file, text, "edit it and reload the agent");
-  refuseOther(keyFile, `${token}\n`, "use the token in it");
-  // It would answer for the new one, whose settings would then seem to be in force.
-  if (start === "background" && !existsSync(file) && (await askAgent(agent, token)) !== null)
+  refuseDifferentFile(file, text, "edit it and reload the agent");
+  refuseDifferentFile(keyFile, `${token}\n`, "use the token in it");
+  // A running agent would answer in place of the new one, whose settings would then seem to be in
+  // force.
+  if (
+    start === "background" &&
+    !existsSync(file) &&
+    (await fetchAgentReport(agent, token)) !== null
+  )
     throw new Error(`another agent still runs on port ${agent.listen.port}: stop it first`);
 
   makeFolder(dirname(file), 0o755);
@@ -66,7 +75,7 @@ export async function runInstallAgent(call: Call<AgentSetupOptions>): Promise<nu
   if (start === "no") return exitCodes.GOOD;
 
   if (start === "service") startAgentService(call.actions.program, keyFile);
-  const report = await bringUpAgent(call, file, start, () => askAgent(agent, token));
+  const report = await bringUpAgent(call, file, start, () => fetchAgentReport(agent, token));
   terminal.out(describeNextStep(agent, report));
   // The web server may be started later, so these are no errors.
   for (const warning of await listWarnings(agent, report))
@@ -79,26 +88,33 @@ function composeConfig({ listen, ports }: AgentSetupOptions, tokenFile: string):
   return entries.map(([key, value]) => (value ? `${key}: ${value}\n` : "")).join("");
 }
 
-/** The same command can be repeated, but nothing of the operator's is replaced. */
-function refuseOther(file: string, text: string, advice: string): void {
+/**
+ * Throws if the file exists with other contents. So the command can be repeated, but never replaces
+ * a file of the operator.
+ */
+function refuseDifferentFile(file: string, text: string, advice: string): void {
   if (existsSync(file) && readFileSync(file, "utf8").trim() !== text.trim())
     throw new Error(`${file} exists and has other contents: ${advice}, or remove it first`);
 }
 
+/**
+ * Waits for the agent's first report. In the background mode it starts the agent first, unless one
+ * answers already.
+ */
 async function bringUpAgent(
   call: Call,
   file: string,
   start: "service" | "background",
-  ask: () => Promise<Report | null>,
+  fetchReport: () => Promise<Report | null>,
 ): Promise<Report> {
   const log =
     start === "service" ? "journalctl -u azimuth-agent" : join(dirname(file), "agent.log");
-  let report = start === "service" ? null : await ask();
+  let report = start === "service" ? null : await fetchReport();
   const child = start === "service" || report !== null ? null : startInBackground(call, file, log);
 
   await waitFor(
     async () => {
-      report = await ask();
+      report = await fetchReport();
       return report !== null || (child !== null && child.exitCode !== null) ? "" : "no report";
     },
     { waitMs: START_WAIT_MS },
@@ -116,7 +132,7 @@ async function bringUpAgent(
   return report;
 }
 
-/** What keeps a running agent from being useful. */
+/** Lists the problems that keep a running agent from being useful. */
 async function listWarnings(agent: AgentOptions, { latencyProblem }: Report): Promise<string[]> {
   const warnings: string[] = [];
   if (latencyProblem?.mayBeIdle === false)
@@ -145,13 +161,13 @@ function startInBackground(
     stdio: ["ignore", log, log],
   });
   closeSync(log);
-  // `exitCode` shows it.
+  // A failure to start shows in `exitCode`.
   child.on("error", () => {}).unref();
   return child;
 }
 
 /** Null if no agent with this token answers. */
-async function askAgent({ listen }: AgentOptions, token: string): Promise<Report | null> {
+async function fetchAgentReport({ listen }: AgentOptions, token: string): Promise<Report | null> {
   const host = listen.host.includes(":") ? `[${listen.host}]` : listen.host || "127.0.0.1";
   try {
     const reply = await fetch(`http://${host}:${listen.port}/load`, {

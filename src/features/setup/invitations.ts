@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth invite --list` and `--revoke`. */
+/**
+ * `azimuth invite --list` and `--revoke`: lists or revokes the join tokens (invitations) of a
+ * cluster, through the running server.
+ */
 import { listText } from "../../base/common/list-text.ts";
 import { askCluster } from "../../cluster/client.ts";
 import type { InviteQuestion, ListedInvitation } from "../../cluster/identity/invitations.ts";
@@ -13,6 +16,7 @@ import { type Installation, type SetupOptions, warn } from "./site.ts";
 import { socketOf } from "./start.ts";
 
 const HEADINGS = ["ID", "ROLE", "EXPIRES", "FOR", "MADE BY", "USED BY"];
+/** Servers that the column USED BY lists by name. */
 const NAMED_MAX = 5;
 
 export async function manageInvitations(
@@ -24,15 +28,15 @@ export async function manageInvitations(
 
   // In `invite --revoke voter` the word is the role, as in version 0.4.0.
   const isRole = ROLES.some((role) => role === revoke);
-  const named = typeof revoke === "string" && !isRole ? revoke : null;
+  const idOrToken = typeof revoke === "string" && !isRole ? revoke : null;
   if (isRole || call.args[0] || address || quiet || once || expires !== "1h") {
-    const ended = named === null ? "all tokens" : "one token";
+    const ended = idOrToken === null ? "all tokens" : "one token";
     const effect = list ? "--list shows all tokens" : `--revoke revokes ${ended}`;
     warn(call, `${effect}, so a role, --address, --expires, --once and --quiet have no effect`);
   }
 
   if (list) await printInvitations(call, site);
-  else await revokeInvitations(call, site, named);
+  else await revokeInvitations(call, site, idOrToken);
 }
 
 export async function askAboutInvitations(
@@ -70,25 +74,28 @@ async function printInvitations(call: Call<SetupOptions>, site: Installation): P
   terminal.out(tableText(columns, rows, isColoured(terminal, "out", color)));
 }
 
-/** `named`: an id or a token; null for all tokens. */
+/** Revokes the token that `idOrToken` names, or all tokens if it is null. */
 async function revokeInvitations(
   call: Call<SetupOptions>,
   site: Installation,
-  named: string | null,
+  idOrToken: string | null,
 ): Promise<void> {
   const question: InviteQuestion =
-    named === null
+    idOrToken === null
       ? { kind: "revoke-invitations" }
-      : { kind: "revoke-invitation", invitation: parseInvitationId(named) };
+      : { kind: "revoke-invitation", invitation: parseInvitationId(idOrToken) };
   const { cluster } = site.loaded.node;
-  if (!cluster && named !== null)
+  if (!cluster && idOrToken !== null)
     throw new Error("this server has no cluster, and so no join tokens");
 
   const revoked = cluster ? await askAboutInvitations(call, site, question) : 0;
   call.terminal.out(call.json ? jsonText({ revoked }) : `Join tokens revoked: ${revoked}.\n`);
 }
 
-/** Anything else is not sent on, since a part of a token would get into the audit log. */
+/**
+ * Returns the short id for a token or an id. Other text is refused, because a part of a token would
+ * otherwise get into the audit log.
+ */
 function parseInvitationId(text: string): string {
   const token = parseToken(text);
   if (token !== null) return shortInvitationId(secretHash(token.secret));

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth invite`, and the step from a single server to a cluster of one. */
+/**
+ * `azimuth invite`: prints a token with which another server joins the cluster. A single server is
+ * first turned into a cluster of one.
+ */
 
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -45,6 +48,7 @@ export async function runInvite(call: Call<SetupOptions>, file: string): Promise
   if (cluster && "follow" in cluster)
     throw new Error("this server is a follower: run this command on a voter");
   if (cluster) requireIssued(site);
+
   // In a container the server has another process number, so only its socket shows it.
   if (!existsSync(socketOf(site)) || (!cluster && !isRunning(site))) {
     terminal.err(
@@ -52,23 +56,28 @@ export async function runInvite(call: Call<SetupOptions>, file: string): Promise
     );
     return exitCodes.UNREACHABLE;
   }
+
   if (options.quiet && json) warn(call, "--quiet has no effect with --json");
   if (options.list || options.revoke !== undefined) {
     await manageInvitations(call, site);
     return exitCodes.GOOD;
   }
+
   if (!cluster) {
     const shared = sharedFiles(file);
     if ("error" in shared) throw new Error(shared.error);
     await prepare(call, site);
     site = await asFounder(site, options.address);
   }
-  // Also after a command that was interrupted between the two steps.
+  // The second condition covers a command that was interrupted after it created the cluster's
+  // identity, but before the server started with it.
   if (!cluster || (isRunning(site) && !existsSync(join(stateFolder, "cluster"))))
     await bringUp(call, site);
-  const made = await invitation(call, site, role, parseDuration(options.expires!)!);
-  const address = cluster ? choosePrintedAddress(call, made.address) : made.address;
-  const invited = { ...made, address };
+
+  const created = await invitation(call, site, role, parseDuration(options.expires!)!);
+  const address = cluster ? choosePrintedAddress(call, created.address) : created.address;
+  const invited = { ...created, address };
+
   if (!cluster)
     terminal.err(
       "This server is now a cluster of one. From now on, edits of its files take effect only after `azimuth apply`.\n",
@@ -78,7 +87,11 @@ export async function runInvite(call: Call<SetupOptions>, file: string): Promise
   return exitCodes.GOOD;
 }
 
-/** --address does not move a voter: that would restart it, and replace the certificate that clients of its API trust. */
+/**
+ * Returns the address for the printed join command. --address changes only that text and does not
+ * move the voter, because a move would restart it, and replace the certificate that clients of its
+ * API trust.
+ */
 function choosePrintedAddress(call: Call<SetupOptions>, advertised: string): string {
   const { host, port } = splitAddress(
     call.options.address || advertised,
@@ -95,6 +108,10 @@ function choosePrintedAddress(call: Call<SetupOptions>, advertised: string): str
   return address;
 }
 
+/**
+ * Throws unless join tokens can work. They need certificates that Azimuth issued, and do not work
+ * with etcd.
+ */
 export function requireIssued({ loaded: { node } }: Installation): void {
   if (node.cluster && "etcd" in node.cluster)
     throw new Error(
@@ -106,24 +123,29 @@ export function requireIssued({ loaded: { node } }: Installation): void {
     );
 }
 
-/** Makes the secrets of a new cluster. */
+/**
+ * Makes this server the first voter of a new cluster: creates and saves its CA, key, certificate
+ * and signing secret. Returns the installation with the cluster in its configuration.
+ */
 export async function asFounder(
   site: Installation,
-  wanted: string | undefined,
+  requestedAddress: string | undefined,
 ): Promise<Installation> {
   const { name, stateFolder } = site.loaded.node;
   requireNoCluster(stateFolder);
-  const address = voterAddress(wanted ?? (await usualAddress()));
+
+  const address = voterAddress(requestedAddress ?? (await usualAddress()));
   const { host, port } = splitAddress(address);
   await requireFree("--address", (await isOwnAddress(host)) ? host : "0.0.0.0", port);
+
   const [authority, key] = [await makeAuthority(), makeKey()];
-  const own: Member = { name, role: "voter", key: publicKeyOf(key), address, generation: 1 };
-  const founder = await withCluster(site, own, [own]);
+  const member: Member = { name, role: "voter", key: publicKeyOf(key), address, generation: 1 };
+  const founder = await withCluster(site, member, [member]);
   saveIdentity(site, {
     ...authority,
     key,
-    certificate: await issue(authority, own),
-    members: membersText([own]),
+    certificate: await issue(authority, member),
+    members: membersText([member]),
     signingSecret: `${randomBytes(32).toString("base64")}\n`,
   });
   return founder;
@@ -135,7 +157,10 @@ export function requireNoCluster(stateFolder: string): void {
     throw new Error(`${folder} is left from an earlier cluster: move it away, or use --state`);
 }
 
-/** A server that joins needs a revision, so a new cluster gets the files of this one. */
+/**
+ * Creates a join token. A joining server needs a revision of the configuration, so a new cluster
+ * first gets this server's files as one.
+ */
 export async function invitation(
   call: Call<SetupOptions>,
   site: Installation,
@@ -150,6 +175,7 @@ export async function invitation(
     return revision === 0 ? fleet.trouble : "";
   });
   if (trouble !== "") throw new Error(trouble);
+
   if (revision === 0)
     await runVerb(
       call,

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth join`. The key is kept from the first attempt, so the cluster knows a repeated one for the same server. */
+/**
+ * `azimuth join`: gets a certificate from a voter with a join token, writes the configuration,
+ * starts the server, and waits until it has caught up. The key of the first attempt is kept, so the
+ * cluster recognises a repeated attempt as the same server.
+ */
 
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
@@ -62,26 +66,34 @@ import { withXdp } from "./xdp/command.ts";
 
 export async function runJoin(call: Call<SetupOptions>): Promise<number> {
   const { terminal, options } = call;
-  const [place, text] = call.args as [string, string];
-  const token = parseToken(text === "-" ? readFileSync(0, "utf8") : text);
+  const [voterLocation, tokenText] = call.args as [string, string];
+  const token = parseToken(tokenText === "-" ? readFileSync(0, "utf8") : tokenText);
   if (token === null)
     throw new Error(
       "the join token is incomplete or mistyped: `azimuth invite` on a voter prints one",
     );
-  let found = await withPublicNames(call, await findSite(call), token.role === "voter");
-  const name = options.name ?? found.loaded.node.name;
-  refuseSite(found, token, name, options);
-  refuseOptions(call, found);
-  if (options.xdp) found = await withXdp(call, found);
-  const { ownHost, ...voter } = await findCluster(place, token);
-  await prepare(call, found);
-  const { stateFolder, cluster } = found.loaded.node;
-  if (!existsSync(identityPath(stateFolder, "key"))) saveIdentity(found, { key: makeKey() });
+
+  let original = await withPublicNames(call, await findSite(call), token.role === "voter");
+  const name = options.name ?? original.loaded.node.name;
+  requireJoinableSite(original, token, name, options);
+  refuseOptions(call, original);
+  if (options.xdp) original = await withXdp(call, original);
+
+  const { ownHost, ...voter } = await verifyVoter(voterLocation, token);
+  await prepare(call, original);
+
+  const { stateFolder, cluster } = original.loaded.node;
+  if (!existsSync(identityPath(stateFolder, "key"))) saveIdentity(original, { key: makeKey() });
   const privateKey = readIdentity(stateFolder, "key");
   const key = publicKeyOf(privateKey);
+
   const address =
-    token.role === "voter" ? voterAddress(options.address ?? addressIn(found) ?? ownHost) : "";
-  const close = address === "" || (cluster && isRunning(found)) ? null : await listenAt(address);
+    token.role === "voter"
+      ? voterAddress(options.address ?? findConfiguredAddress(original) ?? ownHost)
+      : "";
+  // The voter tests the address of a new voter by connecting to it.
+  const closeListener =
+    address === "" || (cluster && isRunning(original)) ? null : await listenAt(address);
   const { value: welcome } = await askVoter(voter, {
     kind: "join",
     name,
@@ -91,16 +103,17 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
     signature: signJoin(token.secret, privateKey),
     hasLog: existsSync(join(stateFolder, "cluster/log")),
   })
-    .catch((error) => refuseCall(place, error))
-    .finally(close);
-  const { members, ...texts } = welcome;
-  const own = members.find((one) => one.name === name)!;
-  await requireVoter(call, found, voter, members);
-  if (options.address !== undefined && own.address !== address)
-    warn(call, `${name} keeps its address ${own.address}: \`azimuth move\` changes it`);
+    .catch((error) => throwConnectionError(voterLocation, error))
+    .finally(closeListener);
 
-  const site = await withCluster(found, own, members);
-  const { certificate, caKey, signingSecret } = texts;
+  const { members, ...credentials } = welcome;
+  const member = members.find((candidate) => candidate.name === name)!;
+  await requireReachableVoter(call, original, voter, members);
+  if (options.address !== undefined && member.address !== address)
+    warn(call, `${name} keeps its address ${member.address}: \`azimuth move\` changes it`);
+
+  const site = await withCluster(original, member, members);
+  const { certificate, caKey, signingSecret } = credentials;
   saveIdentity(site, {
     certificate,
     caKey,
@@ -108,20 +121,26 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
     ca: voter.ca,
     members: membersText(members),
   });
-  // A server that has served before is ready with what it had then.
-  const version = found.isNew ? 0 : welcome.storeVersion;
+
+  // A server that has served before is ready with its old data, so it must also reach the cluster's
+  // store version.
+  const storeVersionMin = original.isNew ? 0 : welcome.storeVersion;
   await bringUp(call, site);
   if (site.start !== "no" && terminal.errIsTerminal)
     terminal.err("Waiting until it is up to date…\n");
+
   const goesOn = async (): Promise<boolean> => announceDelay(call, await isCatchingUp(site));
-  const lack =
+  const obstacle =
     site.start === "no"
       ? ""
-      : await waitFor(() => lackOf(call, site, token.role, version), { goesOn });
-  if (lack !== "")
+      : await waitFor(() => explainNotCaughtUp(call, site, token.role, storeVersionMin), {
+          goesOn,
+        });
+  if (obstacle !== "")
     throw new Error(
-      `${name} has joined, but ${lack}. It keeps trying to catch up: see \`azimuth fleet\` and ${logOf(site)}`,
+      `${name} has joined, but ${obstacle}. It keeps trying to catch up: see \`azimuth fleet\` and ${logOf(site)}`,
     );
+
   const state =
     site.start === "no"
       ? `joins as a ${token.role} when it starts`
@@ -130,22 +149,26 @@ export async function runJoin(call: Call<SetupOptions>): Promise<number> {
   return concludeSetup(call, site);
 }
 
-/** The address on the command line serves only to join. Behind NAT a voter may advertise another, private one. */
-async function requireVoter(
+/**
+ * Checks that this machine can reach a voter at its advertised address. The address on the command
+ * line is used only to join, and behind NAT a voter may advertise another, private one.
+ */
+async function requireReachableVoter(
   call: Call,
   site: Installation,
-  asked: Required<Voter>,
+  contacted: Required<Voter>,
   members: readonly Member[],
 ): Promise<void> {
-  const place = listenText({ address: asked.host, port: asked.port });
-  const voter = members.find(({ key }) => key === asked.key);
-  if (voter === undefined || voter.address === place) return;
+  const contactedAddress = listenText({ address: contacted.host, port: contacted.port });
+  const voter = members.find(({ key }) => key === contacted.key);
+  if (voter === undefined || voter.address === contactedAddress) return;
+
   const reached = await Promise.all(votersIn(members).map(({ address }) => canConnect(address)));
   if (reached.includes(true)) return;
 
-  const remedy = `azimuth move ${isIP(asked.host) ? quoteAddress(place) : "ADDRESS"}`;
+  const remedy = `azimuth move ${isIP(contacted.host) ? quoteAddress(contactedAddress) : "ADDRESS"}`;
   const text = `${voter.name} advertises ${voter.address}, which this machine cannot reach: run \`${remedy}\` on ${voter.name}, and repeat this command`;
-  // It may be started elsewhere, or follow a relay.
+  // Only a warning, because the server may be started on another machine, or follow a relay.
   if (site.start === "no" || site.loaded.node.cluster) warn(call, text);
   else throw new Error(text);
 }
@@ -155,12 +178,15 @@ async function isCatchingUp(site: Installation): Promise<boolean> {
   return typeof fleet !== "string" && conditionOf(fleet) !== "unsound";
 }
 
-function addressIn({ loaded: { node } }: Installation): string | undefined {
-  const own = findOwnAddress(node);
-  return own && listenText(own);
+function findConfiguredAddress({ loaded: { node } }: Installation): string | undefined {
+  const address = findOwnAddress(node);
+  return address && listenText(address);
 }
 
-function refuseSite(
+/**
+ * Throws if the existing installation conflicts with the token, or would lose something by joining.
+ */
+function requireJoinableSite(
   site: Installation,
   token: JoinToken,
   name: string,
@@ -168,21 +194,24 @@ function refuseSite(
 ): void {
   const { file, loaded, isNew } = site;
   const { cluster, stateFolder, signing } = loaded.node;
-  const anew = `to start over, stop it, and move ${file} and ${stateFolder} away`;
+  const startOver = `to start over, stop it, and move ${file} and ${stateFolder} away`;
   const hasCa = existsSync(identityPath(stateFolder, "ca"));
-  const isSame = hasCa && clusterIdOf(readIdentity(stateFolder, "ca")) === token.cluster;
+  const isSameCluster = hasCa && clusterIdOf(readIdentity(stateFolder, "ca")) === token.cluster;
+
   if (!SERVER_NAME.test(name))
     throw new Error(`${name} is not a valid server name: give a host name such as ns1 with --name`);
   requireIssued(site);
-  if (cluster && hasCa && !isSame)
-    throw new Error(`this server belongs to another cluster; ${anew}`);
-  if (!isSame && (hasCa || !cluster)) requireNoCluster(stateFolder);
+
+  if (cluster && hasCa && !isSameCluster)
+    throw new Error(`this server belongs to another cluster; ${startOver}`);
+  if (!isSameCluster && (hasCa || !cluster)) requireNoCluster(stateFolder);
   if (cluster && "follow" in cluster !== (token.role === "follower"))
     throw new Error(
-      `the token is for a ${token.role}, but this server is set up with another role; ${anew}`,
+      `the token is for a ${token.role}, but this server is set up with another role; ${startOver}`,
     );
   if (cluster && name !== loaded.node.name)
-    throw new Error(`this server is already named ${loaded.node.name}; ${anew}`);
+    throw new Error(`this server is already named ${loaded.node.name}; ${startOver}`);
+
   if (cluster || isNew) return;
   if (token.role === "voter" && signing?.secretFile)
     throw new Error(
@@ -198,78 +227,98 @@ function refuseSite(
     );
 }
 
-/** The secret goes only to a server of the authority that the token names, and only to one that knows the token. */
-async function findCluster(
-  place: string,
+/**
+ * Fetches the cluster's CA, and verifies the voter. The token's secret is sent only to a server of
+ * the CA that the token names, and only after that server has proved that it knows the token.
+ */
+async function verifyVoter(
+  voterLocation: string,
   token: JoinToken,
 ): Promise<Required<Voter> & { ownHost: string }> {
-  const voter = splitAddress(place);
-  if (voter.port > 65_535) throw new Error(`${place} is not an address with a port`);
+  const voter = splitAddress(voterLocation);
+  if (voter.port > 65_535) throw new Error(`${voterLocation} is not an address with a port`);
+
   const { value, ownHost } = await askVoter(voter, { kind: "authority" }).catch((error) =>
-    refuseCall(place, error),
+    throwConnectionError(voterLocation, error),
   );
+
   // Only the first certificate of the text is checked, so only that is trusted.
   const ca = new X509Certificate(value).toString();
   if (clusterIdOf(ca) !== token.cluster)
     throw new Error(
-      `the token is not for the cluster at ${place}: check the address, or run \`azimuth invite\` there`,
+      `the token is not for the cluster at ${voterLocation}: check the address, or run \`azimuth invite\` there`,
     );
+
   const rowKey = secretHash(token.secret);
   const question = { kind: "proof", invitation: invitationId(rowKey) } as const;
   const { value: proof, key } = await askVoter({ ...voter, ca }, question).catch((error) =>
-    refuseCall(place, error),
+    throwConnectionError(voterLocation, error),
   );
   if (proof !== proofOf(rowKey, key))
     throw new Error(`${NO_VOTER}: use the address of another voter`);
   return { ...voter, ca, key, ownHost };
 }
 
-function refuseCall(place: string, error: unknown): never {
+function throwConnectionError(voterLocation: string, error: unknown): never {
   if (error instanceof Refused) throw error;
   const reason = (error as NodeJS.ErrnoException).code ?? reasonOf(error);
   if (reason === "CERT_NOT_YET_VALID" || reason === "CERT_HAS_EXPIRED")
     throw new Error(
-      `the certificate of ${place} is not valid now: check the clocks of both machines`,
+      `the certificate of ${voterLocation} is not valid now: check the clocks of both machines`,
     );
   throw new Error(
-    `no voter answers at ${place} (${reason}): check the address and the port, usually 5301, and that it is open`,
+    `no voter answers at ${voterLocation} (${reason}): check the address and the port, usually 5301, and that it is open`,
   );
 }
 
-/** For the voter, which tries the address. Gives what closes it. */
+/**
+ * Listens at the address, so that the voter can test it. Returns a function that closes the
+ * listener.
+ */
 async function listenAt(address: string): Promise<() => Promise<unknown>> {
-  const { host: wanted, port } = splitAddress(address);
-  const host = (await isOwnAddress(wanted)) ? wanted : wanted.includes(":") ? "::" : "0.0.0.0";
+  const { host: advertisedHost, port } = splitAddress(address);
+  const host = (await isOwnAddress(advertisedHost))
+    ? advertisedHost
+    : advertisedHost.includes(":")
+      ? "::"
+      : "0.0.0.0";
   await requireFree("--address", host, port);
+
   const server = createServer((socket) => socket.destroy());
   await once(server.listen({ host, port }), "listening");
   return () => once(server.close(), "close");
 }
 
-/** "" when it serves what the cluster has. `version`: the least of the store. */
-async function lackOf(
+/** Returns why the server does not serve the cluster's data yet, or "" when it does. */
+async function explainNotCaughtUp(
   call: Call,
   site: Installation,
   role: Role,
-  version: number,
+  storeVersionMin: number,
 ): Promise<string> {
   const socketPath = socketOf(site);
   const fleet = await readFleet(site);
   if (typeof fleet === "string") return fleet;
   const { name, members, revision, trouble, following } = fleet;
   if (trouble !== "") return trouble;
-  const own = members.find((one) => one.name === name);
-  if (role === "voter" && own?.role !== "leader" && own?.role !== "follower")
+
+  const member = members.find((candidate) => candidate.name === name);
+  if (role === "voter" && member?.role !== "leader" && member?.role !== "follower")
     return "it is not a voting member yet";
-  const serves = own ? progressOf(own, revision) === "serves" : following?.inForce === revision;
+
+  const serves = member
+    ? progressOf(member, revision) === "serves"
+    : following?.inForce === revision;
   if (revision === 0 || !serves)
-    return [`it does not serve revision ${revision}`, ...((own ?? following)?.reasons ?? [])].join(
-      ": ",
-    );
-  if (((own ?? following)?.report?.digest?.storeVersion ?? 0) < version)
+    return [
+      `it does not serve revision ${revision}`,
+      ...((member ?? following)?.reasons ?? []),
+    ].join(": ");
+  if (((member ?? following)?.report?.digest?.storeVersion ?? 0) < storeVersionMin)
     return "it does not serve the latest changes";
+
   const status = await request({ ...call, socketPath }, "/api/v1/status");
-  const { status: read } = await call.actions.readers();
-  const ready = status.kind === "document" ? read(status.document)?.ready : undefined;
+  const { status: readStatus } = await call.actions.readers();
+  const ready = status.kind === "document" ? readStatus(status.document)?.ready : undefined;
   return ready?.ok ? "" : `it is not ready: ${ready?.reasons.join("; ") ?? "it does not answer"}`;
 }

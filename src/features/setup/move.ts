@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth move`. The server's part is in ../cluster/raft/moves.ts. */
+/**
+ * `azimuth move`: gives this server a new IP address, or with `--of` sets the new address of
+ * another server. It edits the files, restarts the server, and waits until its cluster and
+ * followers are connected again. The server's part is in src/cluster/raft/moves.ts.
+ */
 import { listText } from "../../base/common/list-text.ts";
 import { askCluster } from "../../cluster/client.ts";
 import { isIssued } from "../../cluster/identity/files.ts";
@@ -43,7 +47,7 @@ type Print = (line: string) => void;
 /** How long followers may take to learn the new address, or to turn to another server. Milliseconds. */
 const FOLLOWERS_MS = 10_000;
 const NAMED_MAX = 10;
-const LATER = "This takes effect when the server starts.";
+const EFFECTIVE_AT_START = "This takes effect when the server starts.";
 
 export async function runMove(call: Call<SetupOptions>, file: string): Promise<number> {
   const site = await findSite(call, file);
@@ -58,11 +62,11 @@ export async function runMove(call: Call<SetupOptions>, file: string): Promise<n
 async function moveServer(
   call: Call<SetupOptions>,
   site: Installation,
-  wanted: string,
+  newAddress: string,
   print: Print,
 ): Promise<void> {
   const { name, stateFolder } = site.loaded.node;
-  const plan = await planRenumbering(site.text, name, wanted, call.options.from);
+  const plan = await planRenumbering(site.text, name, newAddress, call.options.from);
   const { node } = loadText(site.file, plan.text);
   const { cluster } = node;
   const address = listenText(plan.address);
@@ -79,13 +83,14 @@ async function moveServer(
       `Nothing changes: this machine still has all addresses on which ${name} listens. To replace one of them, name it with --from.`,
     );
 
-  auditCommand(call, stateFolder, "moveServer", { server: name, address: wanted });
-  if (!isRunning(site)) return print(LATER);
+  auditCommand(call, stateFolder, "moveServer", { server: name, address: newAddress });
+  if (!isRunning(site)) return print(EFFECTIVE_AT_START);
 
-  const followers = plan.isVoter ? await tellFollowers(call, site, address) : [];
-  const untold = await listUntoldFollowers(site);
+  const notified = plan.isVoter ? await notifyFollowers(call, site, address) : [];
+  const unnotified = await listUnnotifiedFollowers(site);
   await restart(call, site);
-  const lack = !cluster
+
+  const obstacle = !cluster
     ? ""
     : await waitFor(async () => {
         const trouble = await findTrouble(site);
@@ -94,23 +99,23 @@ async function moveServer(
           (isMoving(stateFolder, name) ? "the cluster has not confirmed the new address" : "")
         );
       });
-  if (lack !== "") {
+  if (obstacle !== "") {
     const remedy = plan.isVoter
       ? `Open TCP ${address} to the other voters, or repeat this command with another address`
       : "See `azimuth fleet`";
     throw new Error(
-      `${name} has the new address, but is not connected to its cluster (${lack}), and keeps trying. ${remedy}`,
+      `${name} has the new address, but is not connected to its cluster (${obstacle}), and keeps trying. ${remedy}`,
     );
   }
 
-  const lost = await waitFor(() => findUnconnected(site, followers));
+  const lost = await waitFor(() => findUnconnected(site, notified));
   if (lost !== "")
     throw new Error(
       `${name} has moved, but these followers have not reconnected: ${lost}. Open TCP ${address} to them. If that address is wrong, repeat this command with the right one, and run \`azimuth move ADDRESS --of ${name}\` on them`,
     );
 
   const redirect = `azimuth move ${quoteAddress(address)} --of ${name}`;
-  const cutOff = await waitFor(() => findUnconnected(site, untold), { waitMs: FOLLOWERS_MS });
+  const cutOff = await waitFor(() => findUnconnected(site, unnotified), { waitMs: FOLLOWERS_MS });
   if (cutOff !== "")
     throw new Error(
       `${name} has moved, but these followers have not reconnected: ${cutOff}. Run \`${redirect}\` on them`,
@@ -121,7 +126,10 @@ async function moveServer(
     print(`If another server still uses the old address, run this there: ${redirect}`);
 }
 
-/** For a move that replaces no address. */
+/**
+ * For a move that replaces no address: throws if the machine has the new address, but the server
+ * would not listen on it.
+ */
 async function requireListening(
   { name, listen, api, cluster }: NodeConfig,
   { address }: Renumbering,
@@ -149,8 +157,11 @@ function warnOfOwnCertificate(
   );
 }
 
-/** Without a roster, followers have the address of this server only from their own files. */
-async function listUntoldFollowers(site: Installation): Promise<string[]> {
+/**
+ * Lists the followers that cannot be notified. Without a roster (the cluster's own list of
+ * members), they have this server's address only in their own files.
+ */
+async function listUnnotifiedFollowers(site: Installation): Promise<string[]> {
   const { cluster, stateFolder } = site.loaded.node;
   if (!cluster || ("files" in cluster && isIssued(stateFolder, cluster.files))) return [];
 
@@ -158,6 +169,7 @@ async function listUntoldFollowers(site: Installation): Promise<string[]> {
   return typeof fleet === "string" ? [] : (fleet.subscribers ?? []).map(({ name }) => name);
 }
 
+/** Throws if another member has the address, or if its port is in use. */
 async function requireUnused(site: Installation, { address }: Renumbering): Promise<void> {
   const { node } = site.loaded;
   const fleet = await readFleet(site);
@@ -174,15 +186,22 @@ async function requireUnused(site: Installation, { address }: Renumbering): Prom
   await requireFree("`azimuth move`", host, address.port);
 }
 
-/** No other voter could tell them afterwards. Returns their names. */
-async function tellFollowers(
+/**
+ * If this is the only voter, sends the new address to its followers before the restart, because no
+ * other voter could do so afterwards. Returns their names.
+ */
+async function notifyFollowers(
   { terminal }: Call,
   site: Installation,
   address: string,
 ): Promise<string[]> {
   const { name, stateFolder, cluster } = site.loaded.node;
-  const before = await readFleet(site);
-  if (typeof before === "string" || before.members.length > 1 || !before.subscribers?.length)
+  const fleetBefore = await readFleet(site);
+  if (
+    typeof fleetBefore === "string" ||
+    fleetBefore.members.length > 1 ||
+    !fleetBefore.subscribers?.length
+  )
     return [];
   if (!cluster || "etcd" in cluster || !isIssued(stateFolder, cluster.files)) return [];
 
@@ -193,6 +212,7 @@ async function tellFollowers(
     removed: false,
     author: terminal.user(),
   });
+
   await waitFor(
     async () => {
       if (openRoster(stateFolder).members.get(name)?.address !== address) return "it is not listed";
@@ -205,9 +225,10 @@ async function tellFollowers(
     },
     { waitMs: FOLLOWERS_MS },
   );
-  return before.subscribers.map((follower) => follower.name);
+  return fleetBefore.subscribers.map((follower) => follower.name);
 }
 
+/** Names the followers that are not connected, or returns "" if all are. */
 async function findUnconnected(site: Installation, followers: readonly string[]): Promise<string> {
   const fleet = await readFleet(site);
   const connected = new Set(
@@ -219,7 +240,10 @@ async function findUnconnected(site: Installation, followers: readonly string[])
   );
 }
 
-/** Tells this server where another one is, if nobody else can. */
+/**
+ * `--of`: saves the new address of another server in this server's files, for when the cluster
+ * cannot deliver it.
+ */
 async function redirectToServer(
   call: Call<SetupOptions>,
   site: Installation,
@@ -241,11 +265,12 @@ async function redirectToServer(
   const fleet = await readFleet(site);
   const listed =
     typeof fleet === "string" ? undefined : fleet.members.find((voter) => voter.name === name);
-  const former =
+  const formerAddress =
     listed?.address || member?.address || paths.flatMap((path) => editor.list(path))[0];
-  if (!former) throw new Error(`${ownName} knows no voter or relay ${name}: see \`azimuth fleet\``);
+  if (!formerAddress)
+    throw new Error(`${ownName} knows no voter or relay ${name}: see \`azimuth fleet\``);
 
-  const address = voterAddress(call.args[0]!, splitAddress(former).port);
+  const address = voterAddress(call.args[0]!, splitAddress(formerAddress).port);
   const { host, port } = splitAddress(address);
   if (isRunning(site) && !(await canConnect({ address: host, port })))
     throw new Error(
@@ -261,13 +286,15 @@ async function redirectToServer(
     const members = new Map(roster.members).set(name, { ...member, address });
     saveIdentity(site, { members: membersText(members.values()) });
   }
+
   auditCommand(call, stateFolder, "moveServer", { server: name, address });
   for (const line of editor.lines) print(line);
-  if (!isRunning(site)) return print(LATER);
+  if (!isRunning(site)) return print(EFFECTIVE_AT_START);
 
   await restart(call, site);
-  const lack = await waitFor(() => findTrouble(site));
-  if (lack !== "") throw new Error(`${ownName} now uses ${address} for ${name}, but ${lack}`);
+  const obstacle = await waitFor(() => findTrouble(site));
+  if (obstacle !== "")
+    throw new Error(`${ownName} now uses ${address} for ${name}, but ${obstacle}`);
   print(`${ownName} now uses ${address} for ${name}, and is connected to its cluster.`);
 }
 
@@ -277,6 +304,7 @@ async function restart(call: Call, site: Installation): Promise<void> {
   });
 }
 
+/** Returns why the server is not connected to its cluster, or "" if it is. */
 async function findTrouble(site: Installation): Promise<string> {
   const fleet = await readFleet(site);
   if (typeof fleet === "string") return fleet;

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Edits this server's own options, and keeps the rest of the file as it is. */
+/**
+ * Edits the `node` section of a YAML configuration, which has this server's own options, and keeps
+ * the rest of the file as it is.
+ */
 import { parseYaml } from "../../state/config/yaml.ts";
 import { editYaml } from "../../state/config/yaml-edit.ts";
 import { isMapping, type Written } from "../../steering/resource/written.ts";
 
 export type Path = readonly string[];
 
-/** The section `node` of a configuration, and a line for each change of it. */
+/** Collects edits of the `node` section. Paths are relative to that section. */
 export class NodeEditor {
+  /** One line for each change, to be shown to the operator. */
   readonly lines: string[] = [];
   readonly #text: string;
   readonly #before: Written;
@@ -17,6 +21,7 @@ export class NodeEditor {
     const { value } = parseYaml("", Buffer.from(text));
     if (!isMapping(value))
       throw new Error("the configuration cannot be edited: change its addresses by hand");
+
     this.#text = text;
     this.#before = value;
     this.#node = value["node"];
@@ -26,6 +31,10 @@ export class NodeEditor {
     return path.reduce((value, key) => (isMapping(value) ? value[key] : undefined), this.#node);
   }
 
+  /**
+   * Returns the value at `path` as a list of strings, whether it is a list, a single value or
+   * missing.
+   */
   list(path: Path): string[] {
     return [this.get(path) ?? []].flat().map(String);
   }

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Changes the addresses in the files of this server, for `azimuth move` and `azimuth restore --address`. */
+/**
+ * Replaces this server's IP address in its configuration and state files (renumbering), for
+ * `azimuth move` and `azimuth restore --address`. `planRenumbering` computes the edits, and
+ * `saveRenumbering` writes them.
+ */
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { identityPath } from "../../cluster/identity/files.ts";
@@ -35,8 +39,9 @@ const LISTENERS: readonly Path[] = [
 ];
 
 export interface Renumbering {
+  /** The new text of the configuration. */
   readonly text: string;
-  /** What changes, for people. */
+  /** A description of each change, for the operator. */
   readonly lines: readonly string[];
   readonly address: ListenAddress;
   readonly isVoter: boolean;
@@ -44,11 +49,14 @@ export interface Renumbering {
   readonly abandoned: string | undefined;
 }
 
-/** Changes nothing. `from`: the former address, if the operator has named it. */
+/**
+ * Computes the new configuration without writing it. `from` is the former address, if the operator
+ * has named it.
+ */
 export async function planRenumbering(
   text: string,
   name: string,
-  wanted: string,
+  newAddress: string,
   from?: string,
 ): Promise<Renumbering> {
   const editor = new NodeEditor(text);
@@ -56,15 +64,17 @@ export async function planRenumbering(
   const [advertised] = editor.list(entry);
   const [bound] = editor.list(CLUSTER_LISTEN);
   const former = advertised ?? bound;
-  if (former === undefined && hasPort(wanted))
+  if (former === undefined && hasPort(newAddress))
     throw new Error(
       `${name} does not listen for other servers of a cluster, so a port has no use: give the address without a port`,
     );
 
   const formerPort = splitAddress(former ?? "").port;
-  const address = lastAddress(voterAddress(wanted, formerPort))!;
+  const address = lastAddress(voterAddress(newAddress, formerPort))!;
   if (UNREACHABLE.test(address.address))
-    throw new Error(`${wanted} is a multicast, broadcast or link-local address: choose another`);
+    throw new Error(
+      `${newAddress} is a multicast, broadcast or link-local address: choose another`,
+    );
 
   const isOwn = await isOwnAddress(address.address);
   if (!isOwn)
@@ -72,21 +82,25 @@ export async function planRenumbering(
       `This machine does not have ${address.address}, so it is taken to be a public address in front of NAT.`,
     );
 
-  const old = await findFormerHost(editor, address, former, from);
-  const isKept = old !== undefined && from === undefined && (await isOwnAddress(old));
-  if (old !== undefined && (isOwn || !isKept)) {
+  const formerHost = await findFormerHost(editor, address, former, from);
+  const isKept = formerHost !== undefined && from === undefined && (await isOwnAddress(formerHost));
+  if (formerHost !== undefined && (isOwn || !isKept)) {
     const host = isOwn ? address.address : await usualAddress();
     for (const path of [...LISTENERS, ["anycast", "sites", name]])
-      replaceHost(editor, path, old, host, isKept);
+      replaceHost(editor, path, formerHost, host, isKept);
   }
 
-  const left = lastAddress(advertised ?? "")?.address ?? old;
-  const isAbandoned = left !== undefined && left !== address.address && !(await isOwnAddress(left));
+  // An address that the machine has lost is removed from the names of the API's certificate.
+  const previousHost = lastAddress(advertised ?? "")?.address ?? formerHost;
+  const isAbandoned =
+    previousHost !== undefined &&
+    previousHost !== address.address &&
+    !(await isOwnAddress(previousHost));
   const names = editor.list(API_NAMES);
-  if (isAbandoned && names.includes(left))
+  if (isAbandoned && names.includes(previousHost))
     editor.set(
       API_NAMES,
-      names.filter((host) => host !== left),
+      names.filter((host) => host !== previousHost),
     );
 
   if (advertised !== undefined) editor.set(entry, listenText(address));
@@ -97,35 +111,56 @@ export async function planRenumbering(
   if (advertised !== undefined && isOwn && isAbandoned && isForNat)
     editor.set(CLUSTER_LISTEN, undefined);
 
-  const [listen] = editor.list(CLUSTER_LISTEN);
-  if (listen === undefined) {
-    if (advertised !== undefined && !isOwn) editor.set(CLUSTER_LISTEN, `*:${address.port}`);
-  } else if (isOwn && !lastAddress(listen)?.every) editor.set(CLUSTER_LISTEN, listenText(address));
-  else if (isOwn || address.port !== formerPort)
-    editor.set(CLUSTER_LISTEN, listen.replace(/\d+$/, String(address.port)));
+  moveClusterListener(editor, address, { formerPort, isOwn, isVoter: advertised !== undefined });
 
   return {
     text: editor.text(),
     lines: editor.lines,
     address,
     isVoter: advertised !== undefined,
-    abandoned: isAbandoned ? left : undefined,
+    abandoned: isAbandoned ? previousHost : undefined,
   };
 }
 
+/** Adapts `node.cluster.listen` to the new address. `isOwn` is false for an address in front of NAT. */
+function moveClusterListener(
+  editor: NodeEditor,
+  address: ListenAddress,
+  { formerPort, isOwn, isVoter }: { formerPort: number; isOwn: boolean; isVoter: boolean },
+): void {
+  const [listen] = editor.list(CLUSTER_LISTEN);
+  if (listen === undefined) {
+    // A voter cannot bind a public address that the machine lacks, so it listens on all addresses.
+    if (isVoter && !isOwn) editor.set(CLUSTER_LISTEN, `*:${address.port}`);
+    return;
+  }
+
+  // A specific listener follows an address of this machine. Otherwise only the port changes.
+  if (isOwn && !lastAddress(listen)?.every) editor.set(CLUSTER_LISTEN, listenText(address));
+  else if (isOwn || address.port !== formerPort)
+    editor.set(CLUSTER_LISTEN, listen.replace(/\d+$/, String(address.port)));
+}
+
+/**
+ * Whether `azimuth init` or `join` set up the cluster, so that its certificate is in the state
+ * folder.
+ */
 function isSetUpByCommand(editor: NodeEditor): boolean {
   const [state = "state"] = editor.list(["state"]);
   return editor.get(["cluster", "certificate"]) === identityPath(state, "certificate");
 }
 
-/** Other machines reach the API, and get the self-signed certificate. */
+/** Whether other machines can reach the API, and get the self-signed certificate. */
 function hasPublicCertificate(editor: NodeEditor): boolean {
   const api = lastAddress(editor.list(["api"])[0] ?? "");
   return api !== null && !isLoopback(api) && editor.get(["apiAccess", "certificate"]) === undefined;
 }
 
-/** Without wildcards, and without anycast addresses, which come and go. */
-function listBound(editor: NodeEditor, paths = LISTENERS): readonly ListenAddress[] {
+/**
+ * Lists the addresses that the server binds, without wildcards, and without anycast addresses,
+ * which the machine has only at times.
+ */
+function listBoundAddresses(editor: NodeEditor, paths = LISTENERS): readonly ListenAddress[] {
   const prefixes = editor
     .list(["anycast", "prefixes"])
     .map(parsePrefix)
@@ -134,13 +169,14 @@ function listBound(editor: NodeEditor, paths = LISTENERS): readonly ListenAddres
     prefixes.some(
       (prefix) => prefix.family === family && contains(prefix, parseAddress(address)!.octets),
     );
+
   return paths
     .flatMap((path) => editor.list(path))
     .flatMap((text) => lastAddress(text) ?? [])
     .filter((address) => !address.every && !isAnycast(address));
 }
 
-async function listMissing(addresses: readonly ListenAddress[]): Promise<string[]> {
+async function listMissingHosts(addresses: readonly ListenAddress[]): Promise<string[]> {
   const hosts = [...new Set(addresses.map(({ address }) => address))];
   const areOwn = await Promise.all(hosts.map(isOwnAddress));
   return hosts.filter((_, i) => !areOwn[i]);
@@ -150,22 +186,27 @@ async function listMissing(addresses: readonly ListenAddress[]): Promise<string[
 export async function warnOfMissingAddresses(text: string, name: string): Promise<string[]> {
   const editor = new NodeEditor(text);
   const entry = editor.get(CLUSTER_LISTEN) === undefined ? [["cluster", "servers", name]] : [];
-  const missing = await listMissing(listBound(editor, [...LISTENERS, ...entry]));
+  const missing = await listMissingHosts(listBoundAddresses(editor, [...LISTENERS, ...entry]));
   return missing.map(
     (host) =>
       `this machine does not have ${host}: add that address, or run \`azimuth move ADDRESS\``,
   );
 }
 
+/**
+ * Chooses the address to replace: the one in `from`, else the server's former cluster address, else
+ * the one that the machine no longer has.
+ */
 async function findFormerHost(
   editor: NodeEditor,
   next: ListenAddress,
   former = "",
   from?: string,
 ): Promise<string | undefined> {
-  const bound = listBound(editor);
+  const bound = listBoundAddresses(editor);
   const voter = lastAddress(former);
   const isBound = (host: string): boolean => bound.some(({ address }) => address === host);
+
   if (from !== undefined) {
     const { host } = splitAddress(voterAddress(from));
     if (isBound(host) || host === voter?.address || editor.list(API_NAMES).includes(host))
@@ -175,12 +216,12 @@ async function findFormerHost(
     );
   }
 
-  // What listens on loopback must not become public.
+  // A listener on loopback must not become public.
   const isMoved =
     voter !== null && voter.address !== next.address && isLoopback(voter) === isLoopback(next);
   if (isMoved && isBound(voter.address)) return voter.address;
 
-  const missing = await listMissing(bound.filter(({ family }) => family === next.family));
+  const missing = await listMissingHosts(bound.filter(({ family }) => family === next.family));
   if (missing.length > 1)
     throw new Error(
       `the configuration listens on ${missing.join(" and ")}, which this machine does not have: name the one to replace with --from`,
@@ -192,20 +233,23 @@ async function findFormerHost(
 function replaceHost(
   editor: NodeEditor,
   path: Path,
-  old: string,
+  formerHost: string,
   host: string,
   isKept: boolean,
 ): void {
   const texts = editor.list(path).flatMap((text) => {
     const address = lastAddress(text);
-    if (address?.address !== old) return text;
+    if (address?.address !== formerHost) return text;
     return [...(isKept ? [text] : []), listenText({ address: host, port: address.port })];
   });
   if (texts.length > 0)
     editor.set(path, Array.isArray(editor.get(path)) ? [...new Set(texts)] : texts.at(-1)!);
 }
 
-/** For the next start of the server. Returns all that has changed, for people. */
+/**
+ * Writes the plan for the next start of the server, and removes an API certificate that no longer
+ * fits. Returns a description of each change.
+ */
 export function saveRenumbering(file: string, plan: Renumbering): readonly string[] {
   const { text, lines, address, isVoter, abandoned } = plan;
   const { name, stateFolder } = loadText(file, text).node;

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The configuration and the state folder of this machine: as they are, and with a cluster. */
+/**
+ * Reads and edits the installation on this machine, which the setup commands call `site`: its
+ * configuration file and its state folder. Edits return a new `Installation` in memory; start.ts
+ * writes the file.
+ */
 
 import { chownSync, existsSync, readFileSync, statSync } from "node:fs";
 import { isIP } from "node:net";
@@ -51,12 +55,13 @@ export interface SetupOptions {
 
 export interface Installation {
   readonly file: string;
-  /** What the file has now; null if there is none. */
+  /** The present content of the file; null if there is none. */
   readonly before: Uint8Array | null;
-  /** `text` is not made from `before`. */
+  /** True if `text` is a new configuration, and not derived from `before`. */
   readonly isNew: boolean;
+  /** The configuration that is to be written. */
   readonly text: string;
-  /** Of `text`. */
+  /** `text`, parsed and checked. */
   readonly loaded: Loaded;
   readonly start: "service" | "background" | "no";
   /** The server is to get the capabilities for XDP. */
@@ -65,44 +70,54 @@ export interface Installation {
   readonly mustRestart?: true;
 }
 
-/** deploy/debian/azimuth.yaml, which nobody has written. */
-const OF_PACKAGE = {
+/**
+ * The unedited configuration of the Debian package (deploy/debian/azimuth.yaml). It may be
+ * replaced.
+ */
+const PACKAGE_CONFIG = {
   node: { state: SYSTEM_STATE, listen: ["127.0.0.1:53", "[::1]:53"] },
   zones: {},
 };
 
 const isRoot = (): boolean => process.geteuid?.() === 0;
 
-/** Changes nothing. `file`: the configuration, if it has to exist. */
+/**
+ * Reads the installation, or composes a new one in memory. `file` names a configuration that has to
+ * exist.
+ */
 export async function findSite(call: Call<SetupOptions>, file?: string): Promise<Installation> {
   const { options, terminal } = call;
   const local = pathOf(call, "azimuth.yaml");
-  const usual = isRoot() && !terminal.exists(local) ? SYSTEM_CONFIG : local;
-  const path = file ?? pathOf(call, options.config ?? usual);
+  const defaultPath = isRoot() && !terminal.exists(local) ? SYSTEM_CONFIG : local;
+  const path = file ?? pathOf(call, options.config ?? defaultPath);
   const before = file !== undefined || existsSync(path) ? readFileSync(path) : null;
+
   const isSystem = path === SYSTEM_CONFIG && options.state === undefined;
   const start = options.start ?? (isSystem && canUseSystemd() ? "service" : "background");
   if (start === "service" && !(isSystem && canUseSystemd()))
     throw new Error(
       `--start service needs root, systemd, ${SYSTEM_CONFIG} and ${SYSTEM_STATE}: use --start background`,
     );
-  const isOfPackage =
-    before !== null && canonicalText(parseYaml(path, before).value) === canonicalText(OF_PACKAGE);
-  const isNew = before === null || (isOfPackage && file === undefined);
-  const text = isNew ? await newText(call, path) : textOf(before);
+
+  const isPackageConfig =
+    before !== null &&
+    canonicalText(parseYaml(path, before).value) === canonicalText(PACKAGE_CONFIG);
+  const isNew = before === null || (isPackageConfig && file === undefined);
+  const text = isNew ? await composeNewConfig(call, path) : textOf(before);
   return { file: path, before, isNew, text, loaded: loadText(path, text), start };
 }
 
-async function newText(call: Call<SetupOptions>, file: string): Promise<string> {
+async function composeNewConfig(call: Call<SetupOptions>, file: string): Promise<string> {
   const { name = hostname().split(".")[0]!.toLowerCase(), listen, state, api } = call.options;
-  const usual = dirname(file) === dirname(SYSTEM_CONFIG) ? SYSTEM_STATE : "state";
+  const defaultState = dirname(file) === dirname(SYSTEM_CONFIG) ? SYSTEM_STATE : "state";
   const scalar = (text: string): string => stringify(text, { lineWidth: 0 }).trim();
-  const addresses = listen?.split(",").map((one) => one.trim()) ?? [await chooseListen()];
+  const addresses = listen?.split(",").map((address) => address.trim()) ?? [await chooseListen()];
+
   return `# \`azimuth check\` finds errors. All options: docs/reference/gen/config.md
 node:
   name: ${scalar(name)}
   listen: ${JSON.stringify(addresses)}
-  state: ${scalar(state === undefined ? usual : pathOf(call, state))}
+  state: ${scalar(state === undefined ? defaultState : pathOf(call, state))}
   api: ${JSON.stringify(api ?? "127.0.0.1:8443")}
   # Changes by API or in the console need a token.
   apiAccess: { loopbackRole: read }
@@ -113,23 +128,28 @@ zones: {}
 `;
 }
 
-/** An existing file is not rewritten, so options that differ from it would have no effect. */
+/**
+ * Throws if --listen, --api or --state differs from an existing file. That file is not rewritten,
+ * so the option would have no effect.
+ */
 export function refuseOptions(call: Call<SetupOptions>, site: Installation): void {
   if (site.isNew) return;
   const { listen, api, state } = call.options;
+
   const node = (parseYaml(site.file, Buffer.from(site.text)).value as Written)["node"] as Written;
-  const other = Object.entries({
+  const conflicting = Object.entries({
     listen: listen && listen.replace(/\s/g, "") !== String(node?.["listen"]),
     api: api && api !== node?.["api"],
     state: state && pathOf(call, state) !== resolve(site.loaded.node.stateFolder),
   }).find(([, differs]) => differs)?.[0];
-  if (other)
+
+  if (conflicting)
     throw new Error(
-      `--${other} differs from node.${other} in ${site.file}: edit that file, or omit --${other}`,
+      `--${conflicting} differs from node.${conflicting} in ${site.file}: edit that file, or omit --${conflicting}`,
     );
 }
 
-/** Throws the first error. */
+/** Parses and checks the text of a configuration. Throws its first error. */
 export function loadText(file: string, text: string): Loaded {
   const options = { defaultCountryFile: defaultCountryFile() };
   const { value, faults } = loadConfigText(file, Buffer.from(text), options);
@@ -137,26 +157,30 @@ export function loadText(file: string, text: string): Loaded {
   return value;
 }
 
-/** `own` and `members`: as the roster has them. */
+/**
+ * Returns the installation with a `node.cluster` section for `self`, which is this server's entry
+ * among the cluster's `members`.
+ */
 export async function withCluster(
   site: Installation,
-  own: Member,
+  self: Member,
   members: readonly Member[],
 ): Promise<Installation> {
   const raw = parseYaml(site.file, Buffer.from(site.text)).value as Written;
   const node = (raw["node"] ?? {}) as Written;
   const pathTo = (file: IdentityFile): string =>
     identityPath(String(node["state"] ?? "state"), file);
+
   const voters = Object.fromEntries(
-    votersIn(members).map((one) => [one.name, listenText(one.address)]),
+    votersIn(members).map((voter) => [voter.name, listenText(voter.address)]),
   );
-  const isVoter = own.role === "voter";
-  const { host, port } = splitAddress(own.address);
+  const isVoter = self.role === "voter";
+  const { host, port } = splitAddress(self.address);
   const cluster = {
     ...(node["cluster"] as Written | undefined),
     // Name servers are usually far apart.
     ...(isVoter
-      ? { servers: { ...voters, [own.name]: own.address }, profile: "wan" }
+      ? { servers: { ...voters, [self.name]: self.address }, profile: "wan" }
       : { follow: voters }),
     ...(isVoter && !(await isOwnAddress(host)) && { listen: `*:${port}` }),
     certificate: pathTo("certificate"),
@@ -167,14 +191,18 @@ export async function withCluster(
     secretFile: pathTo("signingSecret"),
     ...(node["signing"] as Written | undefined),
   };
-  const next = { ...node, name: own.name, cluster, ...(isVoter && { signing }) };
+  const next = { ...node, name: self.name, cluster, ...(isVoter && { signing }) };
+
   // A server that joins gets the other sections from its cluster.
   const isJoining = site.isNew && members.length > 1;
   const text = editYaml(site.text, raw, { ...(!isJoining && raw), node: next });
   return { ...site, text, loaded: loadText(site.file, text) };
 }
 
-/** Makes the state folder, for the user that the server will run as. */
+/**
+ * Creates the folder of the configuration, and the state folder, owned by the user that the server
+ * will run as.
+ */
 export function makeState({ loaded, start, file }: Installation): void {
   const folder = resolve(loaded.node.stateFolder);
   makeFolder(dirname(file), 0o755);
@@ -186,8 +214,8 @@ export function makeState({ loaded, start, file }: Installation): void {
 }
 
 /**
- * Adds --host-names to the certificate of the API, and a public --address. The server finds that of a voter in
- * `node.cluster`.
+ * Adds --host-names, and an --address that is not on this machine, to the names in the API's
+ * certificate. A voter's address is not added, because the server takes it from `node.cluster`.
  */
 export async function withPublicNames(
   { options }: Call<SetupOptions>,
@@ -221,7 +249,10 @@ export function saveIdentity(
   actAsOwner(stateFolder, () => writeIdentity(stateFolder, texts));
 }
 
-/** For a command that changes the state folder without the server. It is not refused if the entry cannot be written. */
+/**
+ * Writes an audit entry for a command that changes the state folder without the server. A failure
+ * to write it is only a warning.
+ */
 export function auditCommand(
   call: Pick<Call, "terminal">,
   stateFolder: string,
@@ -238,13 +269,17 @@ export function auditCommand(
   }
 }
 
-/** So the server can read what is written, and root follows no link that the server has put into its folder. */
+/**
+ * Runs `write` as the owner of the state folder. So the server can read what is written, and root
+ * follows no link that the server has put into its folder.
+ */
 export function actAsOwner(stateFolder: string, write: () => void): void {
   const { uid, gid } = statSync(stateFolder);
   if (!isRoot() || uid === 0) {
     write();
     return;
   }
+
   process.setegid!(gid);
   process.seteuid!(uid);
   try {

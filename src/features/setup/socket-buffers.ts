@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Lets the sockets of the service hold the queries of a restart, as the Debian package does (deploy/debian/30-azimuth.conf). */
+/**
+ * Raises the system's limit for socket buffers, so that the service's sockets can queue the queries
+ * that arrive during a restart. The Debian package does the same (deploy/debian/30-azimuth.conf).
+ */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
@@ -11,13 +14,15 @@ const SETTING = `# Written by azimuth. Queries wait in the buffers of its socket
 -net.core.rmem_max = ${BUFFER_SIZE}
 `;
 
-/** Raises the limit now and for each boot, unless it is high enough. Returns a line on what it has done. */
+/**
+ * Raises the limit at once and for each boot, unless it is high enough. Returns the lines to print.
+ */
 export function raiseBufferLimit(root = "/"): string[] {
   const limit = join(root, "proc/sys/net/core/rmem_max");
   const file = join(root, "etc/sysctl.d/30-azimuth.conf");
 
   try {
-    // A container may not see it.
+    // A container may lack this file.
     if (!existsSync(limit) || Number(readFileSync(limit, "latin1")) >= BUFFER_SIZE) return [];
     writeFileSync(limit, String(BUFFER_SIZE));
     writeFileSync(file, SETTING);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Writes the configuration of a site, and has a server run with it. If that fails, the file is as before. */
+/**
+ * Writes the configuration of an installation, and starts the server with it, or lets a running
+ * server hand over to a new process. If that fails, the former file is restored.
+ */
 
 import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_process";
 import {
@@ -34,9 +37,8 @@ import {
 } from "./systemd.ts";
 import { XDP_CAPABILITIES, XDP_DROP_IN } from "./xdp/permissions.ts";
 
-/** Milliseconds. */
 const WAIT_MS = 60_000;
-/** For a server that is slow, and has not failed. */
+/** The longest wait for a server that is slow, but has not failed. */
 const SLOW_MS = 600_000;
 const POLL_MS = 100;
 
@@ -49,19 +51,28 @@ export const socketOf = ({ loaded }: Installation): string =>
 export const isRunning = ({ loaded }: Installation): boolean =>
   serverIn(loaded.node.stateFolder) !== null;
 
+/** Where the operator finds the log: a file, or a command for the service. */
 export const logOf = ({ start, loaded }: Installation): string =>
   start === "service" ? "journalctl -u azimuth" : join(loaded.node.stateFolder, LOG_NAME);
 
-/** Finds what would make `bringUp` fail, before anything is asked of a cluster. Makes the folders. */
+/**
+ * Throws for anything that would make `bringUp` fail, before a cluster is contacted. Creates the
+ * folders.
+ */
 export async function prepare({ actions }: Call, site: Installation): Promise<void> {
   if (!isRunning(site)) await requirePorts(site.loaded.node);
   if (site.start === "service" && !hasUnit()) planUnits(actions.program);
   makeState(site);
-  const isSame = site.loaded.node.cluster && !site.isNew;
-  if (!isSame)
+
+  const isConfigKept = site.loaded.node.cluster && !site.isNew;
+  if (!isConfigKept)
     accessSync(dirname(site.before ? realpathSync(site.file) : site.file), constants.W_OK);
 }
 
+/**
+ * Writes the configuration and puts it into force. On failure it undoes its changes, unless the
+ * server is only slow to start.
+ */
 export async function bringUp(call: Call, site: Installation): Promise<void> {
   const { file, before, text } = site;
   const isChange = before === null || !Buffer.from(text).equals(before);
@@ -73,7 +84,7 @@ export async function bringUp(call: Call, site: Installation): Promise<void> {
   try {
     if (isRunning(site) && !site.mustRestart && !(site.isNew && isService))
       await handOver(call, site);
-    else await start(call, site);
+    else await startServer(call, site);
   } catch (error) {
     if (error instanceof StillStarting) throw error;
     if (before === null) rmSync(file);
@@ -103,18 +114,19 @@ export function writeConfig(file: string, octets: Uint8Array, exists: boolean): 
   }
 }
 
-async function start(call: Call, site: Installation): Promise<void> {
-  const earlier = serverIn(site.loaded.node.stateFolder);
+async function startServer(call: Call, site: Installation): Promise<void> {
+  const formerPid = serverIn(site.loaded.node.stateFolder);
   const child = site.start === "service" ? null : startInBackground(call, site);
   if (child === null) startService(call.actions.program);
+
   const isAlive = (): boolean =>
     child === null ? isServiceAlive() : (child.exitCode ?? child.signalCode) === null;
   const reason = await waitFor(
     async () => {
-      if (child !== null && !isAlive()) throw new Error(lastWords(site));
-      const server = serverIn(site.loaded.node.stateFolder);
+      if (child !== null && !isAlive()) throw new Error(describeFailedStart(site));
+      const pid = serverIn(site.loaded.node.stateFolder);
       const reply = await request({ ...call, socketPath: socketOf(site) }, "/api/v1/status");
-      return server !== earlier && reply.kind === "document" ? "" : "it does not answer";
+      return pid !== formerPid && reply.kind === "document" ? "" : "it does not answer";
     },
     { goesOn: () => announceDelay(call, isAlive()) },
   );
@@ -128,7 +140,7 @@ async function start(call: Call, site: Installation): Promise<void> {
   throw new Error(`the server has not started: see ${logOf(site)}`);
 }
 
-/** False if it has failed, also if systemd has started it again since. */
+/** False if the service has failed, even if systemd has restarted it since. */
 function isServiceAlive(): boolean {
   const { stdout } = spawnSync("systemctl", ["show", "--property=MainPID,NRestarts", "azimuth"], {
     encoding: "utf8",
@@ -136,6 +148,10 @@ function isServiceAlive(): boolean {
   return /^MainPID=[1-9]/m.test(stdout) && /^NRestarts=0$/m.test(stdout);
 }
 
+/**
+ * Prints a notice if the server is still working on its start. Returns `isWorking`, for `goesOn` of
+ * `waitFor`.
+ */
 export function announceDelay({ terminal }: Call, isWorking: boolean): boolean {
   if (isWorking)
     terminal.err(
@@ -147,42 +163,49 @@ export function announceDelay({ terminal }: Call, isWorking: boolean): boolean {
 function startInBackground({ actions: { program } }: Call, site: Installation): ChildProcess {
   const { uid, gid } = statSync(site.loaded.node.stateFolder);
   const names = ["CAP_NET_BIND_SERVICE", ...(site.grantsXdp ? XDP_CAPABILITIES : [])];
-  const list = names.map((name) => name.replace("CAP_", "+").toLowerCase()).join(",");
-  const caps = [`--inh-caps=${list}`, `--ambient-caps=${list}`];
-  const isOther = process.geteuid?.() === 0 && uid !== 0;
-  const asOwner = isOther
+  const capabilityList = names.map((name) => name.replace("CAP_", "+").toLowerCase()).join(",");
+  const caps = [`--inh-caps=${capabilityList}`, `--ambient-caps=${capabilityList}`];
+
+  const mustDropRoot = process.geteuid?.() === 0 && uid !== 0;
+  const asOwner = mustDropRoot
     ? ["setpriv", `--reuid=${uid}`, `--regid=${gid}`, "--clear-groups", ...caps]
     : [];
   const [command, ...words] = [...asOwner, program.node, program.script, "serve", site.file];
+
   const { O_RDWR, O_CREAT, O_APPEND, O_NOFOLLOW } = constants;
-  // The server reads it to rotate it, and may not be its owner.
+  // It is opened for reading too: the server reads the log to rotate it, and may not be its owner.
   const log = openSync(logOf(site), O_RDWR | O_CREAT | O_APPEND | O_NOFOLLOW, 0o600);
   const child = spawn(command!, words, { detached: true, stdio: ["ignore", log, log] });
   closeSync(log);
-  // `exitCode` shows it.
+  // A failure to start shows in `exitCode`.
   child.on("error", () => {}).unref();
   return child;
 }
 
-function lastWords(site: Installation): string {
+function describeFailedStart(site: Installation): string {
   const line = readFileSync(logOf(site), "utf8").trimEnd().split("\n").at(-1)!;
   return `the server has not started: ${line.replace(/^azimuth: /, "") || `see ${logOf(site)}`}`;
 }
 
-interface Patience {
+interface WaitOptions {
   readonly waitMs?: number;
-  /** Asked after each `waitMs`: whether the server is only slow. */
+  /**
+   * Called each time `waitMs` has passed. True extends the wait, because the server is only slow.
+   */
   readonly goesOn?: () => boolean | Promise<boolean>;
 }
 
-/** `lack` gives what is still missing, or "". So does the result. */
+/**
+ * Polls `findObstacle`, which returns what is still missing, or "" for nothing. Returns "" on
+ * success, and the last obstacle after the timeout.
+ */
 export async function waitFor(
-  lack: () => Promise<string>,
-  { waitMs = WAIT_MS, goesOn }: Patience = {},
+  findObstacle: () => Promise<string>,
+  { waitMs = WAIT_MS, goesOn }: WaitOptions = {},
 ): Promise<string> {
   const begin = performance.now();
   for (let end = begin + waitMs; ; await pause(POLL_MS)) {
-    const reason = await lack();
+    const reason = await findObstacle();
     if (reason === "") return "";
     if (performance.now() <= end) continue;
 
@@ -191,27 +214,23 @@ export async function waitFor(
   }
 }
 
-/** The cluster as this server sees it, or why it does not tell. */
+/** Returns the cluster as the local server sees it, or the reason why the request failed. */
 export async function readFleet(site: Installation): Promise<ClusterDocument | string> {
   const reply = await askCluster(socketOf(site), { kind: "fleet" });
   return reply.kind === "answer" ? (reply.value as ClusterDocument) : reply.detail;
 }
 
-/** Another command of this program. Rejects with its last line. */
+/**
+ * Runs another `azimuth` command as a child process. Rejects with the last line of its error
+ * output.
+ */
 export function runVerb({ actions: { program } }: Call, ...words: string[]): Promise<void> {
   return new Promise((resolve, reject) => {
     execFile(program.node, [program.script, ...words], { maxBuffer: Infinity }, (error, _, err) => {
-      if (error === null) resolve();
-      else
-        reject(
-          new Error(
-            err
-              .trimEnd()
-              .split("\n")
-              .at(-1)!
-              .replace(/^azimuth: /, "") || error.message,
-          ),
-        );
+      if (error === null) return resolve();
+
+      const lastLine = err.trimEnd().split("\n").at(-1)!;
+      reject(new Error(lastLine.replace(/^azimuth: /, "") || error.message));
     });
   });
 }

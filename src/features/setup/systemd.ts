@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The service: its units and its user. The Debian package has brought both. */
+/**
+ * Installs and controls the systemd services of the server and the agent, and creates their user.
+ * With the Debian package, the units and the user exist already.
+ */
 
 import { execFileSync, spawnSync } from "node:child_process";
 import {
@@ -38,7 +41,7 @@ const run = (command: string, ...words: string[]): string =>
 const succeeds = (command: string, ...words: string[]): boolean =>
   spawnSync(command, words).status === 0;
 
-/** It is made if the machine lacks it. */
+/** Returns the ids of the service's user, and creates the user if the machine lacks it. */
 export function serviceUser(): { readonly uid: number; readonly gid: number } {
   if (!succeeds("id", USER))
     run(
@@ -54,12 +57,12 @@ export function serviceUser(): { readonly uid: number; readonly gid: number } {
   return { uid: Number(run("id", "-u", USER)), gid: Number(run("id", "-g", USER)) };
 }
 
-/** With a code, the command line prints it as one line. */
+/** The command line prints an error that has a `code` as one line. */
 function refuse(text: string): never {
   throw Object.assign(new Error(text), { code: "NO_SERVICE" });
 }
 
-/** Throws if the service could not read the program. */
+/** Returns the systemd files for this program. Throws if the service could not read the program. */
 export function planUnits({ node, script }: Actions["program"]): SystemdFile[] {
   const launcher = realpathSync(script);
   const hidden = [launcher, node].find((path) => /^\/(home|root|tmp)\//.test(path));
@@ -81,13 +84,13 @@ const readProperty = (name: string): string =>
 export function installService(program: Actions["program"]): string[] {
   if (!canUseSystemd()) refuse("installing the service needs root and systemd");
 
-  const present = readProperty("FragmentPath");
-  if (/^(\/usr)?\/lib\//.test(present))
+  const unitPath = readProperty("FragmentPath");
+  if (/^(\/usr)?\/lib\//.test(unitPath))
     refuse(
-      `${present} belongs to a package, which keeps it up to date: there is nothing to install`,
+      `${unitPath} belongs to a package, which keeps it up to date: there is nothing to install`,
     );
   if (readProperty("DynamicUser") === "yes")
-    refuse(`${present} uses DynamicUser: replace it by hand with deploy/${UNIT}`);
+    refuse(`${unitPath} uses DynamicUser: replace it by hand with deploy/${UNIT}`);
 
   return [...installFiles(planUnits(program)), ...raiseBufferLimit()];
 }
@@ -106,7 +109,10 @@ function installFiles(files: readonly SystemdFile[]): string[] {
   return lines;
 }
 
-/** Under a strict umask the service could not read it. */
+/**
+ * Creates the folder of the configuration, and makes it readable. Under a strict umask the service
+ * could not read it otherwise.
+ */
 function makeConfigFolder(): void {
   const folder = dirname(SYSTEM_CONFIG);
   makeFolder(folder, 0o755);
@@ -117,19 +123,22 @@ function makeConfigFolder(): void {
 
 function writeSystemdFile({ path, text, mode }: SystemdFile): string[] {
   const file = join(SYSTEMD_FOLDER, path);
-  const present = lstatSync(file, { throwIfNoEntry: false });
-  if (present?.isSymbolicLink()) return [`Left ${file} as it is: it is masked, or a link.`];
-  if (present && readFileSync(file, "utf8") === text) return [];
+  const existing = lstatSync(file, { throwIfNoEntry: false });
+  if (existing?.isSymbolicLink()) return [`Left ${file} as it is: it is masked, or a link.`];
+  if (existing && readFileSync(file, "utf8") === text) return [];
 
   // It may have the operator's edits. systemd ignores names that end in a tilde.
-  if (present) renameSync(file, `${file}~`);
+  if (existing) renameSync(file, `${file}~`);
   makeFolder(dirname(file), 0o755);
   writeFileSync(file, text);
   chmodSync(file, mode);
-  return [present ? `Replaced ${file}; the old one is ${file}~.` : `Wrote ${file}.`];
+  return [existing ? `Replaced ${file}; the old one is ${file}~.` : `Wrote ${file}.`];
 }
 
-/** False if the service has it already. It counts from the next start of the service. */
+/**
+ * Installs a drop-in, which takes effect at the next start of the service. Returns false if the
+ * service has it already.
+ */
 export function addDropIn(dropIn: SystemdFile): boolean {
   const isNew = writeSystemdFile(dropIn).length > 0;
   if (isNew) run("systemctl", "daemon-reload");
@@ -141,7 +150,10 @@ export function removeDropIn({ path }: SystemdFile): void {
   run("systemctl", "daemon-reload");
 }
 
-/** Does not wait: systemd would try a server that fails for ever. */
+/**
+ * Enables and restarts the service without waiting, because systemd would retry a failing server
+ * for ever.
+ */
 export function startService(program: Actions["program"]): void {
   if (!hasUnit()) {
     installFiles(planUnits(program).filter(({ path }) => !existsSync(join(SYSTEMD_FOLDER, path))));
@@ -155,7 +167,7 @@ export function startService(program: Actions["program"]): void {
 /** Earlier versions of systemd cannot hand over a folder of keys (deploy/azimuth-generator). */
 const hasCredentials = (): boolean => Number(/\d+/.exec(run("systemctl", "--version"))) >= 251;
 
-/** The path under which the agent's service finds a file of the folder of keys. */
+/** Returns the path under which the agent's service finds a file of the keys folder. */
 export function handOverKey(name: string): string {
   return hasCredentials() ? `/run/credentials/${AGENT_UNIT}/keys_${name}` : join(KEYS_FOLDER, name);
 }
@@ -173,7 +185,7 @@ export function startAgentService(program: Actions["program"], keyFile: string):
     }
   }
   run("systemctl", "enable", AGENT_UNIT);
-  // It waits, so that an earlier process cannot answer for the new one.
+  // This restart waits, so that an earlier process cannot answer in place of the new one.
   run("systemctl", "restart", AGENT_UNIT);
 }
 
@@ -185,7 +197,10 @@ export function isServiceProcess(pid: number): boolean {
   }
 }
 
-/** For a server that has ended. False if systemd starts it again, as with the units of 0.4.0 and earlier. */
+/**
+ * Keeps systemd from restarting a server that has ended. Returns false if systemd will restart it
+ * anyway, as with the units of 0.4.0 and earlier.
+ */
 export function keepServiceStopped(): boolean {
   if (succeeds("systemctl", "--no-ask-password", "stop", UNIT)) return true;
 

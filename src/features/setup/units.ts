@@ -9,9 +9,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 export interface ProgramPlace {
-  /** The words that stand for `azimuth`. */
+  /** The command that runs `azimuth`, as a list of words. */
   readonly command: readonly string[];
-  /** Has README.md and docs/. */
+  /** The folder that has README.md and docs/. */
   readonly manualFolder: string;
 }
 

@@ -14,7 +14,7 @@ export interface Link {
   readonly master?: string;
   /** A card has no kind. */
   readonly linkinfo?: { readonly info_kind?: string };
-  /** Given while a program is attached. */
+  /** Present while an XDP program is attached. */
   readonly xdp?: object;
   readonly addr_info: readonly { readonly local: string; readonly scope: string }[];
 }
@@ -34,18 +34,19 @@ const kindOf = ({ linkinfo }: Link): string => linkinfo?.info_kind ?? "";
 export const readLinks = (): readonly Link[] => readIp<Link>("-details", "address");
 
 /**
- * An address on a card is reached there. For an address on `lo`, as with anycast, and for a wildcard, the cards of the
- * default routes count. A router may have no default route, and then all cards with an address do.
+ * Returns the names of the cards on which XDP must run. An address that belongs to a card selects
+ * that card. A wildcard, or an address on `lo` as with anycast, selects the cards of the default
+ * routes. If there is no default route, as on a router, it selects all cards with a global address.
  */
 export function findCards(links: readonly Link[], listen: readonly ListenAddress[]): string[] {
-  const outer = listen.filter((address) => !isLoopback(address));
-  if (outer.length === 0)
+  const external = listen.filter((address) => !isLoopback(address));
+  if (external.length === 0)
     throw new Error("the server listens only on loopback, where XDP gets no queries");
 
-  const cards = outer.flatMap(({ address }) => {
+  const cards = external.flatMap(({ address }) => {
     const holders = links.filter((link) => link.addr_info.some(({ local }) => local === address));
-    const own = holders.flatMap((link) => listCardsBelow(links, link));
-    return own.length > 0 ? own : listUplinks(links);
+    const holderCards = holders.flatMap((link) => listCardsBelow(links, link));
+    return holderCards.length > 0 ? holderCards : listUplinks(links);
   });
   if (cards.length === 0)
     throw new Error("no Ethernet card was found: name one with `azimuth xdp on --interfaces NAME`");
@@ -78,14 +79,14 @@ function listCardsBelow(links: readonly Link[], link: Link): readonly Link[] {
 
 /** The card, its ports if it is a bond, and all interfaces on top of it. */
 export function listRelatives(links: readonly Link[], card: Link): readonly Link[] {
-  const found = new Set([card]);
-  for (const { ifname, master } of found) {
+  const relatives = new Set([card]);
+  for (const { ifname, master } of relatives) {
     for (const link of links) {
       const isStacked = STACKED.includes(kindOf(link)) && link.link === ifname;
-      if (isStacked || link.ifname === master) found.add(link);
+      if (isStacked || link.ifname === master) relatives.add(link);
     }
   }
-  return [...found, ...listPorts(links, card)];
+  return [...relatives, ...listPorts(links, card)];
 }
 
 export const listPorts = (links: readonly Link[], card: Link): readonly Link[] =>

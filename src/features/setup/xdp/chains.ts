@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Follows a UDP query from an unknown client through the chains of a firewall, and its answer back.
+ * Simulates a UDP query from an unknown client, and its answer, in the chains of a firewall, to
+ * find the rules that could stop them. XDP would bypass those rules. iptables.ts and nftables.ts
+ * translate the real rules into the model of this file.
  *
  * Searching the rules for the port would not do. `udp dport 53 accept` is harmless, while a chain that drops by default
  * hides the server without naming any port.
  *
  * Invariant
- *   doubt-counts  A condition that is not understood may hold, or may not. So a rule is reported unless it surely spares
- *                 every query.
+ *   doubt-counts  A condition that is not understood may or may not hold. So a rule is reported unless it certainly lets
+ *                 every query pass.
  */
 import { contains, parseAddress, parseNetwork } from "../../../steering/geo/prefix.ts";
 
@@ -20,7 +22,7 @@ export interface Packet {
   readonly interfaceName: string;
 }
 
-/** Whether a condition holds. Null: for some clients or at some times. */
+/** Whether a condition holds. Null means unknown: it may hold for some clients or at some times. */
 export type Truth = boolean | null;
 
 export type Action =
@@ -30,19 +32,19 @@ export type Action =
   | { readonly kind: "jump" | "goto"; readonly chain: string };
 
 export interface Rule {
-  /** As the operator would find it. */
+  /** The rule's place and text, for the operator. */
   readonly text: string;
   readonly conditions: readonly ((packet: Packet) => Truth)[];
   readonly action: Action;
-  /** A condition is about the source port. */
+  /** True if a condition tests the source port. */
   readonly namesSourcePort: boolean;
 }
 
 export interface Chain {
   readonly rules: readonly Rule[];
-  /** Whether the packet enters it by itself, and not by a jump. */
+  /** Whether the packet enters this chain from a hook of the kernel, and not by a jump. */
   readonly isEntered: (packet: Packet) => boolean;
-  /** The words for a default that drops; null if it accepts. */
+  /** Describes the chain's default policy if it drops; null if it accepts. */
   readonly dropsByDefault: string | null;
 }
 
@@ -51,10 +53,11 @@ export type Table = ReadonlyMap<string, Chain>;
 
 /** The texts of the rules that may stop the packet. */
 export function listStoppingRules(table: Table, packet: Packet): string[] {
-  const found: string[] = [];
+  const stoppingRules: string[] = [];
+  // The result of each chain that has been walked, so that none is walked twice.
   const mayReturn = new Map<string, boolean>();
 
-  const walk = (name: string): boolean => {
+  const walkChain = (name: string): boolean => {
     if (!mayReturn.has(name)) mayReturn.set(name, walkRules(table.get(name)?.rules ?? []));
     return mayReturn.get(name)!;
   };
@@ -67,8 +70,8 @@ export function listStoppingRules(table: Table, packet: Packet): string[] {
       if (truths.includes(false)) continue;
 
       // Rules for all outgoing packets, such as the NAT of containers, are about other sources.
-      if (action.kind === "stop" && (!packet.isAnswer || namesSourcePort)) found.push(text);
-      const comesBack = "chain" in action && walk(action.chain);
+      if (action.kind === "stop" && (!packet.isAnswer || namesSourcePort)) stoppingRules.push(text);
+      const comesBack = "chain" in action && walkChain(action.chain);
       returns ||= action.kind === "return" || (action.kind === "goto" && comesBack);
 
       const goesOn = truths.includes(null) || (action.kind === "jump" && comesBack);
@@ -78,9 +81,10 @@ export function listStoppingRules(table: Table, packet: Packet): string[] {
   };
 
   for (const [name, { isEntered, dropsByDefault }] of table) {
-    if (isEntered(packet) && walk(name) && dropsByDefault !== null) found.push(dropsByDefault);
+    if (isEntered(packet) && walkChain(name) && dropsByDefault !== null)
+      stoppingRules.push(dropsByDefault);
   }
-  return found;
+  return stoppingRules;
 }
 
 export const negate = (truth: Truth): Truth => (truth === null ? null : !truth);
@@ -95,7 +99,10 @@ export function isInNetwork(address: string, network: string): Truth {
   return typeof prefix === "string" ? null : contains(prefix, parseAddress(address)!.octets);
 }
 
-/** Both firewalls have a last character that stands for any rest. */
+/**
+ * Matches an interface name. In both firewalls a wildcard at the end of the pattern matches any
+ * suffix.
+ */
 export function matchesName(name: string, pattern: string, wildcard: "*" | "+"): boolean {
   return pattern.endsWith(wildcard) ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
 }

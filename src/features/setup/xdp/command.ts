@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth xdp on`, `off` and `check`. */
+/**
+ * `azimuth xdp on`, `off` and `check`: turns the answering of queries in the Linux kernel (XDP) on
+ * or off for the server on this machine, or reports what would prevent it.
+ */
 import type { Call } from "../../../runtime/terminal/command.ts";
 import { printable } from "../../../runtime/terminal/table.ts";
 import { exitCodes } from "../../../runtime/terminal/verb-rows.ts";
@@ -22,17 +25,20 @@ export async function runXdp(call: XdpCall, file: string): Promise<number> {
   return (await run(call, site)) ? exitCodes.GOOD : exitCodes.NEGATIVE;
 }
 
-/** A server that runs goes on in the same way. */
+/** Keeps the way in which a running server was started: as a service, or in the background. */
 function withPresentStart(site: Installation): Installation {
   const pid = serverIn(site.loaded.node.stateFolder);
   if (pid === null || site.start === "no") return site;
   return { ...site, start: isServiceProcess(pid) ? "service" : "background" };
 }
 
-/** For `init --xdp`, `join --xdp` and `xdp on`. Changes nothing, and throws if something is in the way. */
-export async function withXdp(call: XdpCall, found: Installation): Promise<Installation> {
-  const pid = serverIn(found.loaded.node.stateFolder);
-  const site = planXdp(call, found, pid === null ? null : await readStatus(call, found));
+/**
+ * Returns the installation with XDP configured, for `init --xdp`, `join --xdp` and `xdp on`. It
+ * writes nothing, and throws if something prevents XDP.
+ */
+export async function withXdp(call: XdpCall, original: Installation): Promise<Installation> {
+  const pid = serverIn(original.loaded.node.stateFolder);
+  const site = planXdp(call, original, pid === null ? null : await readStatus(call, original));
   if (pid === null || hasXdpCapabilities(pid) || site.start === "no")
     return { ...site, grantsXdp: true };
 
@@ -44,12 +50,12 @@ export async function withXdp(call: XdpCall, found: Installation): Promise<Insta
   return { ...site, grantsXdp: true, mustRestart: true };
 }
 
-async function turnOn(call: XdpCall, found: Installation): Promise<boolean> {
-  const site = await withXdp(call, found);
+async function turnOn(call: XdpCall, original: Installation): Promise<boolean> {
+  const site = await withXdp(call, original);
   const { xdp } = (await readStatus(call, site)) ?? {};
   const isInUse = xdp?.refusal === null && xdp.interfaces.every(({ refusal }) => refusal === null);
 
-  if (!isInUse || site.text !== found.text) {
+  if (!isInUse || site.text !== original.text) {
     await prepare(call, site);
     await bringUp(call, site);
   }
@@ -62,16 +68,17 @@ async function turnOn(call: XdpCall, found: Installation): Promise<boolean> {
   return true;
 }
 
-async function turnOff(call: XdpCall, found: Installation): Promise<boolean> {
-  const editor = new NodeEditor(found.text);
+async function turnOff(call: XdpCall, site: Installation): Promise<boolean> {
+  const editor = new NodeEditor(site.text);
   editor.set(["xdp"], undefined);
   const text = editor.text();
-  const isInUse = Boolean((await readStatus(call, found))?.xdp);
-  const start = isRunning(found) ? found.start : "no";
-  if (text !== found.text || isInUse)
-    await bringUp(call, { ...found, text, start, loaded: loadText(found.file, text) });
 
-  if (found.start === "service" && canUseSystemd()) removeDropIn(XDP_DROP_IN);
+  const isInUse = Boolean((await readStatus(call, site))?.xdp);
+  const start = isRunning(site) ? site.start : "no";
+  if (text !== site.text || isInUse)
+    await bringUp(call, { ...site, text, start, loaded: loadText(site.file, text) });
+
+  if (site.start === "service" && canUseSystemd()) removeDropIn(XDP_DROP_IN);
   print(
     call,
     start === "no"
@@ -81,10 +88,10 @@ async function turnOff(call: XdpCall, found: Installation): Promise<boolean> {
   return true;
 }
 
-async function check(call: XdpCall, found: Installation): Promise<boolean> {
-  const status = await readStatus(call, found);
-  const isWorking = status?.xdp ? await reportXdp(call, found) : null;
-  const { interfaces } = planXdp(call, found, status).loaded.node.xdp;
+async function check(call: XdpCall, site: Installation): Promise<boolean> {
+  const status = await readStatus(call, site);
+  const isWorking = status?.xdp ? await reportXdp(call, site) : null;
+  const { interfaces } = planXdp(call, site, status).loaded.node.xdp;
   if (isWorking !== null) return isWorking;
 
   print(call, `XDP is not in use. \`azimuth xdp on\` would try it on ${interfaces.join(", ")}.`);

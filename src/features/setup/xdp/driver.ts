@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The settings of a card for which drivers are known to refuse XDP, each with its remedy. Which of them matters depends
- * on the driver, so none stops the attempt.
+ * Finds the suspects of a network card: settings for which drivers are known to refuse XDP. Each is
+ * returned as a text with its remedy. Which of them matters depends on the driver, so none stops
+ * the attempt.
  */
 import type { Link } from "./cards.ts";
 import { readTool } from "./tools.ts";
@@ -18,7 +19,7 @@ export function listSuspects({ ifname, mtu }: Link): string[] {
   return suspects.filter((suspect) => suspect !== null);
 }
 
-/** Empty without the program, and if the driver has no such settings. */
+/** Returns "" if ethtool is not installed, or if the driver has no such settings. */
 function readEthtool(option: string, name: string): string {
   try {
     return readTool("ethtool", option, name) ?? "";

@@ -8,9 +8,9 @@ import { readNftables } from "./nftables.ts";
 import { readTool } from "./tools.ts";
 
 export interface FirewallFindings {
-  /** Also a firewall that could not be read. */
+  /** The rules that XDP would bypass. A firewall that could not be read is listed too. */
   readonly bypassed: readonly string[];
-  /** Programs that are not installed, so that rules made in another way would be missed. */
+  /** Programs that are not installed, so that their rules could not be checked. */
   readonly missingTools: readonly string[];
 }
 
@@ -52,8 +52,11 @@ export function findBypassedRules(
 
 function readTables(read: typeof readTool): Table[] {
   const tables: Table[] = [];
-  /** The tables that iptables keeps in nftables. Their conditions are readable only in its own words. */
-  const ofIptables = new Set<string>();
+  /**
+   * The chains that iptables keeps in nftables. Their conditions can be read only from the output
+   * of iptables.
+   */
+  const iptablesChains = new Set<string>();
   for (const [family, program, nftFamily] of [
     [4, "iptables", "ip"],
     [6, "ip6tables", "ip6"],
@@ -65,26 +68,36 @@ function readTables(read: typeof readTool): Table[] {
     );
     tables.push(...inNftables.values(), ...legacy.values());
     for (const [table, chains] of inNftables) {
-      for (const chain of chains.keys()) ofIptables.add(`${nftFamily} ${table} ${chain}`);
+      for (const chain of chains.keys()) iptablesChains.add(`${nftFamily} ${table} ${chain}`);
     }
   }
 
   const json = read("nft", "--json", "list", "ruleset");
   if (!json) return tables;
   const listing = read("nft", "--handle", "--stateless", "--terse", "list", "ruleset") ?? "";
-  return [...tables, ...readNftables(json, listing, (...names) => ofIptables.has(names.join(" ")))];
+  return [
+    ...tables,
+    ...readNftables(json, listing, (...names) => iptablesChains.has(names.join(" "))),
+  ];
 }
 
-/** Each address of the server, by each interface that XDP covers, in both directions. */
+/**
+ * Lists the packets to simulate: a query and an answer for each address of the server, on each
+ * interface that XDP covers.
+ */
 function listPackets(
   links: readonly Link[],
   relatives: readonly Link[],
   listen: readonly ListenAddress[],
 ): Packet[] {
-  const own = links.flatMap(({ addr_info }) => addr_info.filter(({ scope }) => scope === "global"));
+  const globalAddresses = links.flatMap(({ addr_info }) =>
+    addr_info.filter(({ scope }) => scope === "global"),
+  );
   const sockets = listen.flatMap((socket) => {
     if (!socket.every) return isLoopback(socket) ? [] : [socket];
-    const ofFamily = own.filter(({ local }) => local.includes(":") === (socket.family === 6));
+    const ofFamily = globalAddresses.filter(
+      ({ local }) => local.includes(":") === (socket.family === 6),
+    );
     return ofFamily.map(({ local }) => ({ ...socket, address: local }));
   });
 
@@ -95,7 +108,10 @@ function listPackets(
   );
 }
 
-/** What a filter does is mostly hidden in a program or in offsets, so all count but those for other protocols. */
+/**
+ * Lists all tc filters except those for other protocols, because what a filter does is mostly
+ * hidden in a program or in offsets.
+ */
 function listTcFilters(listing: string): string[] {
   const heads = listing.matchAll(/^filter (protocol (?:all|ip|ipv6|802\.1\w+) pref \d+ \w+)/gm);
   return Array.from(heads, ([, head]) => head!);

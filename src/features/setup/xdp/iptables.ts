@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the rules of iptables from the output of iptables-save(8). */
+/** Translates the output of iptables-save(8) into the firewall model of chains.ts. */
 import {
   type Action,
   anyHolds,
@@ -13,12 +13,12 @@ import {
   type Truth,
 } from "./chains.ts";
 
-const ENTERED = { query: ["PREROUTING", "INPUT"], answer: ["OUTPUT", "POSTROUTING"] };
+const BUILT_IN_CHAINS = { query: ["PREROUTING", "INPUT"], answer: ["OUTPUT", "POSTROUTING"] };
 const STOPPING = /^(DROP|REJECT|[DS]NAT|REDIRECT|MASQUERADE|NETMAP|TPROXY|(NF)?QUEUE)$/;
 /** Modules that decide only by their options. */
 const PLAIN_MODULES = ["udp", "multiport", "conntrack", "state", "addrtype", "comment"];
 
-/** By the name of the table. */
+/** Returns the tables by name. */
 export function readIptables(saved: string, family: 4 | 6): ReadonlyMap<string, Table> {
   const tables = new Map<string, Table>();
   for (const part of saved.split(/^\*/m).slice(1)) {
@@ -36,7 +36,8 @@ export function readIptables(saved: string, family: 4 | 6): ReadonlyMap<string, 
       {
         rules: (byChain.get(name) ?? []).flatMap((line) => readRule(line, place, names) ?? []),
         isEntered: (packet) =>
-          packet.family === family && ENTERED[packet.isAnswer ? "answer" : "query"].includes(name),
+          packet.family === family &&
+          BUILT_IN_CHAINS[packet.isAnswer ? "answer" : "query"].includes(name),
         dropsByDefault: policy === "DROP" ? `${place}: -P ${name} DROP` : null,
       },
     ];
@@ -45,7 +46,9 @@ export function readIptables(saved: string, family: 4 | 6): ReadonlyMap<string, 
   return tables;
 }
 
-/** Null if it decides nothing. */
+/**
+ * Parses one `-A` line. Returns null for a rule that decides nothing, such as one that only logs.
+ */
 function readRule(line: string, place: string, chains: ReadonlySet<unknown>): Rule | null {
   const words = line.match(/"(?:[^"\\]|\\.)*"|\S+/g)!.slice(2);
   const conditions: Rule["conditions"][number][] = [];
@@ -59,8 +62,8 @@ function readRule(line: string, place: string, chains: ReadonlySet<unknown>): Ru
     }
 
     if (!option.startsWith("-")) continue;
-    const judge = (packet: Packet): Truth => judgeOption(option, value, packet);
-    conditions.push(words[i - 1] === "!" ? (packet) => negate(judge(packet)) : judge);
+    const evaluate = (packet: Packet): Truth => evaluateOption(option, value, packet);
+    conditions.push(words[i - 1] === "!" ? (packet) => negate(evaluate(packet)) : evaluate);
   }
   return null;
 }
@@ -72,8 +75,10 @@ function readAction(option: string, target: string, chains: ReadonlySet<unknown>
   return STOPPING.test(target) ? { kind: "stop" } : null;
 }
 
-function judgeOption(option: string, value: string, packet: Packet): Truth {
+/** Whether one match option of a rule holds for the packet; null if that is unknown. */
+function evaluateOption(option: string, value: string, packet: Packet): Truth {
   const { isAnswer, address, port, interfaceName } = packet;
+  // This machine is the source of an answer (-s, -o), and the destination of a query (-d, -i).
   const [side, direction] = isAnswer ? ["s", "o"] : ["d", "i"];
   const values = value.split(",");
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the rules of nftables from their JSON form, which libnftables-json(5) describes. */
+/**
+ * Translates the rules of nftables into the firewall model of chains.ts. It reads their JSON form,
+ * which libnftables-json(5) describes.
+ */
 import { valueAt } from "../../../steering/resource/place.ts";
 import { isMapping, type Written } from "../../../steering/resource/written.ts";
 import {
@@ -81,7 +84,7 @@ export function readNftables(
     });
 }
 
-/** By family, table and handle. */
+/** Returns the text of each rule, by family, table and handle. */
 function readRuleTexts(listing: string): ReadonlyMap<string, string> {
   const texts = new Map<string, string>();
   let table = "";
@@ -107,7 +110,7 @@ const STOPPING = [
 /** Statements after which every packet goes on to the next one. */
 const PASSIVE = ["counter", "log", "mangle", "notrack", "dup"];
 
-/** None for a rule that decides nothing, and one for each element of a verdict map. */
+/** Returns one rule, or none if it decides nothing, or one for each element of a verdict map. */
 function readRule(statements: readonly Written[], text: string, sets: Sets): Rule[] {
   const conditions: Rule["conditions"][number][] = [];
   const namesSourcePort = JSON.stringify(statements).includes('"field":"sport"');
@@ -120,15 +123,15 @@ function readRule(statements: readonly Written[], text: string, sets: Sets): Rul
     if (vmap !== undefined) {
       return listElements(vmap["data"], sets).flatMap((element) => {
         const [right, verdict] = element as [unknown, Written];
-        const own = { match: { op: "==", left: vmap["key"], right } };
+        const elementMatch = { match: { op: "==", left: vmap["key"], right } };
         return readRule(
-          [...statements.slice(0, statements.indexOf(statement)), own, verdict],
+          [...statements.slice(0, statements.indexOf(statement)), elementMatch, verdict],
           text,
           sets,
         );
       });
     }
-    if (match !== undefined) conditions.push((packet) => judgeMatch(match, packet, sets));
+    if (match !== undefined) conditions.push((packet) => evaluateMatch(match, packet, sets));
     else if (!PASSIVE.some((key) => key in statement)) conditions.push(() => null);
   }
   return [];
@@ -140,7 +143,7 @@ function readAction(statement: Written): Action | null {
     if (kind in statement) return { kind, chain: String(valueAt(statement, [kind, "target"])) };
   }
 
-  // A target of iptables does not tell what it does.
+  // The JSON form does not show what an iptables target does, so it is assumed to stop the packet.
   const isOpaque = valueAt(statement, ["xt", "type"]) === "target";
   return isOpaque || STOPPING.some((key) => key in statement) ? { kind: "stop" } : null;
 }
@@ -151,23 +154,28 @@ function listElements(value: unknown, sets: Sets): readonly unknown[] {
   return Array.isArray(elements) ? elements : [elements];
 }
 
-function judgeMatch({ op, left, right }: Written, packet: Packet, sets: Sets): Truth {
-  const own = readField(left, packet);
-  if (own === false || own === null) return own;
+function evaluateMatch({ op, left, right }: Written, packet: Packet, sets: Sets): Truth {
+  const fieldValue = readField(left, packet);
+  if (fieldValue === false || fieldValue === null) return fieldValue;
   if (op !== "==" && op !== "!=" && op !== "in") return null;
 
-  const isAmong = anyHolds(listElements(right, sets).map((element) => isElement(own, element)));
+  const isAmong = anyHolds(
+    listElements(right, sets).map((element) => matchesElement(fieldValue, element)),
+  );
   return op === "!=" ? negate(isAmong) : isAmong;
 }
 
-/** What the packet has in a field. Null if that is not known, and false if it has no such header. */
+/**
+ * Returns the packet's value of a field: null if it is unknown, and false if the packet has no such
+ * header.
+ */
 function readField(field: unknown, packet: Packet): string | number | false | null {
   const { isAnswer, family, address, port, interfaceName } = packet;
   const ip = family === 4 ? "ip" : "ip6";
   const header = valueAt(field, ["payload", "protocol"]) as string | undefined;
   if (header !== undefined && !["ether", "vlan", ip, "udp", "th"].includes(header)) return false;
 
-  // The check of the reverse path spares clients that can be answered.
+  // A reverse-path check passes every client that can be answered.
   if (valueAt(field, ["fib", "result"]) === "oif") return interfaceName;
   if (`${valueAt(field, ["fib", "flags"])}`.includes("daddr") && !isAnswer) return "local";
   if (header === "ether" || header === "vlan") return null;
@@ -192,17 +200,21 @@ function readField(field: unknown, packet: Packet): string | number | false | nu
   );
 }
 
-function isElement(own: string | number, element: unknown): Truth {
+function matchesElement(fieldValue: string | number, element: unknown): Truth {
   if (typeof element === "boolean") return element;
   if (typeof element === "string")
-    return typeof own === "string" ? matchesName(own, element, "*") : null;
-  if (typeof element === "number") return typeof own === "number" ? own === element : null;
+    return typeof fieldValue === "string" ? matchesName(fieldValue, element, "*") : null;
+  if (typeof element === "number")
+    return typeof fieldValue === "number" ? fieldValue === element : null;
 
   const { prefix, range, elem } = element as Readonly<Record<string, unknown>>;
-  if (elem !== undefined) return isElement(own, valueAt(elem, ["val"]));
+  if (elem !== undefined) return matchesElement(fieldValue, valueAt(elem, ["val"]));
   if (prefix !== undefined)
-    return isInNetwork(String(own), `${valueAt(prefix, ["addr"])}/${valueAt(prefix, ["len"])}`);
-  return Array.isArray(range) && typeof own === "number"
-    ? range[0] <= own && own <= range[1]
+    return isInNetwork(
+      String(fieldValue),
+      `${valueAt(prefix, ["addr"])}/${valueAt(prefix, ["len"])}`,
+    );
+  return Array.isArray(range) && typeof fieldValue === "number"
+    ? range[0] <= fieldValue && fieldValue <= range[1]
     : null;
 }

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Adds XDP to the configuration of a site, and finds what is in its way before anything is changed. */
+/**
+ * Adds XDP to the configuration of an installation, in memory, and checks for obstacles before
+ * anything is changed: another XDP program, too many routes, too small a table, or firewall rules
+ * that XDP would bypass.
+ */
 import { ROUTES_MAX } from "../../../runtime/dataplane/xdp/network.ts";
 import type { Call } from "../../../runtime/terminal/command.ts";
 import { printable } from "../../../runtime/terminal/table.ts";
@@ -22,7 +26,10 @@ export interface XdpOptions {
 const NAMED_MAX = 10;
 const MIB = 2 ** 20;
 
-/** Throws if something is in the way. `status` is that of the running server. */
+/**
+ * Returns the installation with XDP configured. Prints the obstacles and throws if there are any.
+ * `status` is that of the running server.
+ */
 export function planXdp(
   call: Call<XdpOptions>,
   site: Installation,
@@ -60,17 +67,20 @@ export function planXdp(
   return planned;
 }
 
-/** Interfaces that the configuration names already stay, unless others are given. */
+/**
+ * Sets `node.xdp`. Interfaces that the configuration already names are kept, unless --interfaces
+ * names others.
+ */
 function configureXdp(
   site: Installation,
   { interfaces, mode, replyTo }: XdpOptions,
   links: readonly Link[],
 ): Installation {
   const { xdp, listen } = site.loaded.node;
-  const given = interfaces?.split(",").map((name) => name.trim());
+  const requested = interfaces?.split(",").map((name) => name.trim());
   const editor = new NodeEditor(site.text);
-  if (given !== undefined || xdp.interfaces.length === 0)
-    editor.set(["xdp", "interfaces"], given ?? findCards(links, listen));
+  if (requested !== undefined || xdp.interfaces.length === 0)
+    editor.set(["xdp", "interfaces"], requested ?? findCards(links, listen));
   if (mode !== undefined) editor.set(["xdp", "mode"], mode);
   if (replyTo !== undefined) editor.set(["xdp", "replyTo"], replyTo);
 
@@ -104,7 +114,8 @@ function findOtherProgram(
 function findFullRoutingTable(): string[] {
   const routes = readTool("ip", "-oneline", "route", "list", "table", "all")!;
   let count = 0;
-  for (let at = routes.indexOf("\n"); at >= 0; at = routes.indexOf("\n", at + 1)) count += 1;
+  for (let offset = routes.indexOf("\n"); offset >= 0; offset = routes.indexOf("\n", offset + 1))
+    count += 1;
   if (count <= ROUTES_MAX) return [];
 
   return [

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tells what XDP does on a running server, from the state and the counters of the program itself. */
+/**
+ * Reports to the operator what XDP does on a running server, from the status and counters of the
+ * XDP program.
+ */
 
 import type { Call } from "../../../runtime/terminal/command.ts";
 import { request } from "../../../runtime/terminal/request.ts";
@@ -15,7 +18,9 @@ import { logOf, socketOf, waitFor } from "../start.ts";
 import { type Link, listPorts, listRelatives, readLinks } from "./cards.ts";
 import { listSuspects } from "./driver.ts";
 
-/** For a query from outside. One from this machine would not cross the card. Milliseconds. */
+/**
+ * How long to wait for a query from outside. A query from this machine would not cross the card.
+ */
 const WATCH_MS = 3000;
 
 /** Null if no server answers. */
@@ -26,12 +31,13 @@ export async function readStatus(call: Call, site: Installation): Promise<Status
 
 /** Prints a line for each interface. False unless the program runs on all of them. */
 export async function reportXdp(call: Call, site: Installation): Promise<boolean> {
-  const read = async (): Promise<XdpDocument | null> => (await readStatus(call, site))?.xdp ?? null;
+  const readXdp = async (): Promise<XdpDocument | null> =>
+    (await readStatus(call, site))?.xdp ?? null;
   const isSettled = (xdp: XdpDocument | null) => xdp?.refusal || xdp?.interfaces.length;
   const print = (line: string): void => call.terminal.out(`${printable(line)}\n`);
 
-  await waitFor(async () => (isSettled(await read()) ? "" : "it is being loaded"));
-  const first = await read();
+  await waitFor(async () => (isSettled(await readXdp()) ? "" : "it is being loaded"));
+  const first = await readXdp();
   if (first === null || first.interfaces.length === 0) {
     print(
       `XDP is not used: ${first?.refusal ?? `the server has not loaded it; see ${logOf(site)}`}.`,
@@ -43,18 +49,18 @@ export async function reportXdp(call: Call, site: Installation): Promise<boolean
   const isWaiting = ({ refusal, answers }: XdpInterfaceDocument, i: number): boolean =>
     refusal === null && answers === first.interfaces[i]!.answers;
   const watch = async (): Promise<string> => {
-    last = (await read()) ?? last;
+    last = (await readXdp()) ?? last;
     return last.interfaces.some(isWaiting) ? "no answer" : "";
   };
   await waitFor(watch, { waitMs: WATCH_MS });
 
   const links = readLinks();
-  for (const [i, now] of last.interfaces.entries()) {
-    const card = links.find(({ ifname }) => ifname === now.name);
+  for (const [i, current] of last.interfaces.entries()) {
+    const card = links.find(({ ifname }) => ifname === current.name);
     const lines =
-      now.refusal === null
-        ? describeWork(last.mode, first.interfaces[i]!, now, suggestQuery(site, links, card))
-        : describeRefusal(now, card ? [card, ...listPorts(links, card)] : []);
+      current.refusal === null
+        ? describeWork(last.mode, first.interfaces[i]!, current, suggestQuery(site, links, card))
+        : describeRefusal(current, card ? [card, ...listPorts(links, card)] : []);
     lines.forEach(print);
   }
   return last.interfaces.every(({ refusal }) => refusal === null);

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs the programs that show the network of this machine. None of them changes anything. */
+/**
+ * Runs the programs that show the network settings of this machine, such as ip, nft and ethtool.
+ * None of the calls changes anything.
+ */
 import { spawnSync } from "node:child_process";
 
 /** A firewall may have long lists of addresses. */
 const OUTPUT_SIZE_MAX = 256 * 2 ** 20;
 
-/** Its output, or null if it is not installed. Throws if it fails. */
+/** Returns the program's output, or null if it is not installed. Throws if it fails. */
 export function readTool(command: string, ...words: readonly string[]): string | null {
   // Only root has these folders in its path on Debian.
   const env = { ...process.env, LC_ALL: "C", PATH: `${process.env["PATH"]}:/usr/sbin:/sbin` };
