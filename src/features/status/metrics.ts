@@ -31,18 +31,24 @@ import { isBranch, policyOfBranch, wayOfBranch } from "../../steering/resource/s
 import { socketDrops } from "./socket-drops.ts";
 import { byInterface } from "./xdp.ts";
 
-/** The latest messages of the main thread. */
+/** The latest state that the main thread has reported: listeners, threads and XDP. */
 export interface Reported extends ListeningReport {
   readonly threads: readonly ThreadReport[];
   readonly xdp: XdpStatus | null;
 }
 
-/** UNIX time of the saved table that is served; 0 if the table is live. */
+/**
+ * Returns the UNIX time, in seconds, of the saved table that is being served; 0 if the table is
+ * live.
+ */
 export function staleSince(memory: Memory): number {
   return Atomics.load(memory.control, CONTROL_BLOCK_STALE_SINCE_SECS >> 2) >>> 0;
 }
 
-/** Without a configuration those of the saved table, placeholders included. */
+/**
+ * Counts the served zones. Without a configuration these are the zones of the saved table,
+ * placeholders included.
+ */
 export function servedZones({ loop, configuration }: Host): number {
   return configuration.state.isConfigured
     ? zoneCounts(loop).served
@@ -58,10 +64,11 @@ export function serverMetrics(host: Host, { threads, xdp, listen }: Reported): r
     worker: name,
     words: counterBlock(memory.shared, reader),
   }));
+
   return [
     ...processFamilies({ version, ...data.dataPlane }),
     ...byInterface(counterFamilies(blocks, { perWorker: true }), xdp),
-    answerTimes(host),
+    buildAnswerTimeFamily(host),
     single("azimuth_table_epoch", currentEpoch(memory.control)),
     single("azimuth_table_revision", loop.publisher.image.revision),
     single("azimuth_table_octets", use.total - use.free, { state: "used" }),
@@ -78,9 +85,9 @@ export function serverMetrics(host: Host, { threads, xdp, listen }: Reported): r
     single("azimuth_publications_refused_total", loop.last.refused),
     single("azimuth_plan_words_written_total", loop.last.wordsWritten),
     ...popFamilies(loop.publisher.tallies, readersEnd(data)),
-    regionFamily(host),
-    zoneFamily(host),
-    dropFamily(listen),
+    buildRegionFamily(host),
+    buildZoneFamily(host),
+    buildSocketDropFamily(listen),
     family(
       "azimuth_thread_restarts_total",
       threads.map(({ name, restarts }) => ({ labels: { thread: name }, value: restarts })),
@@ -88,7 +95,7 @@ export function serverMetrics(host: Host, { threads, xdp, listen }: Reported): r
   ];
 }
 
-function answerTimes({ memory, data: { readers } }: Host): Family {
+function buildAnswerTimeFamily({ memory, data: { readers } }: Host): Family {
   const { metric, help } = histograms.answerTime;
   const samples = durationSamples(
     readers.map(({ name, reader }) => ({
@@ -99,7 +106,7 @@ function answerTimes({ memory, data: { readers } }: Host): Family {
   return { name: metric, help, type: "histogram", samples };
 }
 
-function dropFamily(listen: readonly string[]): Family {
+function buildSocketDropFamily(listen: readonly string[]): Family {
   return family(
     "azimuth_socket_drops_total",
     [...socketDrops(listen)].map(([address, value]) => ({ labels: { address }, value })),
@@ -115,11 +122,11 @@ function policyLabels(id: string): { policy: string; branch?: string } {
 const POP_SERIES_MAX = 262_144;
 
 export function popFamilies(tallies: Tallies, readers: number): Family[] {
-  const all = answersByPop(tallies, readers);
+  const counts = answersByPop(tallies, readers);
   const shown =
-    all.length <= POP_SERIES_MAX
-      ? all
-      : all.toSorted((a, b) => b.answers - a.answers).slice(0, POP_SERIES_MAX);
+    counts.length <= POP_SERIES_MAX
+      ? counts
+      : counts.toSorted((a, b) => b.answers - a.answers).slice(0, POP_SERIES_MAX);
   const samples = shown.map(({ policy, pop, answers }) => ({
     labels: { ...policyLabels(policy), pop },
     value: answers,
@@ -127,15 +134,18 @@ export function popFamilies(tallies: Tallies, readers: number): Family[] {
 
   return [
     family("azimuth_steered_answers_total", samples),
-    family("azimuth_steered_series_omitted", [{ labels: {}, value: all.length - shown.length }]),
+    family("azimuth_steered_series_omitted", [{ labels: {}, value: counts.length - shown.length }]),
     family("azimuth_steered_policies_combined", [
       { labels: {}, value: tallies.present?.others.size ?? 0 },
     ]),
   ];
 }
 
-/** Zones without a counter of their own have one series together, if anybody asks for them. */
-function zoneFamily(host: Host): Family {
+/**
+ * Zones without a counter of their own share the series "other", which exists only if it counts an
+ * answer.
+ */
+function buildZoneFamily(host: Host): Family {
   const { zones, others } = answersByZone(host.loop.publisher.zoneTallies, readersEnd(host.data));
   const samples = zones.map(({ apex, answers }) => ({
     labels: { zone: nameToText(apex) },
@@ -147,29 +157,36 @@ function zoneFamily(host: Host): Family {
   );
 }
 
-/** Series of regions that a policy may have: a map of cities has thousands of regions. */
+/** The most region series of one policy. A map of cities has thousands of regions. */
 const REGION_SERIES_MAX = 250;
 
 /**
- * Where a policy has more regions, neighbours share a series, as they share counters (tallies.ts). Those
- * without an answer have none.
+ * Returns the answers by policy and region. The regions of a policy are counted in `parts`, each a
+ * run of neighbouring regions (tallies.ts). Beyond REGION_SERIES_MAX, neighbouring parts share a
+ * series, labelled "first to last". A series without answers is left out.
  */
-function regionFamily(host: Host): Family {
+function buildRegionFamily(host: Host): Family {
   const { core, publisher } = host.loop;
   const { tallies } = publisher;
   const counts = answersByPart(tallies, readersEnd(host.data));
+
   const samples = [...counts].flatMap(([policy, parts]) => {
     const regions = core.policies.get(policy)?.structure.regions ?? [];
     const counted = tallies.present?.policies.get(policy)?.regions;
     // Another configuration is about to come into force.
     if (regions.length !== counted || isHidden(policy)) return [];
-    const series = Math.min(parts.length, REGION_SERIES_MAX);
-    return Array.from({ length: series }, (_, i) => {
-      const [first, end] = [i, i + 1].map((one) => runStart(one, parts.length, series));
-      const [from, to] = [first!, end!].map((one) => runStart(one, regions.length, parts.length));
-      const names = [regions[from!]!.name, regions[to! - 1]!.name];
+
+    const seriesCount = Math.min(parts.length, REGION_SERIES_MAX);
+    return Array.from({ length: seriesCount }, (_, i) => {
+      const [firstPart, endPart] = [i, i + 1].map((index) =>
+        runStart(index, parts.length, seriesCount),
+      );
+      const [firstRegion, endRegion] = [firstPart!, endPart!].map((part) =>
+        runStart(part, regions.length, parts.length),
+      );
+      const names = [regions[firstRegion!]!.name, regions[endRegion! - 1]!.name];
       const region = [...new Set(names)].join(" to ");
-      const value = parts.subarray(first, end).reduce((sum, count) => sum + count, 0);
+      const value = parts.subarray(firstPart, endPart).reduce((sum, count) => sum + count, 0);
       return { labels: { ...policyLabels(policy), region }, value };
     }).filter(({ value }) => value > 0);
   });

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Whether the server works (`/healthz`) and may take traffic (`/readyz`), and its own warnings. */
+/**
+ * Decides whether the server is alive (`/healthz`) and ready for traffic (`/readyz`), and lists its
+ * warnings about the served data. A reader is a thread that answers queries from the table, and the
+ * epoch counts the updates of that table.
+ */
 
 import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../../base/layout/gen/control.ts";
 import { READER_STATE_SERVING } from "../../base/layout/gen/enums.ts";
@@ -13,7 +17,7 @@ import { currentEpoch, OFFLINE, observedBy } from "../../serving/table/publish.t
 import type { Condition } from "../../state/documents/documents.ts";
 import { placeWarnings } from "../../steering/planning/places.ts";
 
-function condition(reasons: readonly string[]): Condition {
+function reasonsToCondition(reasons: readonly string[]): Condition {
   return { ok: reasons.length === 0, reasons };
 }
 
@@ -29,7 +33,7 @@ export function live({ memory, data }: Pick<Host, "memory" | "data">): Condition
   const serving = data.readers.filter(
     ({ reader }) => readerState(memory, reader) === READER_STATE_SERVING,
   );
-  return condition(serving.length > 0 ? [] : ["no thread has opened its sockets"]);
+  return reasonsToCondition(serving.length > 0 ? [] : ["no thread has opened its sockets"]);
 }
 
 /** How many epochs an awake reader may be behind before the node takes no more traffic. */
@@ -45,7 +49,7 @@ export function readiness(
   if (threads.some(({ name, state }) => name === "raft" && state === "restarting")) {
     warnings.push("the cluster thread raft is being restarted: see azimuth fleet");
   }
-  return { ...condition(whyNotReady(host, threads, unserved)), warnings };
+  return { ...reasonsToCondition(whyNotReady(host, threads, unserved)), warnings };
 }
 
 export function whyNotReady(
@@ -54,6 +58,7 @@ export function whyNotReady(
   unserved: string | null,
 ): readonly string[] {
   const reasons = unserved === null ? [] : [unserved];
+
   const epoch = currentEpoch(memory.control);
   for (const { name, reader } of data.readers) {
     if (readerState(memory, reader) !== READER_STATE_SERVING)
@@ -63,6 +68,7 @@ export function whyNotReady(
       reasons.push(`thread ${name} may hang: it is ${epoch - observed} table updates behind`);
     }
   }
+
   for (const { name, state } of threads) {
     // Answers do not need the cluster, and its failure may be the same on all servers.
     if (state === "restarting" && name !== "raft") reasons.push(`${name} is being restarted`);
@@ -73,7 +79,10 @@ export function whyNotReady(
 const UNREADABLE =
   "changes are refused and the last state is served, since the store cannot be read";
 
-/** Less or older data is served than was wanted, or it would be lost in a restart. */
+/**
+ * Lists warnings that less or older data is served than was configured, or that data would be lost
+ * in a restart.
+ */
 export function dataWarnings(
   host: Pick<Host, "loop" | "configuration" | "unsaved" | "store" | "joining">,
 ): readonly string[] {
@@ -82,6 +91,7 @@ export function dataWarnings(
   const unsaved = host.unsaved();
   const unreadable = host.store.trouble();
   const { failed, stale, saved } = zoneCounts(host.loop);
+
   return [
     ...(unreadable === "" ? [] : [`${UNREADABLE}: ${unreadable}`]),
     ...(host.joining.isHolding() ? [JOINING] : []),

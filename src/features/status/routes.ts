@@ -81,10 +81,11 @@ export const routes: readonly RouteRow[] = [
  * JSON, unless the client asks for plain text and not for JSON, as a load balancer does for its log.
  * Reasons name files and zones, so a client without credentials gets only the result.
  */
-function conditionReply(found: Condition, { accept, caller }: RouteRequest): Reply {
+function conditionReply(fullCondition: Condition, { accept, caller }: RouteRequest): Reply {
   const isAnonymous = caller === ANONYMOUS;
-  const condition = isAnonymous ? { ok: found.ok, reasons: [] } : found;
+  const condition = isAnonymous ? { ok: fullCondition.ok, reasons: [] } : fullCondition;
   const status = condition.ok ? 200 : 503;
+
   if (!/\btext\/plain\b/.test(accept) || /\bapplication\/json\b/.test(accept)) {
     return jsonReply(condition, status);
   }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The state of the whole server: health, readiness, status and metrics, with the parts of all services. */
+/**
+ * The status service. It reports the health, readiness, status and metrics of the whole server,
+ * including the parts that other services contribute.
+ */
 
 import { errorsOf, type Fault } from "../../base/common/faults.ts";
 import { COUNTER_DROPPED_LATE } from "../../base/layout/gen/counters.ts";
@@ -42,15 +45,17 @@ export const service = defineService("status", (host): StatusService => {
   const { data, memory, loop, services } = host;
   const { state } = host.configuration;
   let reported: Reported = { listen: data.listen, missing: data.missing, threads: [], xdp: null };
-  const seen: Seen = { epochs: new Map(), queries: new Map(), epochAtPoll: 0 };
+  const readerProgress: ReaderProgress = { epochs: new Map(), queries: new Map(), epochAtPoll: 0 };
   let recentXdp: RecentXdp | null = null;
   const restartedAt = new Map<string, number>();
+
   const certificates = [
     watchCertificates("dns", () => data.node, state, host.log),
     // A reload changes `apiAccess` at once; `tls` waits for a restart.
     watchCertificates("api", () => state.loaded.node, state, host.log),
   ];
-  const expiring = () => certificates.flatMap((one) => one.warnings());
+  const listExpiryWarnings = () => certificates.flatMap((watch) => watch.warnings());
+
   const failedTransfers = new Set<string>();
   const transfers = {
     hasFailed: (apex: string) => failedTransfers.has(apex),
@@ -66,6 +71,7 @@ export const service = defineService("status", (host): StatusService => {
     awaitsFirstRows: () => getCluster(services).awaitsFirstRows(),
     transfers,
   });
+
   return {
     onCommand(command) {
       if (command.kind === "threads") {
@@ -87,30 +93,30 @@ export const service = defineService("status", (host): StatusService => {
       }
     },
     tick() {
-      pollReaders(host, seen);
+      pollReaders(host, readerProgress);
       recentXdp?.tick(performance.now());
-      // The start also ends without a request for /readyz.
+      // The check is run here so that the start-up phase ends even if no client requests /readyz.
       whyUnserved();
-      // So the log has these warnings even if nobody asks.
-      expiring();
+      // This logs the warnings even if no client requests them.
+      listExpiryWarnings();
     },
     metrics: () => [
       ...serverMetrics(host, reported),
-      ...certificates.flatMap((one) => one.families()),
+      ...certificates.flatMap((watch) => watch.families()),
     ],
     warnings: () => [
       ...dataWarnings(host),
       ...reported.missing,
       ...xdpWarnings(reported.xdp),
-      ...expiring(),
+      ...listExpiryWarnings(),
     ],
-    reportPart: () => ({ warnings: expiring() }),
+    reportPart: () => ({ warnings: listExpiryWarnings() }),
     async symptoms() {
       const { serverSymptoms } = await import("./symptoms.ts");
       const reasons = whyNotReady(host, reported.threads, whyUnserved());
       return [
         ...serverSymptoms(host, { reported, reasons, restartedAt, recentXdp }),
-        ...certificates.flatMap((one) => one.symptoms()),
+        ...certificates.flatMap((watch) => watch.symptoms()),
       ];
     },
     metricsText: ({ legacy }) =>
@@ -118,13 +124,16 @@ export const service = defineService("status", (host): StatusService => {
     live: () => live(host),
     ready: () => readiness(host, reported.threads, whyUnserved()),
     status() {
-      pollReaders(host, seen);
-      return statusOf(host, reported, seen, recentXdp);
+      pollReaders(host, readerProgress);
+      return buildStatus(host, reported, readerProgress, recentXdp);
     },
   };
 });
 
-/** Begins anew with each report, since queries from before it say nothing about the program. */
+/**
+ * Starts counting again with each XDP report, because earlier queries do not reflect the attached
+ * program.
+ */
 function watchXdp({ memory, data }: Host, { interfaces }: XdpStatus): RecentXdp | null {
   if (data.xdpReader === null || interfaces.every(({ refusal }) => refusal !== null)) return null;
   const recent = new RecentXdp(() => readXdpCounts(memory, data));
@@ -139,64 +148,69 @@ function noteRestarts(
   after: readonly ThreadReport[],
 ): void {
   for (const { name, state, restarts } of after) {
-    // A new control thread knows only of its own restart that it was just now.
-    const known =
-      before.find((one) => one.name === name)?.restarts ?? (name === "control" ? 0 : restarts);
-    if (state === "restarting" || restarts > known) times.set(name, Date.now());
+    // A new control thread has no earlier report. It can only know that its own restart was just
+    // now.
+    const knownRestarts =
+      before.find((thread) => thread.name === name)?.restarts ??
+      (name === "control" ? 0 : restarts);
+    if (state === "restarting" || restarts > knownRestarts) times.set(name, Date.now());
   }
 }
 
 /** The last known epoch and number of queries of each reader, by its number. */
-interface Seen {
+interface ReaderProgress {
   readonly epochs: Map<number, number>;
   readonly queries: Map<number, number>;
   epochAtPoll: number;
 }
 
 /**
- * A reader shows its epoch only while it is awake, which a poll rarely meets. But a reader that has
- * answered since the last poll has been in the epoch of that poll, or in a later one.
+ * Records the epoch (table version) of each reader thread. A reader shows its epoch only while it
+ * is awake, and a poll rarely catches that. But a reader that has answered since the last poll has
+ * reached at least the epoch of that poll.
  */
-function pollReaders({ memory, data }: Host, seen: Seen): void {
+function pollReaders({ memory, data }: Host, progress: ReaderProgress): void {
   for (const { reader } of data.readers) {
     const observed = observedBy(memory.control, reader);
     const queries = queriesOf(memory, reader);
-    const before = seen.queries.get(reader);
-    seen.queries.set(reader, queries);
-    if (observed !== OFFLINE) seen.epochs.set(reader, observed);
-    else if (before !== undefined && queries > before && seen.epochAtPoll > 0) {
-      seen.epochs.set(reader, Math.max(seen.epochs.get(reader) ?? 0, seen.epochAtPoll));
+    const queriesBefore = progress.queries.get(reader);
+    progress.queries.set(reader, queries);
+
+    if (observed !== OFFLINE) progress.epochs.set(reader, observed);
+    else if (queriesBefore !== undefined && queries > queriesBefore && progress.epochAtPoll > 0) {
+      progress.epochs.set(reader, Math.max(progress.epochs.get(reader) ?? 0, progress.epochAtPoll));
     }
   }
-  seen.epochAtPoll = currentEpoch(memory.control);
+  progress.epochAtPoll = currentEpoch(memory.control);
 }
 
-function threadStatuses(
+function listThreadStatuses(
   { memory, data }: Host,
   threads: readonly ThreadReport[],
-  seen: Seen,
+  progress: ReaderProgress,
 ): readonly ThreadStatus[] {
-  const byName = new Map(countingReaders(data).map((one) => [one.name, one.reader]));
+  const readerByName = new Map(countingReaders(data).map((thread) => [thread.name, thread.reader]));
   return threads.map(({ name, state, restarts }) => {
-    const reader = byName.get(name);
+    const reader = readerByName.get(name);
     if (reader === undefined) return { name, state, restarts, observedEpoch: null, queries: 0 };
-    const observedEpoch = seen.epochs.get(reader) ?? null;
+    const observedEpoch = progress.epochs.get(reader) ?? null;
     const dropped = counterBlock(memory.shared, reader)[COUNTER_DROPPED_LATE]!;
     return { name, state, restarts, observedEpoch, queries: queriesOf(memory, reader), dropped };
   });
 }
 
-function statusOf(
+function buildStatus(
   host: Host,
   { listen, threads, xdp }: Reported,
-  seen: Seen,
+  progress: ReaderProgress,
   recentXdp: RecentXdp | null,
 ): Status {
   const { memory, loop, data } = host;
   const { state } = host.configuration;
   const use = tableUse(loop.publisher);
-  const stale = staleSince(memory);
+  const savedTableSecs = staleSince(memory);
   const digest = loop.publisher.image.directory?.digest;
+
   return {
     name: data.node.name,
     version,
@@ -205,24 +219,27 @@ function statusOf(
     revision: loop.publisher.image.revision,
     epoch: currentEpoch(memory.control),
     digest: digest === undefined ? "" : digestText(digest),
-    source: stale === 0 ? "live" : `saved table of ${new Date(stale * 1000).toISOString()}`,
+    source:
+      savedTableSecs === 0
+        ? "live"
+        : `saved table of ${new Date(savedTableSecs * 1000).toISOString()}`,
     ...data.dataPlane,
     listen,
     zones: servedZones(host),
     staleZones: [...loop.core.zones.unsettled.values()].flatMap((zone) =>
       phaseOf(loop.core, zone) === "stale" ? [zone.zone.apex] : [],
     ),
-    endpoints: endpointCounts(loop),
+    endpoints: countEndpoints(loop),
     tableOctetsUsed: use.total - use.free,
     tableOctetsMax: use.total,
-    threads: threadStatuses(host, threads, seen),
-    socketDrops: [...socketDrops(listen).values()].reduce((sum, one) => sum + one, 0),
+    threads: listThreadStatuses(host, threads, progress),
+    socketDrops: [...socketDrops(listen).values()].reduce((sum, drops) => sum + drops, 0),
     xdp: xdpDocument(memory, data.xdpReader, xdp, recentXdp?.part()),
     faults: [
       ...state.faults,
       ...state.credentialFaults,
       ...[...loop.core.maps.values()].flatMap((map) => map.faults),
-      ...failedZoneFaults(loop),
+      ...listFailedZoneFaults(loop),
       ...loop.core.refusal,
     ].map(faultLine),
     forced: [],
@@ -230,12 +247,13 @@ function statusOf(
   };
 }
 
-function endpointCounts({ core }: Loop): EndpointCounts {
+function countEndpoints({ core }: Loop): EndpointCounts {
   const { verdicts, endpoints } = served(core);
   const counts = { up: 0, degraded: 0, down: 0, unknown: 0, draining: 0 };
   let forced = 0;
   let waiting = 0;
   let total = 0;
+
   shownEndpoints(endpoints).forEach(({ parent }, i) => {
     if (parent !== undefined) return;
     total += 1;
@@ -244,14 +262,15 @@ function endpointCounts({ core }: Loop): EndpointCounts {
     if ((verdicts[i]?.forced ?? null) !== null) forced += 1;
     else if (status === "draining") waiting += 1;
   });
+
   return { total, ...counts, forced, waiting };
 }
 
-/** Failed zones whose fault the status names; all are in the list of zones. */
+/** The status names the faults of at most this many zones. The list of zones has all. */
 const FAILED_ZONES_MAX = 20;
 
 /** The first fault of zones that are answered with SERVFAIL, or from an older version. */
-function failedZoneFaults(loop: Loop): readonly Fault[] {
+function listFailedZoneFaults(loop: Loop): readonly Fault[] {
   const faults: Fault[] = [];
   for (const zone of loop.core.zones.unsettled.values()) {
     if (zone.phase !== "failed" && zone.phase !== "stale") continue;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is wrong with the server itself, for the list of troubles. The feature zones reports the zones. */
+/**
+ * Lists the symptoms of the server itself and of its configuration, for `azimuth troubles`. The
+ * zones feature reports those of zones.
+ */
 
 import { type Fault, severityOf } from "../../base/common/faults.ts";
 import { remembered } from "../../base/common/remembered.ts";
@@ -25,9 +28,9 @@ import type { RecentXdp } from "./xdp-part.ts";
 
 export interface ServerFacts {
   readonly reported: Reported;
-  /** Why it is not ready. */
+  /** Why the server is not ready. */
   readonly reasons: readonly string[];
-  /** UNIX time in milliseconds, by thread. */
+  /** The last restart of each thread, as UNIX time in milliseconds. */
   readonly restartedAt: ReadonlyMap<string, number>;
   readonly recentXdp?: RecentXdp | null;
 }
@@ -38,32 +41,37 @@ const TABLE_USED_MAX = 0.7;
 export function serverSymptoms(host: Host, facts: ServerFacts): readonly Symptom[] {
   const { reported, reasons, restartedAt } = facts;
   const { core, publisher } = host.loop;
-  const restarts = [...restartedAt].filter(([, at]) => Date.now() < at + RESTART_SHOWN_MS);
+  const restarts = [...restartedAt].filter(([, atMs]) => Date.now() < atMs + RESTART_SHOWN_MS);
   const { total, free } = tableUse(publisher);
   const figures = { count: Math.round(100 * (1 - free / total)) };
   const isNearlyFull = figures.count > 100 * TABLE_USED_MAX && core.refusal.length === 0;
+
   return [
     ...warned("not-ready", reasons),
-    ...warned("store-unreadable", given(host.store.trouble())),
+    ...warned("store-unreadable", textToList(host.store.trouble())),
     ...warned("table-refused", core.refusal.map(faultText)),
-    ...warned("disk", given(host.unsaved())),
+    ...warned("disk", textToList(host.unsaved())),
     ...warned("listeners", [...reported.missing, ...xdpWarnings(reported.xdp)]),
     ...warned("xdp-unused", facts.recentXdp?.explain(reported.listen.length) ?? []),
     ...warned("cluster", [...(host.joining.isHolding() ? [JOINING] : []), ...placeWarnings(core)]),
     ...warned(
       "thread-restarted",
-      restarts.map(([name, at]) => `${name} at ${new Date(at).toISOString()}`),
+      restarts.map(([name, atMs]) => `${name} at ${new Date(atMs).toISOString()}`),
     ),
     ...(isNearlyFull
       ? [{ kind: "table-nearly-full", subject: "", details: [], figures } as const]
       : []),
-    ...configurationSymptoms(host),
+    ...listConfigurationSymptoms(host),
   ];
 }
 
-const given = (text: string | null): readonly string[] => (text ? [text] : []);
+const textToList = (text: string | null): readonly string[] => (text ? [text] : []);
 const isError = (fault: Fault): boolean => severityOf(fault) === "error";
 
+/**
+ * The warnings about unused resources that are false for the served state. A check of the files does
+ * not see uses that were made by API.
+ */
 const findRefutedUnused = remembered((state: DesiredState) =>
   listRefutedUnused(state, findSteeringPolicies(state.zones)),
 );
@@ -71,18 +79,20 @@ const findRefutedUnused = remembered((state: DesiredState) =>
 const isUsedAtRunTime = ({ key, detail }: Fault, state: DesiredState): boolean =>
   key === "CONFIG_UNUSED" && findRefutedUnused(state).has(detail);
 
-function configurationSymptoms({
+function listConfigurationSymptoms({
   configuration: { state },
   loop: { core },
   memory,
 }: Host): readonly Symptom[] {
   const { faults, credentialFaults, isConfigured, isRefused, isHeld } = state;
-  const ofMaps = [...core.maps.values()].flatMap((map) => map.faults);
-  // The faults of a configuration that was refused are those of the file that is not in force.
-  const lesser = [
+  const mapFaults = [...core.maps.values()].flatMap((map) => map.faults);
+  // The faults of a refused configuration belong to a file that is not in force, so they are not
+  // shown as warnings.
+  const warnings = [
     ...(isRefused ? [] : faults).filter((fault) => !isUsedAtRunTime(fault, core.desired)),
-    ...[...credentialFaults, ...ofMaps].filter((one) => !isError(one)),
+    ...[...credentialFaults, ...mapFaults].filter((fault) => !isError(fault)),
   ];
+
   const details = [
     ...(isConfigured ? [] : [refusedText(false)]),
     ...faults.filter(isError).map(faultText),
@@ -93,6 +103,7 @@ function configurationSymptoms({
     details,
     isCritical: !isConfigured,
   } as const;
+
   const isOnlySaved = !isConfigured && !isRefused && !isHeld;
   const savedAt = new Date(1000 * staleSince(memory));
   const isOld = isConfigured && savedAt.getTime() > 0 && core.refusal.length === 0;
@@ -103,17 +114,23 @@ function configurationSymptoms({
       isOnlySaved ? [ONLY_SAVED] : isOld ? [`saved at ${savedAt.toISOString()}`] : [],
     ),
     ...[...refusedFiles(state, core)].flatMap(([subject, why]) =>
-      why.length === 0 || isExpiredOfCluster(state, subject)
+      why.length === 0 || isExpiredClusterCertificate(state, subject)
         ? []
         : [{ kind: "file-refused", subject, details: why } as const],
     ),
     ...warned("restart-needed", state.unapplied),
-    ...warned("configuration-warnings", lesser.map(faultText)),
+    ...warned("configuration-warnings", warnings.map(faultText)),
   ];
 }
 
-/** The cluster reports that one, and no previous content would help. */
-function isExpiredOfCluster({ credentialFaults }: ConfigurationState, file: string): boolean {
+/**
+ * Whether the file is the cluster's certificate, and has expired. The cluster reports that itself,
+ * and the file's previous content would not help.
+ */
+function isExpiredClusterCertificate(
+  { credentialFaults }: ConfigurationState,
+  file: string,
+): boolean {
   return (
     credentialFaults.some(
       ({ key, place }) => key === "CLUSTER_CERTIFICATE" && place.file === file,

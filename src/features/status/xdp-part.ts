@@ -1,20 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The part of the recent UDP queries that was answered at XDP, and why if it is near zero. */
+/**
+ * Measures the fraction of recent UDP queries that XDP answered in the kernel, and explains why if
+ * that fraction is near zero.
+ */
 
-/** Since the start. */
+/** Counters since the start. */
 export interface XdpCounts {
   readonly answers: number;
-  /** By reason. */
+  /** Queries that XDP passed on to the sockets, by reason. */
   readonly passed: Readonly<Record<string, number>>;
   /** UDP queries that have reached the sockets, also from interfaces without the program. */
   readonly socketQueries: number;
 }
 
-/** "Recent" is between one and two of these. */
+/** The counters are sampled at this interval, so "recent" covers one to two windows. */
 const WINDOW_MS = 60_000;
+/** A smaller fraction counts as near zero. */
 const PART_MIN = 0.05;
 const PASSED_MIN = 100;
-/** More than the health checks on the machine itself send, which never cross an interface. */
+/**
+ * Queries that must have bypassed the program before this is reported. It is more than local health
+ * checks send, which never cross an interface.
+ */
 const UNSEEN_MIN = { base: 2000, perAddress: 150 };
 
 const REMEDIES: Readonly<Record<string, string>> = {
@@ -30,27 +37,27 @@ export class RecentXdp {
   readonly #read: () => XdpCounts;
   #older: XdpCounts | null = null;
   #newer: XdpCounts | null = null;
-  #turnsAt = 0;
+  #nextSampleAtMs = 0;
 
   constructor(read: () => XdpCounts) {
     this.#read = read;
   }
 
   tick(nowMs: number): void {
-    if (nowMs < this.#turnsAt) return;
+    if (nowMs < this.#nextSampleAtMs) return;
     const counts = this.#read();
     this.#older = this.#newer ?? counts;
     this.#newer = counts;
-    this.#turnsAt = nowMs + WINDOW_MS;
+    this.#nextSampleAtMs = nowMs + WINDOW_MS;
   }
 
-  /** Of 1; null without queries. */
+  /** Returns the fraction, from 0 to 1; null without queries. */
   part(): number | null {
     const { answers, socketQueries } = this.#recent();
     return answers + socketQueries === 0 ? null : answers / (answers + socketQueries);
   }
 
-  /** Empty unless the part is near zero. */
+  /** Returns the likely cause if the fraction is near zero, and otherwise nothing. */
   explain(listenAddresses: number): string[] {
     if ((this.part() ?? 1) >= PART_MIN) return [];
 
@@ -61,22 +68,23 @@ export class RecentXdp {
     if (unseen >= UNSEEN_MIN.base + UNSEEN_MIN.perAddress * listenAddresses && unseen > count) {
       return [`${summary}; most came on an interface that is not in node.xdp.interfaces`];
     }
+
     if (count < PASSED_MIN) return [];
     const remedy = reason in REMEDIES ? `: ${REMEDIES[reason]}` : "";
     return [`${summary}; it left ${count} to the UDP threads for the reason "${reason}"${remedy}`];
   }
 
   #recent(): XdpCounts {
-    const now = this.#read();
-    const before = this.#older ?? now;
-    const passed = Object.entries(now.passed).map(([reason, count]) => [
+    const current = this.#read();
+    const before = this.#older ?? current;
+    const passed = Object.entries(current.passed).map(([reason, count]) => [
       reason,
       count - before.passed[reason]!,
     ]);
     return {
-      answers: now.answers - before.answers,
+      answers: current.answers - before.answers,
       passed: Object.fromEntries(passed),
-      socketQueries: now.socketQueries - before.socketQueries,
+      socketQueries: current.socketQueries - before.socketQueries,
     };
   }
 }

@@ -11,9 +11,12 @@ import type { Family } from "../../runtime/telemetry/metrics.ts";
 import type { XdpDocument } from "../../state/documents/documents.ts";
 import type { XdpCounts } from "./xdp-part.ts";
 
-const NONE = new Float64Array(XDP_OUTCOME_WORDS);
+const NO_OUTCOMES = new Float64Array(XDP_OUTCOME_WORDS);
 
-/** Reasons why queries were passed, by their word behind that of the answers. */
+/**
+ * The reasons why XDP passes a query to the sockets, each with the offset of its counter from the
+ * counter of answers.
+ */
 const PASSED = Object.values(counters).flatMap(({ metric, labels }, word) => {
   const reason = /reason="(.*)"/.exec(labels)?.[1];
   return metric === "azimuth_xdp_passed_total" && reason !== undefined
@@ -21,7 +24,9 @@ const PASSED = Object.values(counters).flatMap(({ metric, labels }, word) => {
     : [];
 });
 
-/** Where nothing is answered at XDP though it was asked for: the sockets serve, so it is a warning. */
+/**
+ * Warns where XDP is configured but not in use. It is no error, because the sockets answer instead.
+ */
 export function xdpWarnings(status: XdpStatus | null): readonly string[] {
   if (status === null) return [];
   if (status.refusal !== null) return [`XDP is not used: ${status.refusal}`];
@@ -45,7 +50,10 @@ export function readXdpCounts({ shared }: Memory, { readers, xdpReader }: Reader
   };
 }
 
-/** `reader` is its number; null, as is the status, if there is none. */
+/**
+ * `reader` is the number of the XDP program's block of counters. It and `status` are null without
+ * XDP.
+ */
 export function xdpDocument(
   memory: Memory,
   reader: number | null,
@@ -53,13 +61,13 @@ export function xdpDocument(
   recentPart: number | null = null,
 ): XdpDocument | null {
   if (reader === null || status === null) return null;
-  const { mode, refusal, interfaces, outcomes = NONE } = status;
+  const { mode, refusal, interfaces, outcomes = NO_OUTCOMES } = status;
   return {
     mode,
     refusal,
     recentPart,
-    interfaces: interfaces.map((one, i) => ({
-      ...one,
+    interfaces: interfaces.map((xdpInterface, i) => ({
+      ...xdpInterface,
       ...readOutcomes(outcomes, i * XDP_OUTCOMES),
     })),
     ...readOutcomes(counterBlock(memory.shared, reader), COUNTER_XDP_ANSWERS),
@@ -67,18 +75,20 @@ export function xdpDocument(
 }
 
 /**
- * Gives the samples of the program at XDP, of which the others are zero, the label `interface`. Sums stay
- * what they were.
+ * Splits the XDP samples of the counter families into one for each interface, with the label
+ * `interface`. The sums do not change. `families` must be in the order of the counters.
  */
 export function byInterface(
   families: readonly Family[],
   status: XdpStatus | null,
 ): readonly Family[] {
   if (status === null || status.interfaces.length === 0) return families;
-  const { interfaces, outcomes = NONE } = status;
+
+  const { interfaces, outcomes = NO_OUTCOMES } = status;
   return families.map((family, word) => {
     const outcome = word - COUNTER_XDP_ANSWERS;
     if (outcome < 0 || outcome > PASSED.length) return family;
+
     const samples = family.samples.flatMap((sample) =>
       sample.labels["worker"] !== "xdp"
         ? [sample]
