@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Lists, makes and revokes tokens. These changes are not in the history, so no undo reaches them. */
+/**
+ * Lists, creates and revokes API tokens in the store. These changes are not in the history, so they
+ * cannot be undone.
+ */
 import { hash, randomBytes } from "node:crypto";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
@@ -30,7 +33,7 @@ const isConfigured = (host: Host, name: string): boolean =>
   accessOf(host).tokens.some(({ id }) => id === name);
 
 export function listTokens({ host, rows }: TokenService): readonly TokenDocument[] {
-  const stored = [...rows().values()].filter((row) => !isRevoked(row)).map(documentOf);
+  const stored = [...rows().values()].filter((row) => !isRevoked(row)).map(tokenToDocument);
   const configured = accessOf(host).tokens.map(({ id: name, role, rights }): TokenDocument => {
     const times = { createdAt: null, expiresAt: null, isExpired: false };
     return { name, role, ...(rights && { rights }), source: "configuration", ...times };
@@ -38,7 +41,7 @@ export function listTokens({ host, rows }: TokenService): readonly TokenDocument
   return [...stored, ...configured].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-function documentOf(row: TokenRow): TokenDocument {
+function tokenToDocument(row: TokenRow): TokenDocument {
   const { name, role, rights, createdAt, expiresAt = null } = row;
   const times = { createdAt, expiresAt, isExpired: isExpired(row) };
   return { name, role, ...(rights && { rights }), source: "store", ...times };
@@ -50,6 +53,7 @@ export async function addToken(host: Host, row: TokenRow): Promise<Reply> {
   if (isConfigured(host, name)) {
     return problemReply(409, `node.apiAccess already has a token ${name}: choose another name.`);
   }
+
   const token = PREFIX + randomBytes(TOKEN_OCTETS).toString("base64url");
   const result = await store.commit(() =>
     hasName(readTokens(store.reader), name)
@@ -62,15 +66,16 @@ export async function addToken(host: Host, row: TokenRow): Promise<Reply> {
   if (result.kind === "unavailable") {
     return problemReply(503, `The token cannot be made now: ${result.reason}.`);
   }
-  const unserved = placesOf(result.unserved);
+
+  const unserved = listUnservedServers(result.unserved);
   const warnings = [
-    ...unserved.map((one) => `${one.name} does not accept the token yet: ${one.reason}`),
-    ...warningsOn(host, row),
+    ...unserved.map((server) => `${server.name} does not accept the token yet: ${server.reason}`),
+    ...listAccessWarnings(host, row),
   ];
-  return jsonReply({ ...documentOf(row), token, unserved, warnings } satisfies NewToken, 201);
+  return jsonReply({ ...tokenToDocument(row), token, unserved, warnings } satisfies NewToken, 201);
 }
 
-function warningsOn(host: Host, { rights }: TokenRow): readonly string[] {
+function listAccessWarnings(host: Host, { rights }: TokenRow): readonly string[] {
   const { api } = host.data.node;
   const { loopbackRole = "operate" } = accessOf(host);
   const isOpen = api !== null && isLoopback(api) && loopbackRole === "operate";
@@ -83,29 +88,31 @@ function warningsOn(host: Host, { rights }: TokenRow): readonly string[] {
 /** A repeated revocation is written again, so its reply names the servers that still lack it. */
 export async function revokeToken(host: Host, name: string): Promise<Reply> {
   const { store } = host;
-  const configured = `The token ${name} is defined in node.apiAccess of ${host.data.node.name}: remove it there, and run \`azimuth reload\``;
+  const configuredMessage = `The token ${name} is defined in node.apiAccess of ${host.data.node.name}: remove it there, and run \`azimuth reload\``;
   const result = await store.commit(() => {
     const named = [...readTokens(store.reader)].filter(([, row]) => row.name === name);
     const valid = named.filter(([, row]) => !isRevoked(row));
-    const due = valid.length > 0 || isConfigured(host, name) ? valid : named.slice(-1);
-    if (due.length === 0) return { declined: null };
-    return { transaction: tokenChange(due.map(([key, row]) => [key, revoked(row)])) };
+    const toRevoke = valid.length > 0 || isConfigured(host, name) ? valid : named.slice(-1);
+    if (toRevoke.length === 0) return { declined: null };
+    return { transaction: tokenChange(toRevoke.map(([key, row]) => [key, revoked(row)])) };
   });
+
   if (result.kind === "declined") {
     return isConfigured(host, name)
-      ? problemReply(409, `${configured}.`)
+      ? problemReply(409, `${configuredMessage}.`)
       : problemReply(404, `There is no token ${name}. \`azimuth token list\` shows all names.`);
   }
   if (result.kind === "unavailable") {
     return problemReply(503, `The token cannot be revoked now: ${result.reason}.`);
   }
-  const unserved = placesOf(result.unserved);
+
+  const unserved = listUnservedServers(result.unserved);
   const warnings = [
-    ...unserved.map((one) => `${one.name} may still accept the token: ${one.reason}`),
-    ...(isConfigured(host, name) ? [configured] : []),
+    ...unserved.map((server) => `${server.name} may still accept the token: ${server.reason}`),
+    ...(isConfigured(host, name) ? [configuredMessage] : []),
   ];
   return jsonReply({ name, unserved, warnings } satisfies Revocation);
 }
 
-const placesOf = (unserved: readonly Unserved[]): Revocation["unserved"] =>
+const listUnservedServers = (unserved: readonly Unserved[]): Revocation["unserved"] =>
   unserved.map(({ name, reason }) => ({ name, reason }));

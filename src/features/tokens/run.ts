@@ -14,7 +14,7 @@ type AddCall = Call<{ role: string; zones?: string; for?: string }>;
 export function runAdd(call: AddCall): Promise<Outcome> {
   const { role, zones, for: duration } = call.options;
   const rights =
-    zones === undefined ? undefined : [{ zones: zones.split(",").map((one) => one.trim()) }];
+    zones === undefined ? undefined : [{ zones: zones.split(",").map((zone) => zone.trim()) }];
   return withServer(call, (server) =>
     ask(server, {
       method: "POST",
@@ -39,12 +39,12 @@ export function runList(call: Call): Promise<Outcome> {
       print: (tokens, colour) =>
         tokens.length === 0
           ? "There are no tokens. `azimuth token add NAME --role admin` makes one.\n"
-          : tableText(columns, tokens.map(cellsOf), colour),
+          : tableText(columns, tokens.map(tokenToCells), colour),
     }),
   );
 }
 
-function cellsOf({ name, role, rights, createdAt, expiresAt, isExpired }: TokenDocument) {
+function tokenToCells({ name, role, rights, createdAt, expiresAt, isExpired }: TokenDocument) {
   const timeText = (time: string | null) => time?.replace(/\.\d+/, "");
   const zones = new Set(rights?.flatMap((rule) => (rule.deny ? [] : rule.zones)) ?? ["all"]);
   return [
@@ -64,7 +64,7 @@ export function runRevoke(call: Call): Promise<Outcome> {
       read: () => (value) => revocationShape.safeParse(value).data ?? null,
       print({ name, unserved, warnings }) {
         warn(call, warnings);
-        const names = unserved.map((one) => one.name).join(", ");
+        const names = unserved.map((server) => server.name).join(", ");
         const rest = names && `, but not yet on ${names}. Repeat this command to check again`;
         return `${printable(`The token ${name} is revoked${rest}.`)}\n`;
       },

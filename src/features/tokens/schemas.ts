@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The documents of tokens. */
+/** The schemas of the API's documents about tokens. */
 import * as z from "zod";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
 import type { Plain } from "../../base/common/plain.ts";

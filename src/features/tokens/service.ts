@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The stored tokens that are in force on this server.
+ * Keeps the API tokens of the store in memory, to authenticate requests. The hashes of revoked
+ * tokens are also saved in a file of this server.
  *
  * Invariant
  *   revoked-for-good  A token that this server has once seen revoked is refused, whatever the store
- *       says later. If the store has it as valid, as after a restore, it is revoked there again.
+ *       contains later. If the store has it as valid, as after a restore, it is revoked there again.
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
@@ -24,9 +25,12 @@ import {
 } from "../../state/store/token-rows.ts";
 
 export interface StoredTokens {
-  /** Null if there is none with this SHA-256, or if it is revoked or expired. */
+  /**
+   * Returns the token with this SHA-256 hash; null if there is none, or if it is revoked or
+   * expired.
+   */
   valid(hash: string): TokenRow | null;
-  /** Revoked and expired ones too. */
+  /** Returns all tokens, including revoked and expired ones. */
   rows(): TokenRows;
 }
 
@@ -34,37 +38,42 @@ export interface TokenService extends Service, StoredTokens {
   readonly host: Host;
 }
 
-/** After a failure to read or to write. Milliseconds. */
+/** Delay after a failure to read or to write. */
 const RETRY_MS = 2000;
 
 export const service = defineService("tokens", (host): TokenService => {
   const { store, now } = host;
-  const revocations = keepRevocations(host);
+  const revocations = openRevocationFile(host);
   const isFollower = "follow" in (host.data.node.cluster ?? {});
   let rows: TokenRows = new Map();
   let lags: readonly Lag[] = [];
-  let hasReturned = false;
+  let hasRevivedTokens = false;
   let retryAt = 0;
-  const returned = (all: TokenRows) =>
-    [...all].filter(([hash, row]) => !isRevoked(row) && revocations.has(hash));
-  const read = (): void => {
+
+  // Lists the tokens that are valid in the store, although this server has seen them revoked.
+  const listRevived = (storedRows: TokenRows) =>
+    [...storedRows].filter(([hash, row]) => !isRevoked(row) && revocations.has(hash));
+
+  const loadTokens = (): void => {
     try {
       const stored = readTokens(store.reader);
       revocations.add(stored);
-      const again = returned(stored).map(([hash, row]) => [hash, revoked(row)] as const);
-      [rows, lags, hasReturned] = [new Map([...stored, ...again]), [], again.length > 0];
+      const revived = listRevived(stored).map(([hash, row]) => [hash, revoked(row)] as const);
+      [rows, lags, hasRevivedTokens] = [new Map([...stored, ...revived]), [], revived.length > 0];
     } catch (error) {
       const reason = `the stored tokens cannot be read: ${reasonOf(error)}`;
       lags = [{ scope: TOKEN_SCOPE, since: 1, reason, isOfDisk: true }];
     }
   };
+
   const revokeAgain = () =>
     store.commit(() => {
-      const again = returned(readTokens(store.reader));
-      if (again.length === 0) return { declined: null };
-      return { transaction: tokenChange(again.map(([hash, row]) => [hash, revoked(row)])) };
+      const revived = listRevived(readTokens(store.reader));
+      if (revived.length === 0) return { declined: null };
+      return { transaction: tokenChange(revived.map(([hash, row]) => [hash, revoked(row)])) };
     });
-  read();
+
+  loadTokens();
   return {
     host,
     rows: () => rows,
@@ -73,15 +82,16 @@ export const service = defineService("tokens", (host): TokenService => {
       return row === undefined || isRevoked(row) || isExpired(row) ? null : row;
     },
     onStore(changes) {
-      if (changes === null || changes.some(({ scope }) => scope === TOKEN_SCOPE)) read();
+      if (changes === null || changes.some(({ scope }) => scope === TOKEN_SCOPE)) loadTokens();
     },
     storeLags: () => lags,
     tick() {
       revocations.tick();
       if (now() < retryAt) return;
       retryAt = now() + RETRY_MS;
-      if (lags.length > 0) read();
-      if (!hasReturned || isFollower) return;
+      if (lags.length > 0) loadTokens();
+
+      if (!hasRevivedTokens || isFollower) return;
       retryAt = Number.POSITIVE_INFINITY;
       void revokeAgain().then(() => (retryAt = now() + RETRY_MS));
     },
@@ -89,23 +99,25 @@ export const service = defineService("tokens", (host): TokenService => {
   };
 });
 
-function keepRevocations({ stateFolder, log, now }: Host) {
+function openRevocationFile({ stateFolder, log, now }: Host) {
   const saved = revokedFile.read(stateFolder);
   logProblem(log, REVOKED_FILE_NAME, saved);
   const hashes = new Set(saved.value);
-  let written = hashes.size;
+  let writtenCount = hashes.size;
   const writes = scheduleWrites({
     name: REVOKED_FILE_NAME,
     log,
     now,
-    // Only a failure waits: a revocation is on disk before it is reported.
-    intervalMs: () => (written === hashes.size ? 0 : RETRY_MS),
-    isNeeded: () => written !== hashes.size,
+    // A revocation is written at once, so that it is on disk before it is reported. Only a failed
+    // write waits.
+    intervalMs: () => (writtenCount === hashes.size ? 0 : RETRY_MS),
+    isNeeded: () => writtenCount !== hashes.size,
     write() {
       writeRevoked(stateFolder, hashes);
-      written = hashes.size;
+      writtenCount = hashes.size;
     },
   });
+
   return {
     ...writes,
     has: (hash: string): boolean => hashes.has(hash),
