@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Whom a trouble of steering affects: countries, where they go now, and steered names. */
+/**
+ * Works out which clients a steering trouble affects: their countries and query rates, the POPs
+ * that serve them instead, and the steered names. The functions are generators that yield between
+ * steps, so that a long computation does not block the control thread.
+ */
 
 import { isHidden } from "../../base/common/alias-id.ts";
 import { planStates } from "../../base/layout/plan.ts";
@@ -37,24 +41,29 @@ interface Plans {
   readonly planned: PlannedWith;
 }
 
-/** Regions of a policy, each with the part of its clients that is affected. */
+/**
+ * Lists the regions of a policy that a trouble affects, each with the fraction of its clients.
+ * `subjects` are the ids of the POPs or policies in trouble.
+ */
 type Finder = (
   record: PolicyRecord,
   subjects: ReadonlySet<string>,
   plans: Plans,
 ) => Iterable<readonly [region: number, part: number]>;
 
-const whole = (regions: Iterable<number>) => new Map(Array.from(regions, (one) => [one, 1]));
+const markFullyAffected = (regions: Iterable<number>) =>
+  new Map(Array.from(regions, (region) => [region, 1]));
 
 /**
- * The regions that would get the failed endpoints at these POPs. Other pools at the same POPs do not count, and
- * neither do drains. A group that still serves loses only the part of its failed members.
+ * Finds the regions that would be sent to the failed endpoints at these POPs. Other pools at the
+ * same POPs do not count, and neither do drains. A group that still serves loses only the fraction
+ * of its failed members.
  */
 const findClientsOfFailed: Finder = function* (record, pops, { planned }) {
   const { endpoints: index, verdicts, strengths } = planned;
-  const hasFailed = (at: number): boolean => {
-    const { status, forced } = verdicts[at]!;
-    return status === "down" && forced === null && pops.has(index.endpoints[at]!.pop.id);
+  const hasFailed = (endpoint: number): boolean => {
+    const { status, forced } = verdicts[endpoint]!;
+    return status === "down" && forced === null && pops.has(index.endpoints[endpoint]!.pop.id);
   };
 
   for (const [group, regions] of surveyOf(record).concerned) {
@@ -70,11 +79,13 @@ const findClientsOfFailed: Finder = function* (record, pops, { planned }) {
   }
 };
 
-/** The regions of the named policies whose plan has something of `list`. */
+/**
+ * Returns a finder for the regions of the named policies for whose plan `list` returns anything.
+ */
 function createPlanFinder(list: (plan: RegionPlan, planned: PlannedWith) => unknown[]): Finder {
   return ({ structure, plans }, ids, { planned }) => {
     if (!ids.has(structure.policy.id)) return [];
-    return whole(findRegions(plans, (plan) => list(plan, planned).length > 0));
+    return markFullyAffected(findRegions(plans, (plan) => list(plan, planned).length > 0));
   };
 }
 
@@ -93,12 +104,15 @@ const FINDERS: Partial<Record<Symptom["kind"], Finder>> = {
       ),
     ),
   "policy-down": (record, ids) =>
-    whole(ids.has(record.structure.policy.id) ? surveyOf(record).allDown : []),
+    markFullyAffected(ids.has(record.structure.policy.id) ? surveyOf(record).allDown : []),
   "policy-last-resort": (record, ids) =>
-    whole(ids.has(record.structure.policy.id) ? surveyOf(record).lastResort : []),
+    markFullyAffected(ids.has(record.structure.policy.id) ? surveyOf(record).lastResort : []),
 };
 
-/** `noted` are of one kind. With `mayRead` it has only names, and only those in such zones. */
+/**
+ * Describes the clients that symptoms of one kind affect; null if the kind affects none. A caller
+ * who is limited by `mayRead` gets only the steered names in the zones that it may read.
+ */
 export function* clientsOf(
   core: CoreView,
   traffic: () => Traffic,
@@ -108,19 +122,26 @@ export function* clientsOf(
   const { kind } = noted[0]!.symptom;
   const find = FINDERS[kind];
   if (find === undefined) return null;
+
   const subjects = new Set(noted.map(({ symptom }) => symptom.subject));
   if (mayRead !== null) {
-    const names = yield* namesOf(served(core).desired, subjects, mayRead);
+    const names = yield* listSteeredNames(served(core).desired, subjects, mayRead);
     return { queriesPerSecond: null, regions: [], regionCount: 0, ...names };
   }
-  const { countries, policies } = yield* countriesOf(core, traffic(), subjects, find);
+
+  const { countries, policies } = yield* sumAffectedByCountry(core, traffic(), subjects, find);
   if (policies.size === 0) return null;
-  const before = kind === "pop-down" ? earlierRates(noted, countries) : null;
-  if (before !== null) for (const [name, one] of countries) one.rate = before.get(name) ?? 0;
-  const all = before?.values() ?? countries.values().map(({ rate }) => rate);
-  const total = all.reduce((sum, rate) => sum + rate, 0);
-  // Answers without an endpoint are not counted, so no traffic is no proof of no clients.
+
+  // A POP that is down gets no traffic any more, so the rates from before its failure are used.
+  const ratesBefore = kind === "pop-down" ? findRatesBeforeFailure(noted, countries) : null;
+  if (ratesBefore !== null)
+    for (const [name, country] of countries) country.rate = ratesBefore.get(name) ?? 0;
+  const rates = ratesBefore?.values() ?? countries.values().map(({ rate }) => rate);
+  const total = rates.reduce((sum, rate) => sum + rate, 0);
+  // Answers without an endpoint are not counted, so zero traffic does not prove that there are no
+  // clients.
   const isKnown = total > 0;
+
   const regions = [...countries]
     .filter(([, { rate }]) => rate > 0 || !isKnown)
     .sort(([, a], [, b]) => b.rate - a.rate || b.addresses - a.addresses)
@@ -134,17 +155,22 @@ export function* clientsOf(
         .slice(0, POPS_MAX)
         .map(([pop]) => pop),
     }));
-  const names = yield* knownNames(served(core).desired, policies);
+
+  const names = yield* listNamesCached(served(core).desired, policies);
   const queriesPerSecond = isKnown ? roundRate(total) : null;
   return { queriesPerSecond, regions, regionCount: countries.size, ...names };
 }
 
-/** POPs that failed one after the other had the same clients, so their rates are not added. */
-function earlierRates(
+/**
+ * Returns the query rate of each country before the failures. POPs that failed one after the other
+ * had the same clients, so it takes the largest rate and not the sum.
+ */
+function findRatesBeforeFailure(
   noted: readonly Noted[],
   countries: ReadonlyMap<string, Country>,
 ): ReadonlyMap<string, number> {
-  // If some failed while the server did not run, the rates of the others alone would be far too low.
+  // If some POPs failed while the server did not run, the rates of the others alone would be far
+  // too low. The current rates then serve as a minimum.
   const known = noted.filter(({ onset }) => onset.before !== undefined).length;
   const isPartial = known > 0 && known < noted.length;
   const rates = new Map(isPartial ? Array.from(countries, ([id, { rate }]) => [id, rate]) : []);
@@ -156,7 +182,7 @@ function earlierRates(
   return rates;
 }
 
-function* countriesOf(
+function* sumAffectedByCountry(
   core: CoreView,
   traffic: Traffic,
   subjects: ReadonlySet<string>,
@@ -164,31 +190,35 @@ function* countriesOf(
 ) {
   const countries = new Map<string, Country>();
   const policies = new Set<string>();
-  // The plans may change between two steps, so all is read from those of one moment.
+  // The plans may change while the generator is paused, so it works on a snapshot.
   const records = new Map(core.policies);
   const plans = { partsOf: createParts(core), planned: core.planned };
+
   for (const [policy, ids] of Map.groupBy(records.keys(), policyOfBranch)) {
     if (isHidden(policy)) continue;
     yield;
-    const hits = new Map<number, number>();
+
+    const affectedParts = new Map<number, number>();
     for (const [region, part] of ids.flatMap((id) => [
       ...find(records.get(id)!, subjects, plans),
     ])) {
-      hits.set(region, Math.min(1, part + (hits.get(region) ?? 0)));
+      affectedParts.set(region, Math.min(1, part + (affectedParts.get(region) ?? 0)));
     }
-    if (hits.size === 0) continue;
+    if (affectedParts.size === 0) continue;
+
     policies.add(policy);
     const record = records.get(policy)!;
     const [rows, rates] = [rowsInForce(records, record), traffic.byRegion(policy)];
-    for (const [region, part] of hits) {
+    for (const [region, part] of affectedParts) {
       const { name, addresses = 0 } = record.structure.regions[region]!;
-      const own = countries.get(countryOf(name)) ?? { rate: 0, addresses: 0, pops: new Map() };
-      countries.set(countryOf(name), own);
-      own.rate += part * (rates?.[region] ?? 0);
-      own.addresses += addresses;
+      const country = countries.get(countryOf(name)) ?? { rate: 0, addresses: 0, pops: new Map() };
+      countries.set(countryOf(name), country);
+      country.rate += part * (rates?.[region] ?? 0);
+      country.addresses += addresses;
+
       const row = rows[region]!;
       for (const [pop, share] of row.state === planStates.ALL_DOWN ? [] : plans.partsOf(row)) {
-        own.pops.set(pop, (own.pops.get(pop) ?? 0) + share * (1 + addresses));
+        country.pops.set(pop, (country.pops.get(pop) ?? 0) + share * (1 + addresses));
       }
     }
   }
@@ -197,40 +227,48 @@ function* countriesOf(
 
 type Names = Pick<Clients, "names" | "nameCount" | "zones" | "zoneCount">;
 
-/** By the ids of policies. A million names are not read for each request. */
-const namesKnown = new WeakMap<DesiredState["zones"], Map<string, Names>>();
-const KNOWN_MAX = 32;
+/** A cache by the ids of the policies, so that a million names are not scanned for each request. */
+const namesCache = new WeakMap<DesiredState["zones"], Map<string, Names>>();
+const CACHED_MAX = 32;
 
-function* knownNames(state: DesiredState, policies: ReadonlySet<string>): Generator<void, Names> {
-  const known = namesKnown.get(state.zones) ?? new Map<string, Names>();
-  namesKnown.set(state.zones, known);
+function* listNamesCached(
+  state: DesiredState,
+  policies: ReadonlySet<string>,
+): Generator<void, Names> {
+  const cache = namesCache.get(state.zones) ?? new Map<string, Names>();
+  namesCache.set(state.zones, cache);
   const key = [...policies].join(" ");
-  const names = known.get(key) ?? (yield* namesOf(state, policies, () => true));
-  if (known.size >= KNOWN_MAX) known.clear();
-  known.set(key, names);
+  const names = cache.get(key) ?? (yield* listSteeredNames(state, policies, () => true));
+  if (cache.size >= CACHED_MAX) cache.clear();
+  cache.set(key, names);
   return names;
 }
 
-/** Zones and names between two pauses. */
+/** Zones and names that are scanned between two yields. */
 const STEP = 1000;
 
-function* namesOf(
+/**
+ * Counts the names that these policies steer, and their zones, and lists the first NAMED_MAX of
+ * each.
+ */
+function* listSteeredNames(
   state: DesiredState,
   policies: ReadonlySet<string>,
   mayRead: (zone: string) => boolean,
 ): Generator<void, Names> {
   const [names, zones] = [[] as string[], [] as string[]];
   let [nameCount, zoneCount, steps] = [0, 0, 0];
+
   for (const { apex, steered } of state.zones) {
-    let last = "";
+    let lastOwner = "";
     if (++steps % STEP === 0) yield;
     for (const { owner, policy } of namesIn(steered)) {
       if (++steps % STEP === 0) yield;
-      if (owner === last || !policies.has(policy)) continue;
-      if (last === "" && !mayRead(apex)) break;
-      if (last === "" && ++zoneCount <= NAMED_MAX) zones.push(apex);
+      if (owner === lastOwner || !policies.has(policy)) continue;
+      if (lastOwner === "" && !mayRead(apex)) break;
+      if (lastOwner === "" && ++zoneCount <= NAMED_MAX) zones.push(apex);
       if (++nameCount <= NAMED_MAX) names.push(owner);
-      last = owner;
+      lastOwner = owner;
     }
   }
   return { names, nameCount, zones, zoneCount };

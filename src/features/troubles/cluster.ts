@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The troubles of all servers as one list. Those with the same id are one trouble, so the list does not
- * grow with the number of followers, and the queries that they affect are added up.
+ * Merges the troubles of all servers into one list. Troubles with the same id become one, so the
+ * list does not grow with the number of followers, and the queries that they affect are added up.
+ * They travel in a survey of the cluster, as notes (JSON) and sums (rates).
  */
 import { isClockWarning } from "../../cluster/fixed-texts.ts";
 import {
@@ -18,8 +19,8 @@ import { roundRate } from "../../steering/planning/traffic.ts";
 import { NAMED_MAX } from "./list.ts";
 import { type Clients, type Trouble, type TroublesDocument, troublesShape } from "./schemas.ts";
 
-const TROUBLE = "trouble ";
-/** Others may be sent by followers. */
+const TROUBLE_PREFIX = "trouble ";
+/** Limits the merged list, because followers may send any number of troubles. */
 const TROUBLES_MAX = 200;
 
 const rankOf = ({ severity }: Trouble): number => -severities.indexOf(severity);
@@ -30,13 +31,14 @@ const regionKey = (id: string, region = ""): string => `region ${id}\n${region}`
 const encodePops = (pops: readonly string[]): string => pops.join(" ");
 const decodePops = (text = ""): string[] => (text === "" ? [] : text.split(" "));
 
+/** Returns this server's contribution to the survey. */
 export function partOfTroubles(troubles: readonly Trouble[]): SurveyPart {
   const sums: Sums = new Map();
   const notes = new Map<string, Note>();
   for (const trouble of troubles) {
     const { id, clients } = trouble;
-    notes.set(TROUBLE + id, { text: JSON.stringify(trouble), rank: rankOf(trouble) });
-    addSum(sums, TROUBLE + id, clients?.queriesPerSecond ?? 0);
+    notes.set(TROUBLE_PREFIX + id, { text: JSON.stringify(trouble), rank: rankOf(trouble) });
+    addSum(sums, TROUBLE_PREFIX + id, clients?.queriesPerSecond ?? 0);
     for (const { region, queriesPerSecond, pops } of clients?.regions ?? []) {
       if (!queriesPerSecond) continue;
       addSum(sums, regionKey(id, region), queriesPerSecond);
@@ -46,35 +48,49 @@ export function partOfTroubles(troubles: readonly Trouble[]): SurveyPart {
   return { sums, notes };
 }
 
-/** `own` is newer than the survey, and has the operator's last change. */
-export function withCluster(own: TroublesDocument, survey: Survey): TroublesDocument {
-  const { server } = own;
-  const here = new Map(own.troubles.map((one) => [one.id, one]));
-  const all = new Map<string, Trouble>();
-  for (const [id, one] of here) all.set(id, { ...one, servers: [server], serverCount: 1 });
+/**
+ * Merges the survey into this server's list. `local` is newer than the survey, and reflects the
+ * operator's last change.
+ */
+export function withCluster(local: TroublesDocument, survey: Survey): TroublesDocument {
+  const { server } = local;
+  const localById = new Map(local.troubles.map((trouble) => [trouble.id, trouble]));
+  const merged = new Map<string, Trouble>();
+  for (const [id, trouble] of localById)
+    merged.set(id, { ...trouble, servers: [server], serverCount: 1 });
+
   for (const [key, { text, servers, count }] of survey.notes) {
-    const theirs = key.startsWith(TROUBLE) ? parseTrouble(text) : null;
-    if (theirs === null) continue;
-    const mine = here.get(theirs.id);
-    const hasEnded = mine === undefined && servers.includes(server);
+    const surveyed = key.startsWith(TROUBLE_PREFIX) ? parseTrouble(text) : null;
+    if (surveyed === null) continue;
+
+    const localTrouble = localById.get(surveyed.id);
+    const hasEnded = localTrouble === undefined && servers.includes(server);
     if (hasEnded) continue;
-    const trouble = mine !== undefined && rankOf(mine) >= rankOf(theirs) ? mine : theirs;
-    const names = [...new Set([...(trouble === mine ? [server] : []), ...servers])];
+
+    const trouble =
+      localTrouble !== undefined && rankOf(localTrouble) >= rankOf(surveyed)
+        ? localTrouble
+        : surveyed;
+    const names = [...new Set([...(trouble === localTrouble ? [server] : []), ...servers])];
     const isComplete = count <= servers.length;
-    all.set(theirs.id, {
+    merged.set(surveyed.id, {
       ...trouble,
-      clients: clientsOf(trouble, survey),
+      clients: sumClusterClients(trouble, survey),
       servers: names.slice(0, NAMED_MAX),
       serverCount: isComplete ? names.length : count,
     });
   }
-  const troubles = [...all.values()]
-    .filter((one) => !isRepetition(one, survey))
+
+  const troubles = [...merged.values()]
+    .filter((trouble) => !isRepetition(trouble, survey))
     .sort((a, b) => rankOf(b) - rankOf(a));
-  return { ...own, troubles: troubles.slice(0, TROUBLES_MAX), coverage: survey.coverage };
+  return { ...local, troubles: troubles.slice(0, TROUBLES_MAX), coverage: survey.coverage };
 }
 
-/** A server that is counted has its warnings as troubles of their own, except for its clock. */
+/**
+ * Whether a trouble only repeats the warnings of a server in the survey, which reports them as
+ * troubles of their own. Warnings about its clock are the exception.
+ */
 function isRepetition({ kind, subject, details }: Trouble, { counted }: Survey): boolean {
   if (kind !== "server-warns" || !counted.has(subject.id)) return false;
   return !details.some(isClockWarning);
@@ -88,12 +104,12 @@ function parseTrouble(text: string): Trouble | null {
   }
 }
 
-function clientsOf({ id, clients }: Trouble, { sums, notes }: Survey): Clients | null {
-  const rate = sumOf(sums, TROUBLE + id);
+function sumClusterClients({ id, clients }: Trouble, { sums, notes }: Survey): Clients | null {
+  const rate = sumOf(sums, TROUBLE_PREFIX + id);
   if (clients === null || rate === 0) return clients;
-  const regions = rankedSums(sums, regionKey(id)).map(([region, own]) => ({
+  const regions = rankedSums(sums, regionKey(id)).map(([region, regionRate]) => ({
     region,
-    queriesPerSecond: roundRate(own),
+    queriesPerSecond: roundRate(regionRate),
     pops: decodePops(notes.get(regionKey(id, region))?.text),
   }));
   return { ...clients, queriesPerSecond: roundRate(rate), regions: regions.slice(0, NAMED_MAX) };

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth troubles`. */
+/**
+ * `azimuth troubles`: fetches the list of current problems from the server, and prints each with
+ * its effect and advice.
+ */
 import { type Commands, withServer } from "../../runtime/terminal/command.ts";
 import { ask } from "../../runtime/terminal/request.ts";
 import { paint, printable } from "../../runtime/terminal/table.ts";
@@ -36,14 +39,18 @@ const STYLES = { critical: "bad", warning: "warn", notice: "dim" } as const;
 
 export function troublesText({ troubles }: TroublesDocument, colour: boolean): string {
   if (troubles.length === 0) return "No troubles.\n";
-  const texts = troubles.map((one) => {
-    const head = paint(printable(`${one.severity}: ${one.title}`), STYLES[one.severity], colour);
-    return `${[head, ...linesOf(one).map((line) => `  ${printable(line)}`)].join("\n")}\n`;
+  const texts = troubles.map((trouble) => {
+    const head = paint(
+      printable(`${trouble.severity}: ${trouble.title}`),
+      STYLES[trouble.severity],
+      colour,
+    );
+    return `${[head, ...listTroubleLines(trouble).map((line) => `  ${printable(line)}`)].join("\n")}\n`;
   });
   return texts.join("\n");
 }
 
-function linesOf(trouble: Trouble): readonly string[] {
+function listTroubleLines(trouble: Trouble): readonly string[] {
   const { since, isSinceKnown, details, count, examples, effect, clients, advice } = trouble;
   return [
     `since ${since.slice(0, 19).replace("T", " ")}Z${isSinceKnown ? "" : " or earlier"}`,
@@ -53,12 +60,12 @@ function linesOf(trouble: Trouble): readonly string[] {
       ? [`and ${count - examples.length} more`]
       : []),
     effect,
-    ...(clients === null ? [] : clientLines(clients)),
+    ...(clients === null ? [] : listClientLines(clients)),
     advice,
   ];
 }
 
-function clientLines({ regions, names, nameCount }: Clients): readonly string[] {
+function listClientLines({ regions, names, nameCount }: Clients): readonly string[] {
   const more = nameCount > names.length ? ` and ${nameCount - names.length} more` : "";
   return [
     ...regions.map(({ region, queriesPerSecond: rate, pops }) => {

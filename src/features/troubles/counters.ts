@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Symptoms that show only in the counters of the threads that answer. */
+/**
+ * Finds two symptoms that show only in the counters of the answering threads: slow answers, and
+ * answers without a signature.
+ */
 
 import { DURATION_BOUNDS_MICROS } from "../../base/layout/counters.ts";
 import { COUNTER_VARIANTS_MISSING } from "../../base/layout/gen/counters.ts";
@@ -12,14 +15,18 @@ import { type Symptom, warned } from "../../state/documents/symptom.ts";
 const STEP_MS = 60_000;
 /** The first bucket of answers that took more than 10 ms. */
 const SLOW_FROM = DURATION_BOUNDS_MICROS.indexOf(10_000) + 1;
-/** Of fewer answers a single slow one is more than a hundredth. */
+/** With fewer answers, a single slow one would already exceed 1 %. */
 const ANSWERS_MIN = 100;
 
-const sumOf = (counts: Float64Array): number => counts.reduce((sum, one) => sum + one, 0);
+const sumOf = (counts: Float64Array): number => counts.reduce((sum, count) => sum + count, 0);
 
+/**
+ * Returns a function that lists the symptoms, from the counts since a sample that is at least
+ * STEP_MS old.
+ */
 export function watchCounters(host: Pick<Host, "memory" | "data" | "now">): () => Symptom[] {
   const { memory, data, now } = host;
-  const read = () => {
+  const sampleCounters = () => {
     const times = allAnswerTimes(memory, data.readers).subarray(
       0,
       DURATION_BOUNDS_MICROS.length + 1,
@@ -30,12 +37,14 @@ export function watchCounters(host: Pick<Host, "memory" | "data" | "now">): () =
     );
     return { at: now(), all: sumOf(times), slow: sumOf(times.subarray(SLOW_FROM)), unsigned };
   };
-  let [older, newer] = [read(), read()];
+
+  let [older, newer] = [sampleCounters(), sampleCounters()];
   return () => {
-    const last = read();
-    if (last.at >= newer.at + STEP_MS) [older, newer] = [newer, last];
-    const [all, slow] = [last.all - older.all, last.slow - older.slow];
-    const unsigned = last.unsigned - older.unsigned;
+    const current = sampleCounters();
+    if (current.at >= newer.at + STEP_MS) [older, newer] = [newer, current];
+
+    const [all, slow] = [current.all - older.all, current.slow - older.slow];
+    const unsigned = current.unsigned - older.unsigned;
     const isSlow = all >= ANSWERS_MIN && slow > all / 100;
     return [
       ...warned("slow-answers", isSlow ? [`${slow} of the last ${all} answers were slow`] : []),

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Keeps the onsets of troubles over a restart: `troubles.json` in the state folder. */
+/**
+ * Saves when each current trouble began (its onset) to `troubles.json` in the state folder, so that
+ * this survives a restart.
+ */
 import { parseRows, type ReadStatus, stateFile } from "../../state/files/state-file.ts";
 import type { Onset, Rates } from "./onsets.ts";
 

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Makes the list of troubles from the symptoms. Its size does not grow with their number. */
+/**
+ * Builds the list of troubles from the symptoms. A symptom is one finding about one subject, such
+ * as a POP that is down. A trouble is an entry for the operator, with title, effect and advice.
+ * Many symptoms of one kind become one trouble, so the list stays short.
+ */
 import { type KindRow, severities, troubleKinds } from "../../state/documents/trouble-kinds.ts";
 import { type Book, idOf, type Noted } from "./onsets.ts";
 import type { Clients, Subject, Trouble } from "./schemas.ts";
@@ -8,13 +12,16 @@ export interface ListOptions {
   readonly server: string;
   /** UNIX time in milliseconds. */
   readonly nowMs: number;
-  /** Null: all troubles. */
+  /** Limits the list to the zones that the caller may read; null for all troubles. */
   readonly mayRead: ((zone: string) => boolean) | null;
-  /** Of symptoms of one kind; null if that kind does not concern steering. */
+  /**
+   * Returns the clients that symptoms of one kind affect; null if that kind does not concern
+   * steering.
+   */
   readonly clientsOf: (noted: readonly Noted[]) => Generator<void, Clients | null>;
 }
 
-/** More symptoms of one kind are one trouble. */
+/** More symptoms of one kind than this are merged into one trouble. */
 const SINGLE_MAX = 2;
 export const NAMED_MAX = 5;
 /** Characters of one detail. */
@@ -26,17 +33,21 @@ export function* troublesOf(book: Book, options: ListOptions): Generator<void, T
     const shown: Noted[] = [];
     for (const noted of book.get(kind)?.values() ?? []) {
       if (!hasLasted(noted, options.nowMs)) continue;
-      // Both are noted, so that no wait without a trouble lies between them.
-      const worse = kind === "pop-full" && book.get("pop-overloaded")?.get(noted.symptom.subject);
-      if (worse && hasLasted(worse, options.nowMs)) continue;
+      // An overloaded POP is not also shown as full. Both symptoms are recorded, so that no waiting
+      // time without a trouble separates them.
+      const overloaded =
+        kind === "pop-full" && book.get("pop-overloaded")?.get(noted.symptom.subject);
+      if (overloaded && hasLasted(overloaded, options.nowMs)) continue;
       if (yield* isShown(noted, row, options)) shown.push(noted);
     }
+
     const isGroup = shown.length > SINGLE_MAX && row.many !== undefined;
-    for (const part of isGroup ? [shown] : shown.map((one) => [one])) {
-      const clients = yield* options.clientsOf(part);
-      troubles.push(troubleOf(part, row, clients, options));
+    for (const group of isGroup ? [shown] : shown.map((noted) => [noted])) {
+      const clients = yield* options.clientsOf(group);
+      troubles.push(buildTrouble(group, row, clients, options));
     }
   }
+
   return troubles.sort((a, b) => severities.indexOf(a.severity) - severities.indexOf(b.severity));
 }
 
@@ -54,45 +65,57 @@ function* isShown(noted: Noted, row: KindRow, options: ListOptions): Generator<v
   return noted.symptom.kind === "policy-down" && ((yield* clientsOf([noted]))?.nameCount ?? 0) > 0;
 }
 
-function troubleOf(
-  all: readonly Noted[],
+function buildTrouble(
+  group: readonly Noted[],
   row: KindRow,
   clients: Clients | null,
   { server }: ListOptions,
 ): Trouble {
-  const { symptom, onset } = all.reduce((a, b) => (b.onset.sinceMs < a.onset.sinceMs ? b : a));
-  const isOne = all.length === 1;
-  const subject = subjectOf(row, symptom.subject, server);
-  const count = all.reduce((sum, one) => sum + (one.symptom.figures?.count ?? 0), 0);
-  const values = { ...symptom.figures, count, n: all.length, id: nameOf(row, subject) };
-  // Only other policies use it, or nothing does.
+  const { symptom, onset } = group.reduce((a, b) => (b.onset.sinceMs < a.onset.sinceMs ? b : a));
+  const isSingle = group.length === 1;
+  const subject = parseSubject(row, symptom.subject, server);
+  const count = group.reduce((sum, noted) => sum + (noted.symptom.figures?.count ?? 0), 0);
+  const values = {
+    ...symptom.figures,
+    count,
+    n: group.length,
+    id: formatSubjectName(row, subject),
+  };
+
+  // A policy that steers no name is used only by other policies, or not at all, so its trouble is
+  // only a warning.
   const isUnused = row.of === "policy" && clients?.nameCount === 0;
   const severity = isUnused ? "warning" : row.severity;
-  const examples = (isOne ? [] : all.slice(0, NAMED_MAX)).map(({ symptom: one }) => ({
-    subject: subjectOf(row, one.subject, server),
-    detail: shortened(one.details[0] ?? ""),
+  const examples = (isSingle ? [] : group.slice(0, NAMED_MAX)).map(({ symptom: example }) => ({
+    subject: parseSubject(row, example.subject, server),
+    detail: shortenDetail(example.details[0] ?? ""),
   }));
+
   return {
-    id: isOne ? idOf(symptom) : `${symptom.kind}:*`,
+    id: isSingle ? idOf(symptom) : `${symptom.kind}:*`,
     kind: symptom.kind,
-    severity: all.some((one) => one.symptom.isCritical) ? "critical" : severity,
-    subject: isOne ? subject : { kind: row.of ?? "server", id: "" },
-    title: filled(isOne ? row.title : row.many!, values),
-    details: isOne ? firstOf(symptom.details) : [],
+    severity: group.some((noted) => noted.symptom.isCritical) ? "critical" : severity,
+    subject: isSingle ? subject : { kind: row.of ?? "server", id: "" },
+    title: fillTitle(isSingle ? row.title : row.many!, values),
+    details: isSingle ? limitDetails(symptom.details) : [],
     since: new Date(onset.sinceMs).toISOString(),
     isSinceKnown: onset.isKnown,
-    count: all.length,
+    count: group.length,
     examples,
-    effect: all.find((one) => one.symptom.effect)?.symptom.effect ?? row.effect,
+    effect: group.find((noted) => noted.symptom.effect)?.symptom.effect ?? row.effect,
     clients,
     advice: row.advice,
   };
 }
 
-function subjectOf({ of: kind = "server" }: KindRow, id: string, server: string): Subject {
+/**
+ * The subject of a forced state is `pop:ID`, `pool:ID`, an endpoint (which has a slash), or the
+ * server.
+ */
+function parseSubject({ of: kind = "server" }: KindRow, id: string, server: string): Subject {
   if (kind !== "forced") return { kind, id: kind === "server" && id === "" ? server : id };
-  const [, scope, own] = /^(pop|pool):(.*)$/s.exec(id) ?? [];
-  if (scope !== undefined) return { kind: scope, id: own! };
+  const [, scope, scopedId] = /^(pop|pool):(.*)$/s.exec(id) ?? [];
+  if (scope !== undefined) return { kind: scope, id: scopedId! };
   return id.includes("/") ? { kind: "endpoint", id } : { kind: "server", id: server };
 }
 
@@ -103,23 +126,27 @@ const NOUNS: Readonly<Record<string, string>> = {
   server: "Server",
 };
 
-function nameOf(row: KindRow, { kind, id }: Subject): string {
+function formatSubjectName(row: KindRow, { kind, id }: Subject): string {
   if (row.of === "forced") return `${NOUNS[kind]} ${id}`;
   if (kind === "zone") return id.replace(/(?<=.)\.$/, "");
   return id;
 }
 
-function filled(title: string, values: Readonly<Record<string, string | number>>): string {
+/** Replaces each `{key}` of a title. Numbers get thousands separators. */
+function fillTitle(title: string, values: Readonly<Record<string, string | number>>): string {
   return title.replace(/\{(\w+)\}/g, (_, key: string) =>
     // Not toLocaleString, which loads megabytes of tables.
     key === "id" ? String(values[key]) : String(values[key]).replace(/\B(?=(\d{3})+$)/g, ","),
   );
 }
 
-function firstOf(details: readonly string[]): readonly string[] {
+function limitDetails(details: readonly string[]): readonly string[] {
   const rest = details.length - NAMED_MAX;
-  return [...details.slice(0, NAMED_MAX).map(shortened), ...(rest > 0 ? [`and ${rest} more`] : [])];
+  return [
+    ...details.slice(0, NAMED_MAX).map(shortenDetail),
+    ...(rest > 0 ? [`and ${rest} more`] : []),
+  ];
 }
 
-const shortened = (text: string): string =>
+const shortenDetail = (text: string): string =>
   text.length <= DETAIL_MAX ? text : `${text.slice(0, DETAIL_MAX).toWellFormed()}…`;

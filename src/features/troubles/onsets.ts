@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Notes when each symptom began.
+ * Records when each symptom began: its onset. watch.ts scans all services for symptoms every few
+ * seconds, and passes each scan to `note`.
  *
  * Invariants
- *   O1  A symptom that a look does not find has ended. If it returns, it has a new onset.
- *   O2  What is found while the server is still learning its state may be older. It gets the onset
- *       that the last run has saved, or else one that is marked as not known.
+ *   O1  A symptom that a scan does not find has ended. If it returns, it has a new onset.
+ *   O2  A symptom that is found just after the start, while the server is still learning its state,
+ *       may be older. It gets the onset that the last run saved, or else one that is marked as not
+ *       known.
  */
 import type { Symptom, Symptoms } from "../../state/documents/symptom.ts";
 import { type TroubleKind, troubleKinds } from "../../state/documents/trouble-kinds.ts";
@@ -16,8 +18,9 @@ export type Rates = Readonly<Record<string, number>>;
 export interface Onset {
   /** UNIX time in milliseconds. */
   readonly sinceMs: number;
+  /** False if the symptom was first seen at `sinceMs`, but may have begun earlier. */
   readonly isKnown: boolean;
-  /** Of a POP: its traffic before it failed. */
+  /** For a POP that is down: its traffic before it failed. */
   readonly before?: Rates | undefined;
 }
 
@@ -26,32 +29,38 @@ export interface Noted {
   readonly onset: Onset;
 }
 
-/** By kind and subject. */
+/** The current symptoms, by kind and subject. */
 export type Book = ReadonlyMap<TroubleKind, ReadonlyMap<string, Noted>>;
 
 export interface OnsetsOptions {
-  /** Of the last run, by `idOf`. */
+  /** The onsets that the last run saved, by `idOf`. */
   readonly saved: ReadonlyMap<string, Onset>;
   readonly trafficOf: (pop: string) => Generator<void, Rates | undefined>;
 }
 
 export interface Onsets {
-  /** Takes all symptoms of one look, and counts its steps. `ageMs`: since the start. */
+  /**
+   * Records all symptoms of one scan, and returns the number of its steps. A null symptom only
+   * offers a pause. `ageMs` is the time since the watch began.
+   */
   note(symptoms: Symptoms, nowMs: number, ageMs: number): Generator<void, number>;
   book(): Book;
   /** Rises whenever `rows` has changed. */
   version(): number;
-  /** What is to be saved. */
+  /** Returns the onsets to save. */
   rows(): ReadonlyMap<string, Onset>;
 }
 
-/** O2: the longest time. Milliseconds. */
+/** The longest time after the start in which a new symptom may be an old one (O2). */
 const LEARNING_MS = 60_000;
 /** While one of these is found, the server does not know its state. */
 const UNSETTLED: readonly TroubleKind[] = ["not-ready", "endpoints-unknown", "zones-loading"];
-/** These depend on answers from outside, which may come after the server is ready. */
+/** These kinds depend on answers from outside, which may come after the server is ready. */
 const LATE = /^(source|alias|server|endpoint|signatures)-|^(lookups|upstreams|probe-observes)$/;
-/** Of one kind. The oldest are saved, so the onset of many together stays right. */
+/**
+ * Onsets of one kind that are saved. The oldest are chosen, so the onset of a merged trouble stays
+ * right.
+ */
 const SAVED_MAX = 500;
 
 export function idOf({ kind, subject }: Pick<Symptom, "kind" | "subject">): string {
@@ -65,21 +74,25 @@ export function createOnsets(options: OnsetsOptions): Onsets {
   const saved = new Map(options.saved);
   let book: Book = new Map();
   let [version, size] = [0, 0];
+  // The kinds of symptoms that may still be older than their first sighting (O2).
   let learning: "all" | "late" | "nothing" = "all";
 
-  const firstOnset = function* (symptom: Symptom, nowMs: number): Generator<void, Onset> {
+  const findFirstOnset = function* (symptom: Symptom, nowMs: number): Generator<void, Onset> {
     const { kind, subject } = symptom;
     const mayBeOlder = learning === "all" || (learning === "late" && isLate(kind));
-    const earlier = mayBeOlder ? saved.get(idOf(symptom)) : undefined;
-    if (earlier !== undefined) saved.delete(idOf(symptom));
-    if (earlier !== undefined && earlier.sinceMs <= nowMs) return earlier;
+    const savedOnset = mayBeOlder ? saved.get(idOf(symptom)) : undefined;
+    if (savedOnset !== undefined) saved.delete(idOf(symptom));
+    if (savedOnset !== undefined && savedOnset.sinceMs <= nowMs) return savedOnset;
+
     const before = kind === "pop-down" ? yield* options.trafficOf(subject) : undefined;
     return { sinceMs: nowMs, isKnown: !mayBeOlder, before };
   };
 
-  const learn = (ageMs: number): void => {
+  // Ends the learning phase step by step, and drops the saved onsets that can no longer be used.
+  const advanceLearning = (ageMs: number): void => {
     if (ageMs >= LEARNING_MS) learning = "nothing";
     else if (learning === "all" && !UNSETTLED.some((kind) => book.has(kind))) learning = "late";
+
     if (learning === "all") return;
     for (const id of saved.keys()) {
       if (learning === "late" && isLate(id.split(":", 1)[0] as TroubleKind)) continue;
@@ -92,28 +105,34 @@ export function createOnsets(options: OnsetsOptions): Onsets {
     *note(symptoms, nowMs, ageMs) {
       const next = new Map<TroubleKind, Map<string, Noted>>();
       let [count, steps] = [0, 0];
-      for (const found of symptoms) {
+      for (const reported of symptoms) {
         steps += 1;
         yield;
-        if (found === null) continue;
-        const { kind, subject, sinceMs } = found;
+        if (reported === null) continue;
+
+        const { kind, subject, sinceMs } = reported;
         const ofKind = next.get(kind) ?? new Map<string, Noted>();
         next.set(kind, ofKind);
         // Several services may report one kind for this server.
-        const twin = ofKind.get(subject);
-        const symptom = twin
-          ? { ...found, details: [...new Set([...twin.symptom.details, ...found.details])] }
-          : found;
-        const known = (twin ?? book.get(kind)?.get(subject))?.onset;
-        let onset = known ?? (yield* firstOnset(symptom, nowMs));
+        const duplicate = ofKind.get(subject);
+        const symptom = duplicate
+          ? {
+              ...reported,
+              details: [...new Set([...duplicate.symptom.details, ...reported.details])],
+            }
+          : reported;
+
+        const knownOnset = (duplicate ?? book.get(kind)?.get(subject))?.onset;
+        let onset = knownOnset ?? (yield* findFirstOnset(symptom, nowMs));
         if (sinceMs !== undefined && sinceMs !== onset.sinceMs) onset = { sinceMs, isKnown: true };
-        if (onset !== known) version += 1;
+        if (onset !== knownOnset) version += 1;
         ofKind.set(subject, { symptom, onset });
         count += 1;
       }
+
       if (count !== size) version += 1;
       [book, size] = [next, count];
-      learn(ageMs);
+      advanceLearning(ageMs);
       return steps;
     },
     book: () => book,
@@ -121,10 +140,11 @@ export function createOnsets(options: OnsetsOptions): Onsets {
     rows() {
       const rows = new Map(saved);
       for (const [kind, ofKind] of book) {
-        // Each start has them anew.
+        // These kinds begin again at each start.
         if (UNSETTLED.includes(kind)) continue;
-        const all = [...ofKind.values()].sort((a, b) => a.onset.sinceMs - b.onset.sinceMs);
-        for (const { symptom, onset } of all.slice(0, SAVED_MAX)) rows.set(idOf(symptom), onset);
+        const oldestFirst = [...ofKind.values()].sort((a, b) => a.onset.sinceMs - b.onset.sinceMs);
+        for (const { symptom, onset } of oldestFirst.slice(0, SAVED_MAX))
+          rows.set(idOf(symptom), onset);
       }
       return rows;
     },

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The symptoms of policies, read from their plans in force. */
+/**
+ * Lists the symptoms of steering policies from their plans in force: drained endpoints that still
+ * serve, an address family that is down, and pools that are lost or skipped.
+ */
 import { isHidden } from "../../base/common/alias-id.ts";
 import { listText } from "../../base/common/list-text.ts";
 import { getOrCompute } from "../../base/common/remembered.ts";
@@ -24,32 +27,38 @@ import { ways } from "../../steering/rules/strength.ts";
 import { NAMED_MAX } from "./list.ts";
 import { findRegions, surveyOf } from "./plans.ts";
 
-/** Regions of a policy. A drain is no trouble for the TTL, so the state of a plan does not show these. */
+/**
+ * The regions of a policy that are served in an unusual way. The state of a plan does not show
+ * these, because a drain does not change the TTL.
+ */
 interface Detours {
+  /** Regions that get drained endpoints. */
   readonly drained: readonly number[];
+  /** Regions for which a pool is skipped. */
   readonly passing: readonly number[];
-  /** One address family is down. */
+  /** Regions for which one address family is down. */
   readonly lacking: readonly number[];
 }
 
 const NO_DETOURS: Detours = { drained: [], passing: [], lacking: [] };
 
+/** Yields null before costly steps, so that the caller can pause. */
 export function* policySymptoms(core: CoreView): Generator<Symptom | null> {
-  // The plans may change during a pause, so all is read from those of one moment.
+  // The plans may change during a pause, so this works on a snapshot.
   const { planned } = core;
   const records = [...core.policies];
   const mayDetour =
     hasLostPoolFamily(planned) ||
     planned.strengths.some(({ thin, serves }) => thin || serves[ways.draining]);
-  const asked = new Set(mayDetour ? listAskedPolicies(core) : []);
+  const policiesToCheck = new Set(mayDetour ? listAskedPolicies(core) : []);
   const detoursByPlans = new Map<readonly RegionPlan[], Detours>();
 
   for (const [id, record] of records) {
     if (isBranch(id) || isHidden(id)) continue;
 
     const { plans } = record;
-    if (asked.has(record) && !detoursByPlans.has(plans)) yield null;
-    const detours = asked.has(record)
+    if (policiesToCheck.has(record) && !detoursByPlans.has(plans)) yield null;
+    const detours = policiesToCheck.has(record)
       ? getOrCompute(detoursByPlans, plans, () => findDetours(plans, planned))
       : NO_DETOURS;
     yield* describeDrained(record, detours.drained, planned);
@@ -66,13 +75,13 @@ function findDetours(plans: readonly RegionPlan[], planned: PlannedWith): Detour
   };
 }
 
-/** "" for all regions of the policy. */
-function describeRegions({ structure }: PolicyRecord, { length }: readonly number[]): string {
-  const all = structure.regions.length;
-  return length === all ? "" : `in ${length} of ${all} regions `;
+/** Returns the prefix "in N of M regions ", or "" if all regions of the policy are affected. */
+function describeRegionCount({ structure }: PolicyRecord, { length }: readonly number[]): string {
+  const total = structure.regions.length;
+  return length === total ? "" : `in ${length} of ${total} regions `;
 }
 
-/** Each once, because most regions share their plans. */
+/** Lists the distinct plans of these regions. */
 function listPlans({ plans }: PolicyRecord, regions: readonly number[]): RegionPlan[] {
   return [...new Set(regions.map((region) => plans[region]!))];
 }
@@ -87,7 +96,8 @@ function describeDrained(
   const plans = listPlans(record, regions);
   const entries = plans.map((plan) => listDrainedEntries(plan, planned));
   const ids = listEndpointsOf(entries.flat(), planned).map(({ id }) => id);
-  const cause = describeRegions(record, regions) + describeDrainedEntries(plans[0]!, entries[0]!);
+  const cause =
+    describeRegionCount(record, regions) + describeDrainedEntries(plans[0]!, entries[0]!);
   const details = [`${cause}: ${listText(ids, NAMED_MAX)}`];
   return [{ kind: "policy-drained", subject: record.structure.policy.id, details }];
 }
@@ -105,13 +115,16 @@ function describeLostFamily(
   const family = isV4 ? "IPv4" : "IPv6";
   const result = plans.some(({ failed }) => failed) ? "dead ones are answered" : "none is answered";
   const details = [
-    `${describeRegions(record, regions)}all ${family} addresses are down; ${result}`,
+    `${describeRegionCount(record, regions)}all ${family} addresses are down; ${result}`,
   ];
   const subject = record.structure.policy.id;
   return [{ kind: "policy-family-down", subject, details, isCritical: isV4 }];
 }
 
-/** The worst of: no pool is left, only the last one is, and one is passed over. */
+/**
+ * Returns the worst symptom that applies: no pool is left, only the last one is left, or a pool is
+ * skipped.
+ */
 function describeLostPools(
   record: PolicyRecord,
   passing: readonly number[],
@@ -125,7 +138,9 @@ function describeLostPools(
   if (allDown.length > 0) {
     const isUnknown = policy.isPending && plans[allDown[0]!]!.entries.length === 0;
     const rule = isUnknown ? PENDING : ALL_DOWN[policy.allDown];
-    return [{ kind: "policy-down", subject, details: [describeRegions(record, allDown) + rule] }];
+    return [
+      { kind: "policy-down", subject, details: [describeRegionCount(record, allDown) + rule] },
+    ];
   }
 
   const passingPlans = listPlans(record, passing);
@@ -135,7 +150,7 @@ function describeLostPools(
     return causes.length === 0 ? [] : [{ kind: "policy-passes-pool", subject, details: causes }];
 
   const { pool } = groups[plans[lastResort[0]!]!.entries[0]!.group]!;
-  const where = describeRegions(record, lastResort);
+  const where = describeRegionCount(record, lastResort);
   const detail =
     causes.length === 0
       ? `${where}only pool ${pool} is left`

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The route of troubles. */
+/** The API route that lists the current troubles. */
 
 import { jsonReply } from "../../runtime/http/problem.ts";
 import { mayRead } from "../../runtime/http/rights.ts";

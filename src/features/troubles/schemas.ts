@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The document of troubles. */
+/** The schema of the API's list of troubles. */
 
 import * as z from "zod";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";

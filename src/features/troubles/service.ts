@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Opens the watch for troubles some seconds after the start, or for the first request. */
+/**
+ * The service that lists current troubles. It loads and starts the watch (watch.ts) some seconds
+ * after the start, or at the first request.
+ */
 
 import { reasonOf } from "../../base/common/reason.ts";
 import { getCluster } from "../../cluster/access.ts";
@@ -8,24 +11,26 @@ import type { TroublesDocument } from "./schemas.ts";
 import type { Watch } from "./watch.ts";
 
 export interface TroubleService extends Service {
-  /** With `mayRead` only those of some zones. */
+  /** Lists this server's troubles. `mayRead` limits them to some zones. */
   list(mayRead: ((zone: string) => boolean) | null): Promise<TroublesDocument>;
-  /** With those of all servers and followers. */
+  /** Lists the troubles of all servers and followers. */
   listCluster(): Promise<TroublesDocument>;
 }
 
-/** The start has the processor first. Milliseconds. */
+/** The delay leaves the processor to the start of the server. */
 const OPEN_AFTER_MS = 5000;
 
 export const service = defineService("troubles", (host): TroubleService => {
   const openAt = host.now() + OPEN_AFTER_MS;
   let watch: Watch | null = null;
   let opening: Promise<Watch> | null = null;
+
   const open = (): Promise<Watch> =>
     (opening ??= import("./watch.ts").then(({ createWatch }) => (watch = createWatch(host))));
   const list: TroubleService["list"] = async (mayRead) => (await open()).list(mayRead);
-  const ownPart = async () =>
+  const buildSurveyPart = async () =>
     (await import("./cluster.ts")).partOfTroubles((await list(null)).troubles);
+
   return {
     tick() {
       watch?.tick();
@@ -37,11 +42,11 @@ export const service = defineService("troubles", (host): TroubleService => {
     onTransition: () => watch?.hurry(),
     close: () => watch?.close(),
     list,
-    surveyPart: ({ topic }) => (topic === "troubles" ? ownPart() : null),
+    surveyPart: ({ topic }) => (topic === "troubles" ? buildSurveyPart() : null),
     async listCluster() {
       const survey = await getCluster(host.services).survey({ topic: "troubles" });
-      const own = await list(null);
-      return survey === null ? own : (await import("./cluster.ts")).withCluster(own, survey);
+      const local = await list(null);
+      return survey === null ? local : (await import("./cluster.ts")).withCluster(local, survey);
     },
   };
 });

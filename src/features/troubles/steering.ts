@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The symptoms of POPs, endpoints and policies. What an operator has forced is no failure. */
+/**
+ * Lists the symptoms of POPs, endpoints and policies, from their health and load. A state that an
+ * operator has forced is not a failure.
+ */
 
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { endpointFlags } from "../../base/layout/table.ts";
@@ -17,68 +20,75 @@ import { createParts, movedFrom } from "./plans.ts";
 import { policySymptoms } from "./policies.ts";
 
 export function* steeringSymptoms(core: CoreView): Generator<Symptom | null> {
-  yield* healthSymptoms(core);
+  yield* listHealthSymptoms(core);
   yield* policySymptoms(core);
-  yield* loadSymptoms(core);
+  yield* listLoadSymptoms(core);
 }
 
 interface PopHealth {
   total: number;
-  /** Endpoints that take clients, or may. */
+  /** Endpoints that get clients, or may get them. */
   living: number;
-  /** Some client gets one of those that are down. */
+  /** Some client still gets an endpoint that is down. */
   isDownAnswered: boolean;
-  /** Some client gets nothing in place of one of those. */
+  /** Some client gets no address in place of an endpoint that is down. */
   isUnreplaced: boolean;
   readonly down: { readonly id: string; readonly reason: string }[];
 }
 
-function* healthSymptoms(core: CoreView): Generator<Symptom> {
+function* listHealthSymptoms(core: CoreView): Generator<Symptom> {
   const { endpoints, verdicts } = served(core);
   const pops = new Map<string, PopHealth>();
-  let [all, unknown] = [0, 0];
+  let [endpointCount, unknownCount] = [0, 0];
   const isAnswered = createAnswerTest(core);
   const unreplaced = new Set(listUnreplacedEndpoints(core).map(writtenId));
+
   for (const [i, { id, pop, parent }] of shownEndpoints(endpoints).entries()) {
     if (parent !== undefined) continue;
-    const own = pops.get(pop.id) ?? {
+    const health = pops.get(pop.id) ?? {
       total: 0,
       living: 0,
       isDownAnswered: false,
       isUnreplaced: false,
       down: [],
     };
-    pops.set(pop.id, own);
-    own.total += 1;
-    all += 1;
+    pops.set(pop.id, health);
+    health.total += 1;
+    endpointCount += 1;
+
     const { status = "unknown", forced = null, reason = "", v4, v6 } = verdicts[i] ?? {};
     const isLiving = status === "draining" ? isAnswered(id) : status !== "down";
-    if (isLiving) own.living += 1;
+    if (isLiving) health.living += 1;
     if (forced !== null) continue;
-    own.isDownAnswered ||= status === "down" && isAnswered(id);
-    own.isUnreplaced ||= status === "down" && unreplaced.has(id);
+    health.isDownAnswered ||= status === "down" && isAnswered(id);
+    health.isUnreplaced ||= status === "down" && unreplaced.has(id);
 
     const details = reason === "" ? [] : [reason];
-    if (status === "down") own.down.push({ id, reason });
-    else if (status === "unknown") unknown += 1;
+    if (status === "down") health.down.push({ id, reason });
+    else if (status === "unknown") unknownCount += 1;
     else if (status === "degraded") {
-      const failed =
+      const failedFamilies =
         (v4 === "down" ? endpointFlags.V4 : 0) | (v6 === "down" ? endpointFlags.V6 : 0);
-      const effect = describeEffect(isAnswered(id, failed), unreplaced.has(id));
+      const effect = describeEffect(isAnswered(id, failedFamilies), unreplaced.has(id));
       yield { kind: "endpoint-degraded", subject: id, details, effect };
     } else if (status === "draining" && !isLiving) {
-      // One that serves in spite of its wait is a symptom of its policy.
+      // An endpoint that serves although it waits is reported as a symptom of its policy.
       yield { kind: "endpoint-waiting", subject: id, details };
     }
   }
+
   for (const [subject, health] of pops) {
-    if (health.down.length > 0) yield popSymptom(subject, health, all);
+    if (health.down.length > 0) yield buildPopSymptom(subject, health, endpointCount);
   }
-  const figures = { count: unknown, total: all };
-  if (unknown > 0) yield { kind: "endpoints-unknown", subject: "", details: [], figures };
+
+  const figures = { count: unknownCount, total: endpointCount };
+  if (unknownCount > 0) yield { kind: "endpoints-unknown", subject: "", details: [], figures };
 }
 
-/** Gives whether some client gets an endpoint in any of these endpointFlags. A calm server reads no plan. */
+/**
+ * Returns a test of whether some client gets an endpoint, in any of the address families given as
+ * `endpointFlags`. It reads the plans only at its first use, so a healthy server reads none.
+ */
 function createAnswerTest(core: CoreView): (id: string, families?: number) => boolean {
   const idsByFamilies = new Map<number, ReadonlySet<string>>();
   const findIds = (families: number) =>
@@ -92,36 +102,49 @@ const DOWN_ANSWERED =
 const UNREPLACED =
   "Some clients get no address of that family: no other endpoint has one that works.";
 
-/** Undefined: other endpoints take the clients, as the kind of trouble says. */
+/**
+ * Returns undefined if other endpoints take the clients, which is the default effect of the kind of
+ * trouble.
+ */
 function describeEffect(isAnswered: boolean, isUnreplaced: boolean): string | undefined {
   if (isAnswered) return DOWN_ANSWERED;
   return isUnreplaced ? UNREPLACED : undefined;
 }
 
-function popSymptom(subject: string, health: PopHealth, all: number): Symptom {
+function buildPopSymptom(subject: string, health: PopHealth, endpointCount: number): Symptom {
   const { total, living, down, isDownAnswered, isUnreplaced } = health;
   const details = [...Map.groupBy(down, ({ reason }) => reason)].map(([reason, same]) => {
     const ids = same.length > 3 ? `${same.length} endpoints` : same.map(({ id }) => id).join(", ");
     return reason === "" ? ids : `${ids}: ${reason}`;
   });
-  const figures = { count: down.length, total, all };
-  const about = { subject, details, figures, effect: describeEffect(isDownAnswered, isUnreplaced) };
-  if (living === 0) return { kind: "pop-down", ...about };
-  return { kind: "pop-degraded", ...about, isCritical: down.length > 2 * living };
+
+  const figures = { count: down.length, total, all: endpointCount };
+  const fields = {
+    subject,
+    details,
+    figures,
+    effect: describeEffect(isDownAnswered, isUnreplaced),
+  };
+  if (living === 0) return { kind: "pop-down", ...fields };
+  return { kind: "pop-degraded", ...fields, isCritical: down.length > 2 * living };
 }
 
-function loadSymptoms(core: CoreView): readonly Symptom[] {
+function listLoadSymptoms(core: CoreView): readonly Symptom[] {
   const partsOf = createParts(core);
   return [...popsNearTarget(core)].flatMap(([subject, { pool, ratio, targetRatio }]): Symptom[] => {
     const figures = { count: Math.round(100 * ratio) };
     const details = [
       `pool ${pool}: ${figures.count} % of its capacity at this POP is in use; its targetRatio is ${Math.round(100 * targetRatio)} %`,
     ];
-    const isLeft = (one: PolicyRecord) => !movedFrom(one, subject, partsOf).next().done;
-    const about = { subject, details, figures };
+
+    const hasMovedClients = (record: PolicyRecord) =>
+      !movedFrom(record, subject, partsOf).next().done;
+    const fields = { subject, details, figures };
     return [
-      ...(ratio > 1 ? [{ kind: "pop-overloaded", ...about } as const] : []),
-      ...(core.policies.values().some(isLeft) ? [{ kind: "pop-full", ...about } as const] : []),
+      ...(ratio > 1 ? [{ kind: "pop-overloaded", ...fields } as const] : []),
+      ...(core.policies.values().some(hasMovedClients)
+        ? [{ kind: "pop-full", ...fields } as const]
+        : []),
     ];
   });
 }

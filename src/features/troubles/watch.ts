@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Asks all services for their symptoms: every few seconds, after a change of state, and for a request.
- * These looks only note onsets. Words and the affected clients are made for requests alone.
+ * Scans all services for their symptoms: every few seconds, after a change of state, and for a
+ * request. A scan only records when each symptom began. The texts and the affected clients are
+ * computed only for a request.
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import { version } from "../../base/system/version.ts";
@@ -24,13 +25,16 @@ import { steeringSymptoms } from "./steering.ts";
 
 export interface Watch {
   tick(): void;
-  /** Something has changed its state. */
+  /** Makes the next scan come sooner, because a state has changed. */
   hurry(): void;
   list(mayRead: ((zone: string) => boolean) | null): Promise<TroublesDocument>;
   close(): Promise<void>;
 }
 
-/** From one look to the next: the least time, and more for each step of the last one. Milliseconds. */
+/**
+ * The pause between two scans, in milliseconds: a minimum, and an addition for each step of the
+ * last scan. `asked` applies to a request.
+ */
 const PAUSES = {
   calm: [5000, 1],
   hurried: [500, 0.2],
@@ -49,28 +53,31 @@ export function createWatch(host: Host): Watch {
   logProblem(asWarnings(host), TROUBLES_FILE_NAME, saved);
   const onsets = createOnsets({ saved: new Map(saved.rows), trafficOf: earlier.of });
   const writes = saveOnsets(host, onsets, saved.rows.length > 0);
-  const openedAt = now();
-  let [lookedAt, steps, isHurried] = [Number.NEGATIVE_INFINITY, 0, false];
-  let looking: Promise<void> | null = null;
 
-  const isDue = ([least, each]: readonly [number, number]): boolean =>
-    now() >= lookedAt + least + each * steps;
-  const look = async (): Promise<void> => {
+  const openedAt = now();
+  let [scannedAt, steps, isHurried] = [Number.NEGATIVE_INFINITY, 0, false];
+  let runningScan: Promise<void> | null = null;
+
+  const isDue = ([minimumMs, perStepMs]: readonly [number, number]): boolean =>
+    now() >= scannedAt + minimumMs + perStepMs * steps;
+
+  const scan = async (): Promise<void> => {
     isHurried = false;
     try {
       const lists = [steeringSymptoms(core), counters(), disk(), ...(await services.symptoms())];
       steps = await finishInSlices(onsets.note(chain(lists), Date.now(), now() - openedAt));
       earlier.remember(now());
     } finally {
-      [lookedAt, looking] = [now(), null];
+      [scannedAt, runningScan] = [now(), null];
     }
   };
+
   return {
     tick() {
       writes.tick();
-      if (looking !== null || !isDue(isHurried ? PAUSES.hurried : PAUSES.calm)) return;
-      looking = look();
-      looking.catch((error) =>
+      if (runningScan !== null || !isDue(isHurried ? PAUSES.hurried : PAUSES.calm)) return;
+      runningScan = scan();
+      runningScan.catch((error) =>
         log.error({ reason: reasonOf(error) }, "a look for troubles failed"),
       );
     },
@@ -78,17 +85,19 @@ export function createWatch(host: Host): Watch {
       isHurried = true;
     },
     async list(mayRead) {
-      // A look that is under way may have missed the change that the client has just made.
-      await looking;
-      if (isDue(PAUSES.asked)) await (looking ??= look());
+      // A scan that is under way may have missed the change that the client has just made.
+      await runningScan;
+      if (isDue(PAUSES.asked)) await (runningScan ??= scan());
+
       const [server, book] = [data.node.name, onsets.book()];
-      let read: Traffic | undefined;
+      let cachedTraffic: Traffic | undefined;
       const troubles = await finishInSlices(
         troublesOf(book, {
           server,
           nowMs: Date.now(),
           mayRead,
-          clientsOf: (noted) => clientsOf(core, () => (read ??= traffic()), noted, mayRead),
+          clientsOf: (noted) =>
+            clientsOf(core, () => (cachedTraffic ??= traffic()), noted, mayRead),
         }),
       );
       return { server, version: mayRead ? "" : version, isReady: !book.has("not-ready"), troubles };
@@ -103,18 +112,18 @@ function* chain(lists: readonly Symptoms[]): Symptoms {
 
 /** A server that never had a trouble writes no file. */
 function saveOnsets(host: Host, onsets: Onsets, hasFile: boolean) {
-  let written = onsets.version();
+  let writtenVersion = onsets.version();
   return scheduleWrites({
     name: TROUBLES_FILE_NAME,
     log: asWarnings(host),
     now: host.now,
     intervalMs: () => WRITE_MS,
-    isNeeded: () => written !== onsets.version(),
+    isNeeded: () => writtenVersion !== onsets.version(),
     async write() {
-      const [present, rows] = [onsets.version(), onsets.rows()];
+      const [currentVersion, rows] = [onsets.version(), onsets.rows()];
       hasFile ||= rows.size > 0;
       if (hasFile) await writeOnsets(host.stateFolder, rows);
-      written = present;
+      writtenVersion = currentVersion;
     },
   });
 }
