@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The changes of the history in words, and which of them are undone. */
+/**
+ * Reads the history of changes from the store, works out which of them are undone, and describes
+ * each for the API.
+ */
 import { listText } from "../../base/common/list-text.ts";
 import { rdataToText } from "../../dns/protocol/rdata.ts";
 import { rrsetText } from "../../state/merge/records/judge.ts";
@@ -17,12 +20,13 @@ import { resourceText } from "../../steering/resource/overlay/keys.ts";
 import type { PastChangeDocument } from "./schemas.ts";
 
 export interface Listed extends PastChange {
+  /** Id of the change that undid this one. */
   readonly undoneBy: string | undefined;
 }
 
 const [NAMED_MAX, LINES_MAX, WIDTH_MAX] = [3, 20, 300];
 
-/** The latest first. An undo that was undone itself does not count. */
+/** Lists the changes, the latest first. An undo that was itself undone does not count. */
 export function* listChanges(reader: StoreReader): Generator<Listed> {
   const undone = new Map<string, string>();
   for (const change of readHistory(reader)) {
@@ -32,7 +36,9 @@ export function* listChanges(reader: StoreReader): Generator<Listed> {
   }
 }
 
-/** So repeated undos go back step by step. */
+/**
+ * Whether a change is neither undone nor itself an undo. So repeated undos go back step by step.
+ */
 export const isInEffect = ({ undoes, undoneBy }: Listed): boolean =>
   (undoes ?? undoneBy) === undefined;
 
@@ -42,66 +48,76 @@ export function concerns({ apex, resources = [] }: PastChange, zone: string): bo
 
 export function documentOf(change: Listed): PastChangeDocument {
   const { id, atMs, by, undoes, undoneBy, isTooLarge } = change;
-  const restores = isTooLarge ? [] : linesOf(change);
+  const restores = isTooLarge ? [] : describeUndo(change);
   return {
     id,
     at: new Date(atMs).toISOString(),
     by,
-    summary: summaryOf(change),
+    summary: summarizeChange(change),
     restores,
     undoes,
     undoneBy,
   };
 }
 
-const verbOf = (was: boolean, is: boolean): string =>
-  was ? (is ? "changed" : "deleted") : "added";
+const chooseVerb = (existedBefore: boolean, existsAfter: boolean): string =>
+  existedBefore ? (existsAfter ? "changed" : "deleted") : "added";
 
-function summaryOf({ apex, zone, sets = [], resources = [] }: PastChange): string {
+function summarizeChange({ apex, zone, sets = [], resources = [] }: PastChange): string {
   if (zone !== undefined)
-    return `${verbOf(zone.properties !== null, zone.tag !== null)} zone ${apex}`;
+    return `${chooseVerb(zone.properties !== null, zone.tag !== null)} zone ${apex}`;
+
   const parts = [
     ...resources.map(
-      (one) => `${verbOf(one.value !== null, one.etag !== null)} ${resourceText(one)}`,
+      (resource) =>
+        `${chooseVerb(resource.value !== null, resource.etag !== null)} ${resourceText(resource)}`,
     ),
     ...sets.map(
-      ([key, tag, , first]) =>
-        `${verbOf(first !== undefined, tag !== "")} ${rrsetText(nameOfKey(key))}`,
+      ([key, tag, , firstRecord]) =>
+        `${chooseVerb(firstRecord !== undefined, tag !== "")} ${rrsetText(nameOfKey(key))}`,
     ),
   ];
   return listText(parts, NAMED_MAX) || `changed ${apex ?? "steering"}`;
 }
 
-function linesOf({ apex = "", zone, sets = [], resources = [], notes = [] }: PastChange): string[] {
-  const own = [
-    ...(zone ? [zoneLine(apex, zone)] : []),
+/** Describes what an undo would do, in at most LINES_MAX lines and a count of the rest. */
+function describeUndo({
+  apex = "",
+  zone,
+  sets = [],
+  resources = [],
+  notes = [],
+}: PastChange): string[] {
+  const zoneLines = [
+    ...(zone ? [describeZoneUndo(apex, zone)] : []),
     ...(notes.length > 0 ? [`restore the comments of ${apex}`] : []),
   ];
   const lines = [
-    ...own,
-    ...resources.slice(0, LINES_MAX).map(resourceLine),
-    ...sets.slice(0, LINES_MAX).map(setLine),
+    ...zoneLines,
+    ...resources.slice(0, LINES_MAX).map(describeResourceUndo),
+    ...sets.slice(0, LINES_MAX).map(describeRrsetUndo),
   ];
-  const more = own.length + resources.length + sets.length - LINES_MAX;
+
+  const more = zoneLines.length + resources.length + sets.length - LINES_MAX;
   const shown = lines
     .slice(0, LINES_MAX)
     .map((line) => (line.length > WIDTH_MAX ? `${line.slice(0, WIDTH_MAX)} …` : line));
   return more > 0 ? [...shown, `and ${more} more`] : shown;
 }
 
-function zoneLine(apex: string, { properties, tag }: FormerZone): string {
+function describeZoneUndo(apex: string, { properties, tag }: FormerZone): string {
   if (properties === null) return `delete zone ${apex}`;
   return `${tag === null ? "add" : "set"} zone ${apex} with ${JSON.stringify(properties)}`;
 }
 
-function resourceLine(former: FormerResource): string {
+function describeResourceUndo(former: FormerResource): string {
   const name = resourceText(former);
   return former.value === null
     ? `delete ${name}`
     : `set ${name} to ${JSON.stringify(former.value)}`;
 }
 
-function setLine(former: FormerSet): string {
+function describeRrsetUndo(former: FormerSet): string {
   const set = rrsetOf(former);
   if (set.rdatas.length === 0) return `delete ${rrsetText(set)}`;
   const data = set.rdatas.map((rdata) => rdataToText(set.type, rdata));

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Routes that list the last changes, and take one back. */
+/** Routes that list the last changes, and undo one. */
 import * as z from "zod";
 import { deferStrictObject } from "../../base/common/deferred-object.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
@@ -49,8 +49,8 @@ export const routes: readonly RouteRow[] = [
       if (store.trouble() !== "")
         return problemReply(503, `The store cannot be read: ${store.trouble()}.`);
       const apex = zone && apexIn(zone);
-      const found = listChanges(store.reader).filter((change) => !apex || concerns(change, apex));
-      return jsonReply(Array.from(found.take(limit), documentOf));
+      const changes = listChanges(store.reader).filter((change) => !apex || concerns(change, apex));
+      return jsonReply(Array.from(changes.take(limit), documentOf));
     },
   }),
   route({
@@ -71,40 +71,45 @@ export const routes: readonly RouteRow[] = [
       one("Problem", "The earlier state is no longer valid, see `reasons`.", 422),
       one("Problem", "The undo cannot be stored, or a server does not serve it.", 503),
     ],
-    handle: ({ host }, query, request) => undoReply(host, query, request),
+    handle: ({ host }, query, request) => answerUndo(host, query, request),
   }),
 ];
 
-async function undoReply(
+async function answerUndo(
   host: Host,
   query: z.infer<typeof undoQuery>,
   request: RouteRequest,
 ): Promise<Reply> {
   const id = request.params["change"]!;
-  // As for a change, so that those of other servers are known.
-  const found = await host.store.commit(() => ({
+  // The history is read in a commit that writes nothing, so that it includes the changes of other
+  // servers.
+  const lookup = await host.store.commit(() => ({
     declined: listChanges(host.store.reader).find((change) =>
       id === "latest" ? isInEffect(change) : change.id === id,
     ),
   }));
-  if (found.kind === "unavailable")
-    return problemReply(503, `Nothing can be undone now: ${found.reason}.`);
-  const change = found.kind === "declined" ? found.value : undefined;
+  if (lookup.kind === "unavailable")
+    return problemReply(503, `Nothing can be undone now: ${lookup.reason}.`);
+
+  const change = lookup.kind === "declined" ? lookup.value : undefined;
   if (change === undefined)
     return problemReply(
       404,
       id === "latest" ? "There is nothing to undo." : `The history has no change ${id}.`,
     );
+
   const [force, dryRun] = [query.force === "true", query.dryRun === "true"];
   if (change.undoneBy !== undefined && !force)
     return problemReply(409, `Change ${change.id} was undone by change ${change.undoneBy}.`);
-  const done = await undo({ host, change, request, force, dryRun });
-  if ("warnings" in done) return jsonReply({ ...documentOf(change), warnings: done.warnings });
+
+  const result = await undo({ host, change, request, force, dryRun });
+  if ("warnings" in result) return jsonReply({ ...documentOf(change), warnings: result.warnings });
+
   const advice =
-    done.status === 409 ? " Undo the later change first, or use --force (API: force=true)." : "";
+    result.status === 409 ? " Undo the later change first, or use --force (API: force=true)." : "";
   return problemReply(
-    done.status,
+    result.status,
     `The undo of change ${change.id} has failed.${advice}`,
-    done.reasons,
+    result.reasons,
   );
 }

@@ -20,42 +20,59 @@ export function runChanges(call: Call<{ zone?: string; limit?: string }>): Promi
       print: (changes, colour) =>
         changes.length === 0
           ? "There are no changes.\n"
-          : tableText(COLUMNS, changes.map(cellsOf), colour),
+          : tableText(COLUMNS, changes.map(changeToCells), colour),
     }),
   );
 }
 
-function cellsOf({ id, at, by, summary, undoes, undoneBy }: PastChangeDocument) {
+function changeToCells({ id, at, by, summary, undoes, undoneBy }: PastChangeDocument) {
   const note = [undoes && `undoes ${undoes}`, undoneBy && `undone by ${undoneBy}`].filter(Boolean);
   return [id, at.replace(/\.\d+/, ""), by, summary, note.join(", ")].map((text) => cell(text));
 }
 
-const read = (value: unknown) => pastChangeShape.safeParse(value).data ?? null;
+const parseChange = (value: unknown) => pastChangeShape.safeParse(value).data ?? null;
 
-/** The change that was shown is undone, also if a later one has come meanwhile. */
+/**
+ * Shows a dry run, asks for confirmation, and undoes the change by its id. So the change that was
+ * shown is undone, even if a later one has come meanwhile.
+ */
 export function runUndo(call: Call<{ yes?: true; dryRun?: true; force?: true }>): Promise<Outcome> {
   const { yes, dryRun, force = false } = call.options;
-  const pathOf = (id: string): string => `/api/v1/changes/${id}/undo?force=${force}`;
+  const undoPath = (id: string): string => `/api/v1/changes/${id}/undo?force=${force}`;
   return withServer(call, async (server) => {
     const { terminal, json } = server;
-    const tried = await fetchDocument(
+    const preview = await fetchDocument(
       server,
-      `${pathOf(call.args[0] ?? "latest")}&dryRun=true`,
+      `${undoPath(call.args[0] ?? "latest")}&dryRun=true`,
       "POST",
     );
-    if ("code" in tried) return tried.code;
-    const change = read(tried.document);
+    if ("code" in preview) return preview.code;
+    const change = parseChange(preview.document);
     if (change === null) return printUnreadable(server);
-    (json ? terminal.err : terminal.out)(previewText(change));
+
+    (json ? terminal.err : terminal.out)(formatPreview(change));
     if (dryRun && json) terminal.out(jsonText(change));
     if (dryRun) return exitCodes.GOOD;
     if (!yes && !(await isConfirmed(terminal, "Undo it?"))) return exitCodes.NEGATIVE;
+
     const print = (): string => `Change ${printable(change.id)} is undone.\n`;
-    return ask(server, { method: "POST", path: pathOf(change.id), read: () => read, print });
+    return ask(server, {
+      method: "POST",
+      path: undoPath(change.id),
+      read: () => parseChange,
+      print,
+    });
   });
 }
 
-function previewText({ id, at, by, summary, restores, warnings = [] }: PastChangeDocument): string {
+function formatPreview({
+  id,
+  at,
+  by,
+  summary,
+  restores,
+  warnings = [],
+}: PastChangeDocument): string {
   const lines = [
     `Change ${id} of ${at}${by && `, by ${by}`}: ${summary}`,
     "Its undo will:",

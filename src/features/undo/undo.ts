@@ -102,7 +102,7 @@ async function undoRecords(job: UndoJob, apex: string): Promise<UndoResult> {
     const result = await host.services.get(zoneService).changeRecords(apex, {
       serial: null,
       sets: sets.map(rrsetOf),
-      // later-changes-stay
+      // Each RRset must be as the change left it (later-changes-stay).
       expected: force ? [] : sets.map(([key, tag]) => ({ ...nameOfKey(key), tag })),
       anySerial: true,
       allowsHidden: true,
@@ -134,7 +134,7 @@ async function undoZone(job: UndoJob, apex: string): Promise<ZoneOutcome> {
   const wasCreated = properties === null;
   const wasDeleted = tag === null;
 
-  // later-changes-stay
+  // An undo that drops the zone's records must not lose a later change (later-changes-stay).
   const { role, serial } = zones.resource(apex) ?? {};
   const dropsRecords = wasCreated || (role === "primary" && hasPrimaries(properties.settings));
   const conflict = dropsRecords && !force ? findLaterChange(job, apex) : null;
@@ -227,7 +227,10 @@ function invertResourceChanges({ change, force }: UndoJob): ResourceChange[] {
   });
 }
 
-/** An undo is meant to remove what a change has added, so its harms are only warnings. */
+/**
+ * An undo is meant to remove what a change has added, so it is forced: a loss of answers is only a
+ * warning.
+ */
 function makeResourceOptions({ request, change }: UndoJob) {
   const author = { by: nameAuthor(request), undoes: change.id };
   return { role: request.role, force: true, author } satisfies ChangeOptions;
