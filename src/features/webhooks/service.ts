@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends transitions to webhooks. A reload adds and removes receivers, and those that stay keep
- * their queue. Nothing waits for a receiver, so a slow or missing one causes no delay.
+ * Sends transitions (changes of state, such as an endpoint that goes down) to webhooks. A reload
+ * adds and removes receivers, and those that stay keep their queue. Nothing waits for a receiver,
+ * so a slow or missing one causes no delay.
  */
 
 import { readWebhookSecret } from "../../reconciler/reload/keyring.ts";
@@ -30,12 +31,12 @@ export interface Webhooks {
 interface Receiver {
   config: WebhookConfig;
   readonly queue: WebhookQueue;
-  /** Of the last request. */
+  /** Whether the last request failed. */
   hasFailed?: boolean;
 }
 
-/** The released fields, in their order; a transition may have more. */
-function sentForm({ sequence, at, kind, subject, from, to, reason }: Transition) {
+/** Picks the fields that webhooks get, in their released order. A transition may have more. */
+function pickSentFields({ sequence, at, kind, subject, from, to, reason }: Transition) {
   return { sequence, at, kind, subject, from, to, reason };
 }
 
@@ -51,20 +52,24 @@ export function createWebhooks(
   waitMs?: (tries: number) => number,
 ): Webhooks {
   const receivers = new Map<string, Receiver>();
-  const trusted = createAuthorities();
-  const since = Date.now().toString(36);
+  const findAuthorities = createAuthorities();
+  // Keeps the ids of messages unique over restarts.
+  const runId = Date.now().toString(36);
 
   const post = async (
     { url, secretFile, ca }: WebhookConfig,
     batch: readonly Transition[],
   ): Promise<string | null> => {
     const secret = secretFile === "" ? null : readWebhookSecret(secretFile);
-    // Not without a signature: the receiver could not tell it from a forged one.
+    // A batch is not sent without its signature, because the receiver could not distinguish it from
+    // a forged one.
     if (secret !== null && "error" in secret) return secret.error;
-    const secureContext = url.startsWith("https:") ? trusted(ca) : null;
+
+    const secureContext = url.startsWith("https:") ? findAuthorities(ca) : null;
     if (typeof secureContext === "string") return secureContext;
-    const id = `${server}-${since}-${batch[0]!.sequence}`;
-    const body = JSON.stringify({ server, transitions: batch.map(sentForm) });
+
+    const id = `${server}-${runId}-${batch[0]!.sequence}`;
+    const body = JSON.stringify({ server, transitions: batch.map(pickSentFields) });
     return postWebhook({ url, id, body, secret, secureContext });
   };
 
@@ -96,10 +101,11 @@ export function createWebhooks(
         queue.close();
         receivers.delete(id);
       }
+
       for (const config of wanted) {
-        const known = receivers.get(config.id);
-        if (known === undefined) receivers.set(config.id, open(config));
-        else reconfigure(known, config);
+        const existing = receivers.get(config.id);
+        if (existing === undefined) receivers.set(config.id, open(config));
+        else reconfigure(existing, config);
       }
     },
     onTransition(transition) {
@@ -108,7 +114,7 @@ export function createWebhooks(
       }
     },
     metrics: () => [...receivers.values()].flatMap(({ queue }) => queue.families()),
-    symptoms: () => symptomsOf(receivers),
+    symptoms: () => listWebhookSymptoms(receivers),
     close() {
       for (const { queue } of receivers.values()) queue.close();
     },
@@ -116,13 +122,14 @@ export function createWebhooks(
 }
 
 function reconfigure(receiver: Receiver, config: WebhookConfig): void {
-  // Without a waiting change nothing would tell that the new address works.
+  // The failure is cleared, because without a queued event no request would show that the new URL
+  // works.
   if (config.url !== receiver.config.url) receiver.hasFailed = false;
   receiver.config = config;
 }
 
-/** Without the reason, which may have the URL, and so a secret. */
-function symptomsOf(receivers: ReadonlyMap<string, Receiver>): readonly Symptom[] {
+/** The symptom omits the reason, which may contain the URL, and so a secret. */
+function listWebhookSymptoms(receivers: ReadonlyMap<string, Receiver>): readonly Symptom[] {
   const failing = [...receivers].filter(([, { hasFailed }]) => hasFailed);
   return warned(
     "webhooks",
