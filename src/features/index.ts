@@ -7,7 +7,10 @@
  * too, but the bundler would then cut the program into many small files, which slows the start.
  */
 
-/** Services are created and called in this order. A feature stands after those whose services it uses. */
+/**
+ * Services are created and called in this order. A feature comes after the features whose services
+ * it uses.
+ */
 export const features = [
   "webhooks",
   "opentelemetry",
