@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The commands for clusters, which are servers that share one configuration. */
+/**
+ * Declares the commands for clusters, which are servers that share one configuration: `apply`,
+ * `rollback`, `rollout`, `revision`, `history`, `diff` and `fleet`. A revision is one numbered
+ * version of the shared configuration and its zone files. The handlers are in run.ts and
+ * run-rollout.ts.
+ */
 
 import { isStagedId } from "../../base/common/staged-id.ts";
 import { must, reasonCheck } from "../../runtime/terminal/checks.ts";
@@ -60,7 +65,7 @@ const revisionCheck = must(
   (text) => /^[1-9]\d{0,8}$/.test(text),
   "It must be the number of a revision.",
 );
-/** The name of a server is written as an id without a scope. */
+/** The name of a server has the syntax of an id without a scope. */
 const memberCheck = must(
   (text) => parseSubject(text)?.scope === null && !isStagedId(text),
   "It is not the name of a server.",
@@ -77,7 +82,8 @@ interface ClusterOptions extends ChangeOptions {
 
 type ClusterCall = Call<ClusterOptions, ClusterActions>;
 
-const refused =
+/** The help text for the negative exit status of `apply` and `rollback`. */
+const reasonsForRefusal =
   "the configuration has an error, names would lose addresses (with --keep-addresses or --staged), resources of the API would break, someone else changed it first, or no majority of the servers can be reached";
 
 const verbs: readonly Verb<ClusterActions>[] = [
@@ -122,7 +128,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
       },
       ...ofServer,
     ],
-    negative: refused,
+    negative: reasonsForRefusal,
     examples: [
       { line: "azimuth apply new.yaml --reason maintenance", doc: "change all servers" },
       {
@@ -133,7 +139,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
       { line: "azimuth apply azimuth.yaml --markdown", doc: "a preview for a pull request" },
       { line: "azimuth apply new.yaml --base 12", doc: "only if revision 12 is still in force" },
     ],
-    run: apply,
+    run: runApplyCommand,
   },
   {
     name: "rollback",
@@ -148,7 +154,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
       },
     ],
     options: [yes, reason, dryRun, base, keepAddresses, force, ...ofServer],
-    negative: refused,
+    negative: reasonsForRefusal,
     examples: [{ line: "azimuth rollback 11", doc: "return to revision 11" }],
     run: (call: ClusterCall) =>
       withServer(call, (server) => runRollback(server, Number(call.args[0]), call.options)),
@@ -195,7 +201,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
       { line: "azimuth rollout promote --after 5", doc: "begin the stage after that of 5 %" },
       { line: "azimuth rollout promote --to 100", doc: "bring it into force now" },
     ],
-    run: promote,
+    run: runPromoteCommand,
   },
   {
     name: "rollout abort",
@@ -219,7 +225,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
       { line: "azimuth revision", doc: "the revision in force; 0 before the first one" },
       { line: "azimuth revision new.yaml", doc: "the revision that this checkout has" },
     ],
-    run: revision,
+    run: runRevisionCommand,
   },
   {
     name: "history",
@@ -304,12 +310,16 @@ const verbs: readonly Verb<ClusterActions>[] = [
 
 export const commands: Commands = { heading: "Cluster", verbs: withActions(ownActions, verbs) };
 
-/** The new configuration may be another file than that by which the server is found. */
-async function apply(call: ClusterCall): Promise<Outcome> {
+/**
+ * Runs `azimuth apply`. The new configuration may differ from the file that is used to find the
+ * server.
+ */
+async function runApplyCommand(call: ClusterCall): Promise<Outcome> {
   const { terminal, args, options } = call;
   const chosen = chooseConfig(terminal, args[0] ?? options.config, undefined);
   if ("error" in chosen) return { misuse: chosen.error };
-  const staged = stagesRequest(options);
+
+  const staged = parseStagesRequest(options);
   if (staged !== undefined && "misuse" in staged) return staged;
   if (options.markdown && options.json) return { misuse: "choose either --markdown or --json" };
 
@@ -317,24 +327,27 @@ async function apply(call: ClusterCall): Promise<Outcome> {
   return withServer(call, (server) => runApply(server, chosen.path, options, staged));
 }
 
-async function revision(call: ClusterCall): Promise<Outcome> {
+async function runRevisionCommand(call: ClusterCall): Promise<Outcome> {
   const [file] = call.args;
   const chosen = file === undefined ? { path: null } : chooseConfig(call.terminal, file, undefined);
   if ("error" in chosen) return { misuse: chosen.error };
   return withServer(call, (server) => runRevision(server, chosen.path, call.options));
 }
 
-/** How a change is to be rolled out; undefined: all clients get it at once. */
-function stagesRequest({
+/**
+ * Reads the options of a staged rollout. Returns undefined if all clients get the change at once.
+ */
+function parseStagesRequest({
   staged,
   stages,
   stageTime,
   force,
 }: ClusterOptions): StagesRequest | undefined | { readonly misuse: string } {
   if (staged === undefined) {
-    const isUseless = (stages ?? stageTime) !== undefined;
-    return isUseless ? { misuse: "--stages and --stage-time need --staged" } : undefined;
+    const hasStageOptions = (stages ?? stageTime) !== undefined;
+    return hasStageOptions ? { misuse: "--stages and --stage-time need --staged" } : undefined;
   }
+
   const request = {
     ...(stages !== undefined && { stages: parseStages(stages) }),
     ...(stageTime !== undefined && { stageSecs: parseDuration(stageTime)! / 1000 }),
@@ -342,14 +355,18 @@ function stagesRequest({
   return force ? { ...request, force } : request;
 }
 
-/** `5,30,100`, also with percent signs. */
+/** Parses a list such as `5,30,100`. Percent signs are allowed. */
 function parseStages(text: string): readonly number[] {
-  return text.split(",").map((one) => Number(one.trim().replace(/%$/, "") || Number.NaN));
+  return text.split(",").map((stage) => Number(stage.trim().replace(/%$/, "") || Number.NaN));
 }
 
-function promote(call: ClusterCall): Promise<Outcome> {
+function runPromoteCommand(call: ClusterCall): Promise<Outcome> {
   const { to, after, reason, force } = call.options;
-  const seen = after === undefined ? {} : { after: Number(after) };
-  const move = { percent: to === undefined ? null : Number(to), ...seen, ...(force && { force }) };
+  const expectedStage = after === undefined ? {} : { after: Number(after) };
+  const move = {
+    percent: to === undefined ? null : Number(to),
+    ...expectedStage,
+    ...(force && { force }),
+  };
   return withServer(call, (server) => runRolloutMove(server, move, reason));
 }

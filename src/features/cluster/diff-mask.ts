@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Keeps secrets out of the difference of two revisions, which ends in terminals, browsers and pull requests. */
+/**
+ * Hides secrets in the diff of two revisions, because a diff is shown in terminals, browsers and
+ * pull requests.
+ */
 import { normalize } from "node:path";
 import { createSecretMask, NOT_SHOWN } from "../../state/config/inline-secrets.ts";
 import { parseConfig } from "../../state/config/steer-cut.ts";
@@ -12,7 +15,10 @@ type Mask = (line: string) => string;
 const KEY_FILE_OPTIONS = new Set(["secretFile", "tokenFile", "headerFiles", "key", "kubeconfig"]);
 const KEY_FILE_SECTIONS = ["keys", "probes", "loads", "sources"];
 
-/** `configs`: the configurations of both revisions. The result gives the mask for the lines of a file. */
+/**
+ * Returns a function that gives the mask for the lines of a file. `configs` are the configurations
+ * of both revisions.
+ */
 export function createDiffMasks(configs: readonly string[]): (path: string) => Mask {
   let keyFiles: ReadonlySet<string> | undefined;
 
@@ -33,7 +39,10 @@ function listKeyFiles(config: string): string[] {
   return KEY_FILE_SECTIONS.flatMap((name) => findKeyFiles(sections[name], false));
 }
 
-/** `isKeyFile`: the value belongs to one of the options. */
+/**
+ * Collects the paths in a value, recursively. `isKeyFile`: the value belongs to one of
+ * `KEY_FILE_OPTIONS`.
+ */
 function findKeyFiles(value: unknown, isKeyFile: boolean): string[] {
   if (typeof value === "string") return isKeyFile ? [normalize(value)] : [];
   if (!isMapping(value)) return [];

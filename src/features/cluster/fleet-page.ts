@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The servers of a cluster for the API: how far each one is, and hundreds of followers in parts. */
+/**
+ * Prepares the list of a cluster's servers for the API. It adds each server's progress with the
+ * latest revision, and filters and pages the followers, of which there may be hundreds.
+ */
 import type { ClusterDocument } from "../../state/revision/documents.ts";
 import type { FollowerDocument } from "../../state/revision/followers.ts";
 import { progressOf } from "../../state/revision/progress.ts";
@@ -7,15 +10,22 @@ import { commonWarningLines } from "./served-text.ts";
 
 export interface FleetQuery {
   readonly find: string;
-  /** Not given: all, in their own order. */
+  /** Without it, all followers are returned in their original order. */
   readonly limit?: number | undefined;
+  /** The sort key of the last follower on the previous page. */
   readonly cursor: string;
 }
 
 const ABSENT_RANK = 1;
 
-/** Low for those that need attention. */
-function rankOf({ progress, differs = [], reasons, report, store }: FollowerDocument): number {
+/** Followers that need attention get a low rank, and are listed first. */
+function rankFollower({
+  progress,
+  differs = [],
+  reasons,
+  report,
+  store,
+}: FollowerDocument): number {
   if (progress === "refuses") return 0;
   if (differs.length > 0) return 2;
   if (progress === "pending" || store?.isShared === false) return 3;
@@ -25,33 +35,38 @@ function rankOf({ progress, differs = [], reasons, report, store }: FollowerDocu
 
 export function fleetPage(cluster: ClusterDocument, query: FleetQuery): ClusterDocument {
   const { revision, subscribers, absentSubscribers } = cluster;
-  const judged = <T extends Parameters<typeof progressOf>[0]>(one: T) => ({
-    ...one,
-    progress: progressOf(one, revision),
+  const withProgress = <T extends Parameters<typeof progressOf>[0]>(server: T) => ({
+    ...server,
+    progress: progressOf(server, revision),
   });
-  const [present, absent] = [(subscribers ?? []).map(judged), absentSubscribers ?? []];
+  const present = (subscribers ?? []).map(withProgress);
+  const absent = absentSubscribers ?? [];
+
   const find = query.find.toLowerCase();
   const rows = [
-    ...present.map((one) => ({ one, key: `${rankOf(one)} ${one.name}` })),
-    ...absent.map((one) => ({ one, key: `${ABSENT_RANK} ${one.name}` })),
+    ...present.map((follower) => ({ follower, key: `${rankFollower(follower)} ${follower.name}` })),
+    ...absent.map((follower) => ({ follower, key: `${ABSENT_RANK} ${follower.name}` })),
   ].filter(
-    ({ one, key }) =>
-      key > query.cursor && `${one.name}\n${one.follows}`.toLowerCase().includes(find),
+    ({ follower, key }) =>
+      key > query.cursor && `${follower.name}\n${follower.follows}`.toLowerCase().includes(find),
   );
   if (query.limit !== undefined) rows.sort((a, b) => (a.key < b.key ? -1 : 1));
-  const part = rows.slice(0, query.limit);
-  const shown = part.map(({ one }) => one);
+
+  const page = rows.slice(0, query.limit);
+  const shown = page.map(({ follower }) => follower);
   return {
     ...cluster,
-    members: cluster.members.map(judged),
-    ...(subscribers && { subscribers: shown.filter((one) => "progress" in one) }),
-    ...(absentSubscribers && { absentSubscribers: shown.filter((one) => "seenAt" in one) }),
+    members: cluster.members.map(withProgress),
+    ...(subscribers && { subscribers: shown.filter((follower) => "progress" in follower) }),
+    ...(absentSubscribers && {
+      absentSubscribers: shown.filter((follower) => "seenAt" in follower),
+    }),
     warnings: commonWarningLines(cluster),
     followers: {
       connected: present.length,
       serving: present.filter(({ progress }) => progress === "serves").length,
       absent: absent.length,
-      next: part.length < rows.length ? part.at(-1)!.key : "",
+      next: page.length < rows.length ? page.at(-1)!.key : "",
     },
   };
 }

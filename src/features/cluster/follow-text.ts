@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Servers that follow a cluster, as text for people. */
+/**
+ * Formats followers for `azimuth fleet`. A follower is a server that gets revisions and health from
+ * a cluster, but does not vote in it.
+ */
 import { partialRevision } from "../../base/common/partial-revision.ts";
 import { type Cell, cell, tableText } from "../../runtime/terminal/table.ts";
 import type { ClusterDocument } from "../../state/revision/documents.ts";
 import type { FollowerDocument, FollowingDocument } from "../../state/revision/followers.ts";
 import { progressOf } from "../../state/revision/progress.ts";
 
-/** Rows that are shown; JSON has all. */
+/** The most rows that are shown. JSON output has all. */
 const SHOWN_MAX = 40;
 
 export function revisionCell(server: Parameters<typeof partialRevision>[0], latest: number): Cell {
@@ -15,27 +18,36 @@ export function revisionCell(server: Parameters<typeof partialRevision>[0], late
   return cell(server.revision, server.revision === latest ? "plain" : "warn");
 }
 
-/** Those that lack something first; "" without any. */
+/**
+ * Formats the table of connected followers, those with problems first. Returns "" if there are
+ * none.
+ */
 export function followersText(
   { subscribers: followers = [], revision }: ClusterDocument,
   colour: boolean,
   timeText: (iso: string) => string,
 ): string {
   if (followers.length === 0) return "";
-  const isWell = (one: FollowerDocument): boolean =>
-    one.revision === revision && one.reasons.length === 0 && (one.differs ?? []).length === 0;
-  const sorted = followers.toSorted((a, b) => Number(isWell(a)) - Number(isWell(b)));
+
+  const isHealthy = (follower: FollowerDocument): boolean =>
+    follower.revision === revision &&
+    follower.reasons.length === 0 &&
+    (follower.differs ?? []).length === 0;
+  const sorted = followers.toSorted((a, b) => Number(isHealthy(a)) - Number(isHealthy(b)));
   const hasStore = followers.some(({ store }) => (store?.version ?? 0) > 0);
+
   const rows = sorted
     .slice(0, SHOWN_MAX)
-    .map((one): Cell[] => [
-      cell(one.name),
-      cell(one.follows),
-      revisionCell(one, revision),
-      cell(timeText(one.since)),
-      cell(one.generation),
-      ...(hasStore ? [cell(one.store?.version ?? ""), cell(one.store?.digest ?? "")] : []),
-      cell(one.reasons.join("; "), "bad"),
+    .map((follower): Cell[] => [
+      cell(follower.name),
+      cell(follower.follows),
+      revisionCell(follower, revision),
+      cell(timeText(follower.since)),
+      cell(follower.generation),
+      ...(hasStore
+        ? [cell(follower.store?.version ?? ""), cell(follower.store?.digest ?? "")]
+        : []),
+      cell(follower.reasons.join("; "), "bad"),
     ]);
   const columns = [
     { heading: "SERVER" },
@@ -46,32 +58,36 @@ export function followersText(
     ...(hasStore ? [{ heading: "STORE", right: true } as const, { heading: "DIGEST" }] : []),
     { heading: "" },
   ];
+
   const rest = followers.length - rows.length;
-  const count = followers.filter((one) => progressOf(one, revision) === "serves").length;
+  const servingCount = followers.filter(
+    (follower) => progressOf(follower, revision) === "serves",
+  ).length;
   const more = rest > 0 ? `and ${rest} more; --json lists all\n` : "";
   const all = `${followers.length} servers that follow the cluster`;
-  const partial = followers.filter((one) => partialRevision(one) === revision).length;
+  const partial = followers.filter((follower) => partialRevision(follower) === revision).length;
   const inPart = partial === 0 ? "" : `, and ${partial} in part`;
-  const sum = `${count} of ${all} have revision ${revision}${inPart}.\n`;
-  return `\n${tableText(columns, rows, colour)}${more}${sum}`;
+  const summary = `${servingCount} of ${all} have revision ${revision}${inPart}.\n`;
+  return `\n${tableText(columns, rows, colour)}${more}${summary}`;
 }
 
-/** Of a server that follows a cluster itself. */
+/** Formats the status of this server, if it is a follower itself. */
 export function followingText(
   name: string,
   { server, generation, ageSecs, doubted, refused, inForce }: FollowingDocument,
   revision: number,
 ): string {
-  const whom = server === null ? "cannot reach any server to follow" : `follows ${server}`;
+  const connection = server === null ? "cannot reach any server to follow" : `follows ${server}`;
   const health =
     ageSecs === null
       ? "It has no health data yet."
       : `The health data is ${ageSecs} s old (generation ${generation}).`;
+
   const doubts =
     doubted === 0
       ? ""
       : `It has not confirmed ${doubted} failures that the cluster reports, and probes these endpoints itself.\n`;
   const refusals = refused === 0 ? "" : `It has refused ${refused} messages since its start.\n`;
   const has = (inForce ?? revision) === revision ? "has" : "does not serve all of";
-  return `${name} ${whom}, and ${has} revision ${revision}.\n${health}\n${doubts}${refusals}`;
+  return `${name} ${connection}, and ${has} revision ${revision}.\n${health}\n${doubts}${refusals}`;
 }

@@ -74,7 +74,7 @@ export const historyRoutes: readonly RouteRow[] = [
     params,
     query: changesQuery,
     replies: [one(CHANGES, "The files."), noCluster],
-    handle: (view, query, request) => changesReply(view, request, query, false),
+    handle: (view, query, request) => replyWithChanges(view, request, query, false),
   }),
   route({
     id: "getRevisionDiff",
@@ -85,7 +85,7 @@ export const historyRoutes: readonly RouteRow[] = [
     params,
     query: changesQuery,
     replies: [one(CHANGES, "The files with their lines."), noCluster],
-    handle: (view, query, request) => changesReply(view, request, query, true),
+    handle: (view, query, request) => replyWithChanges(view, request, query, true),
   }),
   route({
     id: "previewRollback",
@@ -134,7 +134,7 @@ export const historyRoutes: readonly RouteRow[] = [
   }),
 ];
 
-function missingReply(view: ControlView, revision: number | string): Reply {
+function replyMissingRevision(view: ControlView, revision: number | string): Reply {
   const voters = view.follows().join(" or ");
   const hint = voters && ` A follower has only the latest one: ask ${voters}.`;
   return problemReply(404, `There is no revision ${revision}, or it is not kept any more.${hint}`);
@@ -156,7 +156,7 @@ async function withRevision(
     const revision = isLatest
       ? currentRevision(history)
       : history.find(({ number }) => number === Number(text));
-    if (revision === undefined) return missingReply(view, text);
+    if (revision === undefined) return replyMissingRevision(view, text);
 
     // The history may list a revision whose files this server lacks.
     return handle(revision, history).catch((error) => problemReply(404, `${reasonOf(error)}.`));
@@ -164,7 +164,7 @@ async function withRevision(
 }
 
 /** One page of the files in which two revisions differ. With `hasLines`, also the lines that differ. */
-function changesReply(
+function replyWithChanges(
   view: ControlView,
   request: RouteRequest,
   { find, limit, cursor, ...query }: z.infer<typeof changesQuery>,
@@ -173,7 +173,7 @@ function changesReply(
   return withRevision(view, request, async ({ number: to, tree: after }, history) => {
     const from = query.from ?? revisionBefore(history, to);
     const before = from === 0 ? "" : history.find(({ number }) => number === from)?.tree;
-    if (before === undefined) return missingReply(view, from);
+    if (before === undefined) return replyMissingRevision(view, from);
 
     const job = { before, after, find, limit, offset: Number(cursor), hasLines };
     const page = await view.get(service).compare("diff", job);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the files of this server's revisions by their digests. */
+/**
+ * Reads the files of the revisions that this server keeps in its state folder. Each file is stored
+ * under its digest. So is each tree, which is the list of a revision's paths and digests.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { digestOf } from "../../cluster/thread/files.ts";
@@ -21,10 +24,10 @@ export function readKept(folder: string, digest: FileDigest): Buffer {
   return octets;
 }
 
-/** A follower gets no files of earlier revisions. */
-export function ofKept<T>(look: () => T): T {
+/** Runs `access`, and explains a missing file: a follower gets no files of earlier revisions. */
+export function ofKept<T>(access: () => T): T {
   try {
-    return look();
+    return access();
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
     throw new Error("this server does not have the files of both revisions: ask another one");

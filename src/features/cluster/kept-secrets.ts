@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Puts back the secrets that an export has left out of a checkout (src/state/config/inline-secrets.ts). */
+/**
+ * Restores secrets before `azimuth apply` sends a configuration. An export replaces inline secrets
+ * by a placeholder, so that the files can be kept in version control
+ * (src/state/config/inline-secrets.ts). Each placeholder gets its value from the configuration in
+ * force.
+ */
 import { hash } from "node:crypto";
 import { listText } from "../../base/common/list-text.ts";
 import { textOf } from "../../base/common/text.ts";
@@ -24,9 +29,9 @@ export async function restoreKeptSecrets(
     "../../state/config/inline-secrets.ts"
   );
   const inForce = await fetchConfigInForce(context);
-  const known = readInlineSecrets(inForce ?? readServerConfig(context));
+  const knownSecrets = readInlineSecrets(inForce ?? readServerConfig(context));
 
-  const { secrets, unknown } = findKeptSecrets(text, known);
+  const { secrets, unknown } = findKeptSecrets(text, knownSecrets);
   const explain = (lack: string): string =>
     inForce === null
       ? "the cluster has no revision yet: run the first `azimuth apply` on the server"

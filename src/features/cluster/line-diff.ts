@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The difference of two versions of a file, by lines, with some lines around each change. */
+/** Compares two versions of a file line by line, with some lines of context around each change. */
 import { diffArrays } from "diff";
 
 export interface DiffLine {
-  /** `@` stands for lines that are left out. */
+  /** `@` marks a gap of omitted lines. */
   readonly sign: " " | "-" | "+" | "@";
   readonly text: string;
-  /** Its number in each version, from 1; 0 in one that does not have it. */
+  /** The line's number in each version, from 1; 0 in a version that lacks it. */
   readonly before: number;
   readonly after: number;
 }
 
-/** Lines in a row that have the same sign. */
+/** Consecutive lines with the same sign. */
 interface Run {
   readonly sign: " " | "-" | "+";
   readonly lines: readonly string[];
@@ -25,43 +25,50 @@ const DIFFERENCES_MAX = 1000;
 /** Empty for equal texts. */
 export function diffTexts(before: string, after: string): Iterable<DiffLine> {
   if (before === after) return [];
-  const [a, b] = [linesOf(before), linesOf(after)];
-  // Equal ends are cut off, so that they are not shown as replaced when the rest is.
+  const [a, b] = [splitLines(before), splitLines(after)];
+
+  // The common beginning and end are cut off first, so that they are not shown as replaced when the
+  // rest is.
   let head = 0;
   while (head < a.length && head < b.length && a[head] === b[head]) head += 1;
   let tail = 0;
-  const room = Math.min(a.length, b.length) - head;
-  while (tail < room && a[a.length - 1 - tail] === b[b.length - 1 - tail]) tail += 1;
+  const tailMax = Math.min(a.length, b.length) - head;
+  while (tail < tailMax && a[a.length - 1 - tail] === b[b.length - 1 - tail]) tail += 1;
+
   const runs: Run[] = [
     { sign: " ", lines: a.slice(0, head) },
-    ...changed(a.slice(head, a.length - tail), b.slice(head, b.length - tail)),
+    ...diffLines(a.slice(head, a.length - tail), b.slice(head, b.length - tail)),
     { sign: " ", lines: a.slice(a.length - tail) },
   ];
-  return hunksOf(runs.filter(({ lines }) => lines.length > 0));
+  return yieldHunks(runs.filter(({ lines }) => lines.length > 0));
 }
 
-/** A line with a network and a comma. No zone file or configuration has one at its start. */
+/**
+ * Recognizes a geofeed by a line that starts with a network and a separator. No zone file or
+ * configuration has such a line.
+ */
 const FEED_LINE = /^"?[\da-f.:]+\/\d+"?\s*[,;]/im;
 const FEED_LINES_MAX = 20;
 
-/** The same, but the changes of a geofeed are only counted if they are many. */
+/** Like `diffTexts`, but many changes of a geofeed are only counted. */
 export function briefDiff(before: string, after: string): Iterable<DiffLine> {
   if (!FEED_LINE.test(after || before)) return diffTexts(before, after);
   const lines = [...diffTexts(before, after)];
   if (lines.length <= FEED_LINES_MAX) return lines;
-  const [a, b] = [new Set(linesOf(before)), new Set(linesOf(after))];
+
+  const [a, b] = [new Set(splitLines(before)), new Set(splitLines(after))];
   const common = [...a].filter((line) => b.has(line)).length;
   const text = `geofeed: ${b.size - common} lines added, ${a.size - common} removed`;
   return [{ sign: "@", text, before: 0, after: 0 }];
 }
 
-function linesOf(text: string): readonly string[] {
+function splitLines(text: string): readonly string[] {
   if (text === "") return [];
   return text.replace(/\n$/, "").split("\n");
 }
 
-/** All lines of both texts. */
-function changed(a: string[], b: string[]): Run[] {
+/** Divides all lines of both texts into runs of equal, removed and added lines. */
+function diffLines(a: string[], b: string[]): Run[] {
   const parts = diffArrays(a, b, { maxEditLength: DIFFERENCES_MAX });
   if (parts === undefined) {
     return [
@@ -69,28 +76,35 @@ function changed(a: string[], b: string[]): Run[] {
       { sign: "+", lines: b },
     ];
   }
+
   return parts.map(({ added, removed, value }) => {
-    return { sign: added ? "+" : removed ? "-" : " ", lines: value };
+    if (added) return { sign: "+", lines: value };
+    return { sign: removed ? "-" : " ", lines: value };
   });
 }
 
-/** Changes with their surroundings, and where each begins. */
-function* hunksOf(runs: readonly Run[]): Generator<DiffLine> {
+/**
+ * Yields the changed lines with their context. A gap is replaced by an `@` line with the number of
+ * the next line.
+ */
+function* yieldHunks(runs: readonly Run[]): Generator<DiffLine> {
   let [before, after] = [0, 0];
   for (const [i, { sign, lines }] of runs.entries()) {
     const head = i === 0 ? 0 : CONTEXT;
     const tail = i === runs.length - 1 ? 0 : CONTEXT;
     const skipped = sign === " " ? lines.length - head - tail : 0;
-    for (let at = 0; at < lines.length; at += 1) {
-      if (at === head && skipped > 0) {
+
+    for (let index = 0; index < lines.length; index += 1) {
+      if (index === head && skipped > 0) {
         if (tail === 0) return;
-        [at, before, after] = [at + skipped, before + skipped, after + skipped];
+        [index, before, after] = [index + skipped, before + skipped, after + skipped];
         yield { sign: "@", text: `line ${before + 1}`, before: 0, after: 0 };
       }
+
       if (sign !== "+") before += 1;
       if (sign !== "-") after += 1;
       const place = { before: sign === "+" ? 0 : before, after: sign === "-" ? 0 : after };
-      yield { sign, text: lines[at]!, ...place };
+      yield { sign, text: lines[index]!, ...place };
     }
   }
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the names that would lose addresses in the command itself, for servers up to version 0.3.0, whose preview
- * does not. Only those zone files are fetched in which a name begins or ceases to be steered.
+ * Finds the steered names that would lose addresses with a new revision. It runs in the command
+ * line, as a fallback for servers up to version 0.3.0, whose review does not check this. It fetches
+ * only the zone files in which a name begins or ceases to be steered.
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
@@ -37,7 +38,7 @@ export interface Revisions {
   read(digest: FileDigest): Promise<Uint8Array>;
 }
 
-/** What a server reports now. */
+/** The present health, forced states and discovery results, from the server's API. */
 export interface Reported {
   readonly endpoints: readonly EndpointStatus[];
   readonly forced: readonly ForcedStatus[];
@@ -52,7 +53,7 @@ interface LookupDocument {
   })[];
 }
 
-/** A text is the reason of a failure. */
+/** Returns one line for each loss, or a string with the reason why the check failed. */
 export async function localLosses(
   { before, after, read }: Revisions,
   reported: Reported,
@@ -60,15 +61,20 @@ export async function localLosses(
   const scratch = createScratch();
   const old = { tree: new Map(before), read, scratch, name: "before" };
   const next = { tree: new Map(after), read, scratch, name: "after" };
+
   try {
-    const [was, is] = [await readRevisionConfig(old), await readRevisionConfig(next)];
-    if (was === null) return "the revision in force has errors";
-    if (is === null) return "the new revision has errors";
-    const [owners, find] = [ownersToKnow(was.state, is.state), findIn(reported.lookups)];
+    const [oldConfig, newConfig] = [await readRevisionConfig(old), await readRevisionConfig(next)];
+    if (oldConfig === null) return "the revision in force has errors";
+    if (newConfig === null) return "the new revision has errors";
+
+    const [owners, find] = [
+      ownersToKnow(oldConfig.state, newConfig.state),
+      createLookupFinder(reported.lookups),
+    ];
     return reviewAddresses(
-      await answering(old, was, owners, find),
-      await answering(next, is, owners, find),
-      healthOf(reported),
+      await loadAnswering(old, oldConfig, owners, find),
+      await loadAnswering(next, newConfig, owners, find),
+      reportToHealth(reported),
       Date.now(),
     );
   } catch (error) {
@@ -80,39 +86,47 @@ export async function localLosses(
   }
 }
 
-async function answering(
+/**
+ * Loads what decides the answers in one revision: its pools with discovered endpoints, and the
+ * record types of `owners`.
+ */
+async function loadAnswering(
   source: RevisionSource,
   { state, pathOf }: RevisionConfig,
   owners: readonly string[],
   find: FindLookup,
 ): Promise<Answering> {
   const types = new Map<string, readonly number[]>();
-  for (const [zone, own] of Map.groupBy(owners, (owner) => zoneAbove(state, owner))) {
+  for (const [zone, zoneOwners] of Map.groupBy(owners, (owner) => zoneAbove(state, owner))) {
     if (zone !== undefined && !hasOwnFile(zone)) continue;
     const file = zone && (await fetchZone(source, pathOf(zone)));
-    const read =
+    // Undefined if there is no zone or no file, so that the names have no records. Null if the file
+    // has errors, so that their types stay unknown.
+    const content =
       zone && file ? readZone({ apex: zone.apex, file, steered: zone.steered }).zone : undefined;
-    if (read === null) continue;
-    for (const owner of own) types.set(owner, read ? typesAt(read, nameFromText(owner)!) : []);
+    if (content === null) continue;
+    for (const owner of zoneOwners)
+      types.set(owner, content ? typesAt(content, nameFromText(owner)!) : []);
   }
+
   return { state: expandPools(state, find), recordTypes: (owner) => types.get(owner) ?? null };
 }
 
-function findIn(lookups: readonly LookupDocument[]): FindLookup {
-  const founds = new Map<string, Found>();
+function createLookupFinder(lookups: readonly LookupDocument[]): FindLookup {
+  const results = new Map<string, Found>();
   for (const { key, targets } of lookups.filter(({ isAnswered }) => isAnswered)) {
     const rows = targets.map(({ labels, ...target }) => {
       const byName = Object.fromEntries(labels.map(({ name, value }) => [name, value]));
       return [target.id, { ...target, labels: byName }] as const;
     });
     // With a TTL, a name without addresses does not count as pending.
-    founds.set(key, { targets: new Map(rows), ttlSecs: 0 });
+    results.set(key, { targets: new Map(rows), ttlSecs: 0 });
   }
-  return (lookup) => founds.get(lookupKey(lookup)) ?? null;
+  return (lookup) => results.get(lookupKey(lookup)) ?? null;
 }
 
-/** An address that the server does not probe yet is unknown. */
-function healthOf({ endpoints, forced }: Reported): PresentHealth {
+/** Converts the reported health. An address that the server does not probe yet is unknown. */
+function reportToHealth({ endpoints, forced }: Reported): PresentHealth {
   const statuses = new Map<string, JudgedStatus>();
   for (const { probed, addresses } of endpoints) {
     const isDownHere = addresses.some(({ status }) => status === "down");
@@ -122,14 +136,21 @@ function healthOf({ endpoints, forced }: Reported): PresentHealth {
       if (statuses.get(address) !== "down") statuses.set(address, isDown ? "down" : "up");
     }
   }
+
   return {
     statusOf: (target) => statuses.get(addressWithPort(target)) ?? "unknown",
-    forced: forced.filter(({ source }) => source !== "configuration").map(forcedOf),
+    forced: forced.filter(({ source }) => source !== "configuration").map(statusToForcedState),
   };
 }
 
-function forcedOf({ subject, state, source, author, reason }: ForcedStatus): ForcedState {
+function statusToForcedState({
+  subject,
+  state,
+  source,
+  author,
+  reason,
+}: ForcedStatus): ForcedState {
   const [, scope = "endpoint", id = subject] = /^(pop|pool):(.*)$/.exec(subject) ?? [];
-  const own = scope as ForcedState["scope"];
-  return { scope: own, id, state, source, author, reason, since: null, until: null };
+  const knownScope = scope as ForcedState["scope"];
+  return { scope: knownScope, id, state, source, author, reason, since: null, until: null };
 }

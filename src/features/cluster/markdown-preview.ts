@@ -5,22 +5,25 @@
  * Invariants
  *   only-fenced  All text that comes from files or from a server is in a code block whose fence it cannot close.
  *                So it has no links, pictures, HTML or mentions.
- *   bounded      The whole has at most SIZE_MAX bytes, and says what it leaves out.
+ *   bounded      The output has at most SIZE_MAX bytes, and states what it leaves out.
  */
 import { printable } from "../../runtime/terminal/table.ts";
 import type { DiffLine } from "./line-diff.ts";
 
-/** GitHub takes 65,536 characters in a comment. The rest is for text that the caller adds. Bytes. */
+/**
+ * GitHub allows 65,536 characters in a comment. The difference is left for text that the caller
+ * adds. Bytes.
+ */
 export const SIZE_MAX = 60_000;
 const NOTES_SIZE_MAX = 20_000;
-/** For headings, fences and the lines about what is left out. Bytes. */
+/** Reserved for headings, fences and the lines about what is left out. Bytes. */
 const FRAME_SIZE = 4000;
-/** So that one large file does not hide the others. */
+/** Lines for each file, so that one large file does not hide the others. */
 const FILE_LINES_MAX = 200;
 /** Characters of a line. It also bounds the fence. */
 const WIDTH_MAX = 500;
 
-/** Lines up to a size. It takes none after the first that does not fit. */
+/** A code block with a size limit. After the first line that does not fit, it accepts no more. */
 class Block {
   readonly lines: string[] = [];
   private isFull = false;
@@ -41,6 +44,7 @@ class Block {
     return !this.isFull;
   }
 
+  /** The fence is longer than any run of backticks in the body. */
   fenced(language: string): string {
     const body = this.lines.join("\n");
     const runs = body.match(/`+/g) ?? [];
@@ -83,7 +87,8 @@ export class MarkdownPreview {
       parts.push(`Changed files: ${files}. Lines added: ${added}, removed: ${removed}.`);
       parts.push(this.diff.fenced("diff"));
     }
-    if (hiddenFiles > 0) parts.push(`Files not shown, or only in part: ${hiddenFiles}. ${ALL}`);
+    if (hiddenFiles > 0)
+      parts.push(`Files not shown, or only in part: ${hiddenFiles}. ${FULL_OUTPUT_HINT}`);
     return `${parts.join("\n\n")}\n`;
   }
 
@@ -91,19 +96,20 @@ export class MarkdownPreview {
     const lines = this.notes.split("\n").filter((line) => line !== "");
     if (lines.length === 0) return ["No warnings."];
 
-    // The reason of a refusal comes last, and must not give way to a long list of findings.
+    // Show the beginning and the end. The reason for a refusal comes last, and a long list of
+    // findings must not push it out.
     const [first, last] = [new Block(NOTES_SIZE_MAX / 2), new Block(NOTES_SIZE_MAX / 2)];
     const rest = lines.filter((line) => !first.add(line));
     const hidden = rest.reverse().filter((line) => !last.add(line)).length;
     if (hidden > 0) first.lines.push("…");
     for (const line of last.lines.reverse()) first.lines.push(line);
 
-    const note = hidden > 0 ? [`Lines not shown: ${hidden}. ${ALL}`] : [];
+    const note = hidden > 0 ? [`Lines not shown: ${hidden}. ${FULL_OUTPUT_HINT}`] : [];
     return [first.fenced("text"), ...note];
   }
 }
 
-const ALL = "`azimuth apply --dry-run` prints all.";
+const FULL_OUTPUT_HINT = "`azimuth apply --dry-run` prints all.";
 
 /** Characters that end a line or reverse its direction could make a change look like another one. */
 const MISLEADING = /[\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
@@ -114,6 +120,9 @@ function cleanLine(text: string): string {
     .split("\t")
     .map(printable)
     .join("\t")
-    .replace(MISLEADING, (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`);
+    .replace(
+      MISLEADING,
+      (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+    );
   return line.length > WIDTH_MAX ? `${line.slice(0, WIDTH_MAX).toWellFormed()} …` : line;
 }

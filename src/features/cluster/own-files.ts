@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Revision 0: the files that a server had when its first revision replaced them. `azimuth rollback 0` returns to them. */
+/**
+ * Saves and reads revision 0: the files that a server had before its first revision replaced them.
+ * `azimuth rollback 0` returns to them.
+ */
 
 import { join } from "node:path";
 import { decode, encode } from "@msgpack/msgpack";
@@ -11,16 +14,20 @@ import { writePieces } from "../../state/files/write-file.ts";
 import type { FileDigest } from "../../state/revision/revision.ts";
 
 const FILE = "cluster/own-files";
-/** The digest of their list, which each review compares. */
+/**
+ * Holds the digest of the list of these files. Each review compares it, to recognize a return to
+ * revision 0.
+ */
 const TREE_FILE = "cluster/own-tree";
 
-/** Throws if they cannot be shared or saved. */
+/** Throws if the files cannot be collected or saved. */
 export function keepOwnFiles(stateFolder: string, configFile: string): void {
-  const own = sharedFiles(configFile);
-  if ("error" in own) throw new Error(own.error);
-  const tree = treeDigest(new Map(own.files.map(({ path, digest }) => [path, digest])));
+  const shared = sharedFiles(configFile);
+  if ("error" in shared) throw new Error(shared.error);
+
+  const tree = treeDigest(new Map(shared.files.map(({ path, digest }) => [path, digest])));
   writePieces(join(stateFolder, TREE_FILE), [Buffer.from(tree)]);
-  writePieces(join(stateFolder, FILE), [encode(own)]);
+  writePieces(join(stateFolder, FILE), [encode(shared)]);
 }
 
 export function isOwnTree(stateFolder: string, tree: FileDigest): boolean {

@@ -30,8 +30,8 @@ type Ask = (
   headers?: Readonly<Record<string, string>>,
 ) => Promise<ServerReply>;
 
-/** A server that gets too many requests wants some time. Milliseconds. */
-const AGAIN_MS = 1000;
+/** How long to wait before a retry after status 429. Milliseconds. */
+const RETRY_MS = 1000;
 const TRIES = 10;
 
 export async function askClusterRemote(
@@ -41,21 +41,22 @@ export async function askClusterRemote(
 ): Promise<ClusterReply> {
   const user = "author" in question ? question.author : "";
   const ask: Ask = async (method, path, body, headers) => {
-    for (let left = TRIES; ; left -= 1) {
+    for (let triesLeft = TRIES; ; triesLeft -= 1) {
       const reply = await askRemote(server, method, path, user, body, headers);
-      if (reply.kind !== "problem" || reply.status !== 429 || left === 0) return reply;
-      await pause(AGAIN_MS);
+      if (reply.kind !== "problem" || reply.status !== 429 || triesLeft === 0) return reply;
+      await pause(RETRY_MS);
     }
   };
+
   try {
-    return { kind: "answer", value: await answer(ask, question, readers) };
+    return { kind: "answer", value: await askByApi(ask, question, readers) };
   } catch (error) {
     if (error instanceof Refused) return error.reply;
     throw error;
   }
 }
 
-/** What ends a question that takes several requests. */
+/** Aborts a question that takes several requests, and carries the reply for it. */
 class Refused extends Error {
   readonly reply: ClusterReply;
   constructor(reply: ClusterReply) {
@@ -64,16 +65,20 @@ class Refused extends Error {
   }
 }
 
-async function answer(ask: Ask, question: ClusterQuestion, readers: Readers): Promise<unknown> {
+/**
+ * Translates a question for the cluster into requests of the API, and their replies into its
+ * answer.
+ */
+async function askByApi(ask: Ask, question: ClusterQuestion, readers: Readers): Promise<unknown> {
   switch (question.kind) {
     case "fleet":
-      return read(await ask("GET", "/api/v1/fleet"), readers.fleet);
+      return parseReply(await ask("GET", "/api/v1/fleet"), readers.fleet);
     case "history": {
-      const revisions = read(await ask("GET", "/api/v1/revisions"), readers.revisions);
-      return revisions.map(historyRowOf);
+      const revisions = parseReply(await ask("GET", "/api/v1/revisions"), readers.revisions);
+      return revisions.map(documentToHistoryRow);
     }
     case "rollout":
-      return read(await ask("GET", "/api/v1/rollout"), readers.rollout);
+      return parseReply(await ask("GET", "/api/v1/rollout"), readers.rollout);
     case "move": {
       const { percent, after, revision, force, author, reason } = question;
       const request = { author, reason, ...(percent && { percent }), ...(after && { after }) };
@@ -81,24 +86,24 @@ async function answer(ask: Ask, question: ClusterQuestion, readers: Readers): Pr
         percent === 0
           ? await ask("DELETE", `/api/v1/rollout?${new URLSearchParams({ author, reason })}`)
           : await ask("POST", "/api/v1/rollout", { ...request, revision, force });
-      return read(reply, readers.rollout);
+      return parseReply(reply, readers.rollout);
     }
     case "files": {
       const path = `/api/v1/revisions/${question.revision ?? "latest"}`;
-      return filesOf(read(await ask("GET", path), readers.revision));
+      return documentToFiles(parseReply(await ask("GET", path), readers.revision));
     }
     case "content":
       return Promise.all(question.digests.map((digest) => fetchFile(ask, digest, readers)));
     case "change":
       for (const octets of question.contents) await sendFile(ask, octets);
-      return change(ask, question, readers);
+      return postRevision(ask, question, readers);
     case "server": {
       const { name, address, author, removed } = question;
       const path = `/api/v1/fleet/${encodeURIComponent(name)}`;
       const reply = removed
         ? await ask("DELETE", `${path}?${new URLSearchParams({ author })}`)
         : await ask("PUT", path, { address, author });
-      read(reply, readers.condition);
+      parseReply(reply, readers.condition);
       return { kind: "done" };
     }
     case "keep":
@@ -109,7 +114,8 @@ async function answer(ask: Ask, question: ClusterQuestion, readers: Readers): Pr
   }
 }
 
-function read<T>(reply: ServerReply, reader: (value: unknown) => T | null): T {
+/** Returns the document of a successful reply. Otherwise throws `Refused`. */
+function parseReply<T>(reply: ServerReply, reader: (value: unknown) => T | null): T {
   if (reply.kind === "unreachable") {
     throw new Refused({ kind: "unreachable", detail: `no server answers: ${reply.reason}` });
   }
@@ -117,6 +123,7 @@ function read<T>(reply: ServerReply, reader: (value: unknown) => T | null): T {
     const detail = [reply.detail, ...reply.reasons].join("\n  ");
     throw new Refused({ kind: "refused", detail });
   }
+
   const document = reader(reply.document);
   if (document !== null) return document;
   throw new Refused({
@@ -125,24 +132,24 @@ function read<T>(reply: ServerReply, reader: (value: unknown) => T | null): T {
   });
 }
 
-function revisionOf({ number, at, author, reason }: RevisionDocument): Revision {
+function documentToRevision({ number, at, author, reason }: RevisionDocument): Revision {
   return { number, atMs: Date.parse(at ?? ""), author, reason, request: "", tree: "" };
 }
 
-function historyRowOf(document: RevisionDocument): HistoryRow {
-  return { ...revisionOf(document), rollout: document.rollout };
+function documentToHistoryRow(document: RevisionDocument): HistoryRow {
+  return { ...documentToRevision(document), rollout: document.rollout };
 }
 
-function filesOf(document: RevisionDocument): RevisionFiles {
+function documentToFiles(document: RevisionDocument): RevisionFiles {
   const files = (document.files ?? []).map(({ path, digest }) => [path, digest] as const);
-  return { revision: document.number === 0 ? null : revisionOf(document), files };
+  return { revision: document.number === 0 ? null : documentToRevision(document), files };
 }
 
 async function fetchFile(ask: Ask, digest: FileDigest, readers: Readers): Promise<Uint8Array> {
   let octets = new Uint8Array(0);
   for (let offset = 0; offset === 0 || offset < octets.length; offset += PART_MAX) {
     const reply = await ask("GET", `/api/v1/revisions/files/${digest}?offset=${offset}`);
-    const { size, data } = read(reply, readers.filePart);
+    const { size, data } = parseReply(reply, readers.filePart);
     if (offset === 0) octets = new Uint8Array(size);
     octets.set(Buffer.from(data, "base64"), offset);
   }
@@ -154,11 +161,11 @@ async function sendFile(ask: Ask, octets: Uint8Array): Promise<void> {
   const size = octets.length;
   for (let offset = 0; offset === 0 || offset < size; offset += PART_MAX) {
     const data = Buffer.from(octets.subarray(offset, offset + PART_MAX)).toString("base64");
-    read(await ask("PUT", path, { size, offset, data }), (done) => done);
+    parseReply(await ask("PUT", path, { size, offset, data }), (done) => done);
   }
 }
 
-async function change(
+async function postRevision(
   ask: Ask,
   {
     base,
@@ -174,8 +181,8 @@ async function change(
   const body = { author, reason, files: rows, ...(staged && { staged }), ...(force && { force }) };
   const reply = await ask("POST", "/api/v1/revisions", body, { "if-match": `"${base}"` });
   if (reply.kind === "problem" && reply.status === 412) {
-    const latest = read(await ask("GET", "/api/v1/revisions/latest"), readers.revision);
+    const latest = parseReply(await ask("GET", "/api/v1/revisions/latest"), readers.revision);
     return { kind: "conflict", current: latest.number };
   }
-  return { kind: "accepted", revision: revisionOf(read(reply, readers.revision)) };
+  return { kind: "accepted", revision: documentToRevision(parseReply(reply, readers.revision)) };
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the routes of a cluster share: fields of requests, and replies from answers of its thread. */
+/**
+ * Helpers for the cluster's HTTP routes: common fields of requests, and functions that turn answers
+ * of the cluster thread into HTTP replies.
+ */
 import * as z from "zod";
 import {
   codeReply,
@@ -46,7 +49,10 @@ export const noMajority = one(
   503,
 );
 
-/** The answer of the cluster as a reply; `status` is that of a refusal. */
+/**
+ * Asks the cluster thread, and passes its answer to `reply`. A refusal becomes a problem with the
+ * HTTP `status`.
+ */
 export async function answer<K extends ClusterQuestion["kind"]>(
   cluster: ClusterAccess,
   question: Extract<ClusterQuestion, { readonly kind: K }>,
@@ -72,9 +78,9 @@ export function revisionOf({
   reason,
   rollout,
 }: HistoryRow): RevisionDocument {
-  const about = { number, at: new Date(atMs).toISOString(), author, reason };
-  if (rollout === undefined) return about;
-  return { ...about, rollout: { percent: rollout.percent, why: rollout.why } };
+  const summary = { number, at: new Date(atMs).toISOString(), author, reason };
+  if (rollout === undefined) return summary;
+  return { ...summary, rollout: { percent: rollout.percent, why: rollout.why } };
 }
 
 export function resultReply(
@@ -90,6 +96,7 @@ export function resultReply(
     const { revision, percent } = result;
     return problemReply(409, `${busyText(revision, percent)}.`);
   }
+
   const { revision } = result;
   const document = { ...revisionOf(revision), ...(warnings.length > 0 && { warnings }) };
   return { ...jsonReply(document), headers: { etag: `"${revision.number}"` } };
@@ -103,10 +110,13 @@ export function breaksReply(broken: readonly string[]): Reply {
   return problemReply(422, BREAKS, broken, errors);
 }
 
-/** The revision that If-Match names; null for any. A reply if the header is not valid. */
+/**
+ * Returns the revision that If-Match names, null if any will do, or an error reply if the header is
+ * invalid.
+ */
 export function baseIn(ifMatch: string | undefined): number | null | Reply {
   if (ifMatch === undefined || ifMatch.trim() === "*") return null;
-  const given = /^\s*"(\d{1,9})"\s*$/.exec(ifMatch)?.[1];
-  if (given !== undefined) return Number(given);
+  const digits = /^\s*"(\d{1,9})"\s*$/.exec(ifMatch)?.[1];
+  if (digits !== undefined) return Number(digits);
   return fieldReply("If-Match", 'If-Match must be the ETag of a revision, such as "7", or *.');
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The review of a revision as one list, for replies and logs. */
+/**
+ * Flattens the review of a revision into one list of warnings without duplicates, for replies and
+ * logs.
+ */
 import type { PreviewDocument } from "../../state/revision/documents.ts";
 
 export function warningsOf(review: Partial<PreviewDocument>): readonly string[] {

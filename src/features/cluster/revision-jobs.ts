@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Compares two revisions that this server has. A revision may have 100,000 files, and a file a million
- * lines, so these jobs run in a thread of the compiler, and their results are bounded.
+ * The jobs on the files of revisions that run in a compiler thread: comparing two revisions, saving
+ * revision 0, and the repair of exports. A revision may have 100,000 files, and a file a million
+ * lines, so the control thread cannot do this, and diffs are paged.
  */
 
 import { statSync } from "node:fs";
@@ -29,9 +30,9 @@ export interface TwoTrees {
 }
 
 export interface DiffJob extends TwoTrees {
-  /** A part of the path. */
+  /** Only files whose path contains this text. */
   readonly find: string;
-  /** Files before the page. */
+  /** The number of files before this page. */
   readonly offset: number;
   readonly limit: number;
   readonly hasLines: boolean;
@@ -39,14 +40,19 @@ export interface DiffJob extends TwoTrees {
 
 type ChangedFile = ChangesDocument["files"][number];
 
-/** Of one file. A page ends with the file that reaches one of these in sum. */
+/** Limits for one file. A page also ends with the file at which its total reaches one of them. */
 export const LINES_MAX = 1000;
 const SIZE_MAX = 64 * 1024 * 1024;
 /** Characters of a line. */
 const WIDTH_MAX = 1000;
 
-/** Each gets the state folder first. */
-export const revisionJobs = { changes, diff, keepOwn, exportedRows };
+/** The jobs by kind. Each takes the state folder as its first argument. */
+export const revisionJobs = {
+  changes: listTreeChanges,
+  diff: diffRevisions,
+  keepOwn: saveOwnFiles,
+  exportedRows,
+};
 export type RevisionJobs = typeof revisionJobs;
 
 export interface RevisionTask {
@@ -55,18 +61,22 @@ export interface RevisionTask {
   readonly job: unknown;
 }
 
-function changes(folder: string, { before, after }: TwoTrees): TreeChanges {
+function listTreeChanges(folder: string, { before, after }: TwoTrees): TreeChanges {
   return treeChanges(treeOf(folder, before), treeOf(folder, after));
 }
 
-function diff(folder: string, job: DiffJob): Omit<ChangesDocument, "from" | "to"> {
+/** Returns one page of the changed files, with the configuration first. */
+function diffRevisions(folder: string, job: DiffJob): Omit<ChangesDocument, "from" | "to"> {
   const old = treeOf(folder, job.before);
   const next = treeOf(folder, job.after);
   const changed = treeChanges(old, next);
+
   const find = job.find.toLowerCase();
   const sorted = [...changed.keys()].filter((path) => path.toLowerCase().includes(find)).sort();
-  const at = sorted.indexOf(SHARED_CONFIG_NAME);
-  const paths = at < 0 ? sorted : [SHARED_CONFIG_NAME, ...sorted.toSpliced(at, 1)];
+  const configIndex = sorted.indexOf(SHARED_CONFIG_NAME);
+  const paths =
+    configIndex < 0 ? sorted : [SHARED_CONFIG_NAME, ...sorted.toSpliced(configIndex, 1)];
+
   const readConfig = (tree: Tree) => textOf(readKept(folder, tree.get(SHARED_CONFIG_NAME) ?? ""));
   const findMask = job.hasLines ? createDiffMasks([old, next].map(readConfig)) : null;
 
@@ -74,32 +84,41 @@ function diff(folder: string, job: DiffJob): Omit<ChangesDocument, "from" | "to"
   let [lines, octets] = [0, 0];
   for (const path of paths.slice(job.offset, job.offset + job.limit)) {
     const digests = [old.get(path) ?? "", changed.get(path) ?? ""] as const;
-    const change = digests[0] === "" ? "added" : digests[1] === "" ? "removed" : "changed";
-    const content = findMask && contentOf(folder, digests, findMask(path));
+    const change = classifyChange(...digests);
+    const content = findMask && diffFile(folder, digests, findMask(path));
     files.push({ path, change, ...content });
     lines += content?.lines?.length ?? 0;
     octets += Math.max(content?.sizeBefore ?? 0, content?.sizeAfter ?? 0);
     if (lines >= LINES_MAX || octets >= SIZE_MAX) break;
   }
+
   const end = job.offset + files.length;
   return { count: paths.length, files, next: end < paths.length ? String(end) : "" };
 }
 
-function contentOf(
+/** The digest of a missing file is "". */
+function classifyChange(before: FileDigest, after: FileDigest): ChangedFile["change"] {
+  if (before === "") return "added";
+  return after === "" ? "removed" : "changed";
+}
+
+function diffFile(
   folder: string,
   digests: readonly FileDigest[],
   mask: (line: string) => string,
 ): Omit<ChangedFile, "path" | "change"> {
-  const [sizeBefore = 0, sizeAfter = 0] = digests.map((one) =>
-    one === "" ? 0 : ofKept(() => statSync(join(folder, FILES_FOLDER, one)).size),
+  const [sizeBefore = 0, sizeAfter = 0] = digests.map((digest) =>
+    digest === "" ? 0 : ofKept(() => statSync(join(folder, FILES_FOLDER, digest)).size),
   );
   const sizes = { sizeBefore, sizeAfter };
   if (Math.max(sizeBefore, sizeAfter) > SIZE_MAX) return { ...sizes, shown: "large" };
-  const both = digests.map((one) => readKept(folder, one));
-  if (both.some((octets) => octets.includes(0))) return { ...sizes, shown: "binary" };
+
+  const contents = digests.map((digest) => readKept(folder, digest));
+  if (contents.some((octets) => octets.includes(0))) return { ...sizes, shown: "binary" };
+
   const lines = [];
   let [added, removed, count] = [0, 0, 0];
-  for (const line of diffTexts(both[0]!.toString(), both[1]!.toString())) {
+  for (const line of diffTexts(contents[0]!.toString(), contents[1]!.toString())) {
     if (line.sign === "+") added += 1;
     if (line.sign === "-") removed += 1;
     count += 1;
@@ -107,10 +126,11 @@ function contentOf(
     const text = line.sign === "@" ? line.text : mask(line.text);
     lines.push({ ...line, text: text.length > WIDTH_MAX ? `${text.slice(0, WIDTH_MAX)} …` : text });
   }
+
   return { ...sizes, shown: count > LINES_MAX ? "part" : "all", added, removed, lines };
 }
 
-async function keepOwn(folder: string, configFile: string): Promise<void> {
+async function saveOwnFiles(folder: string, configFile: string): Promise<void> {
   (await import("./own-files.ts")).keepOwnFiles(folder, configFile);
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The cluster over HTTP: its servers, and the revisions of the configuration that they share.
+ * The HTTP routes of a cluster: its servers, the revisions of the configuration that they share,
+ * and staged rollouts. Most handlers pass a question on to the cluster thread.
  *
  * A revision names its files by digest. Files that the servers do not have yet are sent first, in
  * parts, since a request is small and a zone may be large. The number of the latest revision is its
@@ -78,7 +79,7 @@ const stagedBody = deferStrictObject(() => ({
   "Roll the revision out in stages. Defaults come from `node.cluster.rollout` of the server.",
 );
 
-const SEEN =
+const SEEN_REVISION_DOC =
   "The revision that you have seen. If another one is being rolled out now, nothing changes, and the status is 422.";
 
 const fleetQuery = deferStrictObject(() => ({
@@ -112,7 +113,7 @@ const moveBody = deferStrictObject(() => ({
     .describe(
       "Percentage of the clients that you have seen. If the rollout is at another stage by now, nothing changes, and the status is 422.",
     ),
-  revision: z.int().min(1).optional().describe(SEEN),
+  revision: z.int().min(1).optional().describe(SEEN_REVISION_DOC),
   force: z
     .boolean()
     .optional()
@@ -181,8 +182,8 @@ const stagedRoutes: readonly RouteRow[] = [
       noCluster,
       refused,
     ],
-    handle: (cluster, _, { caller }, { percent = null, ...given }) =>
-      moveRollout(cluster, caller, { percent, ...given }),
+    handle: (cluster, _, { caller }, { percent = null, ...fields }) =>
+      moveRollout(cluster, caller, { percent, ...fields }),
   }),
   route({
     id: "previewPromotion",
@@ -206,14 +207,14 @@ const stagedRoutes: readonly RouteRow[] = [
     query: deferStrictObject(() => ({
       author,
       reason,
-      revision: z.coerce.number().int().min(1).optional().describe(SEEN),
+      revision: z.coerce.number().int().min(1).optional().describe(SEEN_REVISION_DOC),
     })),
     replies: [
       one("Rollout", "A majority of the servers has accepted the change."),
       noCluster,
       refused,
     ],
-    handle: (cluster, given, { caller }) => moveRollout(cluster, caller, { percent: 0, ...given }),
+    handle: (cluster, query, { caller }) => moveRollout(cluster, caller, { percent: 0, ...query }),
   }),
 ];
 
@@ -244,11 +245,11 @@ export const routes: readonly RouteRow[] = [
       noCluster,
       refused,
     ],
-    handle: (cluster, _, { params, caller }, { address, ...given }) =>
+    handle: (cluster, _, { params, caller }, { address, ...fields }) =>
       changeServer(cluster, params["server"]!, {
         address,
         removed: false,
-        author: authorOf(given.author, caller),
+        author: authorOf(fields.author, caller),
       }),
   }),
   route({
@@ -345,7 +346,7 @@ export const routes: readonly RouteRow[] = [
       return answer(
         cluster,
         { kind: "files", revision },
-        filesReply,
+        replyWithFiles,
         revision === null ? 503 : 404,
       );
     },
@@ -361,7 +362,12 @@ export const routes: readonly RouteRow[] = [
     replies: [one("FilePart", "The part."), noCluster],
     handle: (cluster, { offset }, { params }) =>
       digest.safeParse(params["digest"]).success
-        ? answer(cluster, { kind: "piece", digest: params["digest"]!, offset }, partReply, 404)
+        ? answer(
+            cluster,
+            { kind: "piece", digest: params["digest"]!, offset },
+            replyWithFilePart,
+            404,
+          )
         : fieldReply("digest", "It is not a SHA-256 digest in hexadecimal."),
   }),
   route({
@@ -406,43 +412,51 @@ function moveRollout(cluster: ClusterAccess, caller: string, request: MoveReques
   return answer(cluster, { kind: "move", ...request, author }, jsonReply, 422);
 }
 
-function filesReply({ revision, files }: RevisionFiles): Reply {
-  const about =
+function replyWithFiles({ revision, files }: RevisionFiles): Reply {
+  const summary =
     revision === null ? { number: 0, at: null, author: "", reason: "" } : revisionOf(revision);
   const rows = files.map(([path, digest]) => ({ path, digest }));
-  return { ...jsonReply({ ...about, files: rows }), headers: { etag: `"${about.number}"` } };
+  return { ...jsonReply({ ...summary, files: rows }), headers: { etag: `"${summary.number}"` } };
 }
 
-function partReply({ size, offset, data }: FilePart): Reply {
+function replyWithFilePart({ size, offset, data }: FilePart): Reply {
   return jsonReply({ size, offset, data: Buffer.from(data).toString("base64") });
 }
 
+/**
+ * Reviews the files, and makes a revision of them. Without `If-Match` it is based on the latest
+ * revision.
+ */
 async function createRevision(
   cluster: ClusterAccess,
   _: object,
   { caller, ifMatch }: { readonly caller: string; readonly ifMatch?: string | undefined },
   body: z.infer<typeof revisionBody>,
 ): Promise<Reply> {
-  const given = baseIn(ifMatch);
-  if (given !== null && typeof given !== "number") return given;
-  const files = body.files.map((one) => [one.path, one.digest] as const);
+  const requestedBase = baseIn(ifMatch);
+  if (requestedBase !== null && typeof requestedBase !== "number") return requestedBase;
+
+  const files = body.files.map((file) => [file.path, file.digest] as const);
   const preview = await cluster.previewFiles(new Map(files));
-  // The cluster refuses a file that was not sent, and each server one with errors.
+  // A review that fails is only a warning: the cluster refuses a file that was not sent, and each
+  // server refuses one with errors.
   const review: Partial<PreviewDocument> =
     preview.kind === "answer"
       ? (preview.value as PreviewDocument)
       : { harms: unreviewed(preview.detail).warnings };
   if (review.broken?.length && !body.force && !body.staged?.force)
     return breaksReply(review.broken);
-  const make = (base: number): Promise<Reply> => {
-    const who = { author: authorOf(body.author, caller), reason: body.reason };
-    const how = { staged: body.staged, ...(body.force && { force: true as const }) };
-    const request = { kind: "change", base, ...who, files, contents: [], ...how } as const;
+
+  const proposeOnBase = (base: number): Promise<Reply> => {
+    const origin = { author: authorOf(body.author, caller), reason: body.reason };
+    const options = { staged: body.staged, ...(body.force && { force: true as const }) };
+    const request = { kind: "change", base, ...origin, files, contents: [], ...options } as const;
     return answer(cluster, request, (result) => resultReply(base, result, warningsOf(review)));
   };
-  if (given !== null) return make(given);
+
+  if (requestedBase !== null) return proposeOnBase(requestedBase);
   const latest = await cluster.ask({ kind: "files", revision: null });
   if (latest.kind !== "answer")
-    return answer(cluster, { kind: "files", revision: null }, filesReply);
-  return make((latest.value as RevisionFiles).revision?.number ?? 0);
+    return answer(cluster, { kind: "files", revision: null }, replyWithFiles);
+  return proposeOnBase((latest.value as RevisionFiles).revision?.number ?? 0);
 }

@@ -13,7 +13,7 @@ import type {
 import type { DiffLine } from "./line-diff.ts";
 import { askClusterRemote } from "./remote.ts";
 
-/** Imported on first use. */
+/** The heavier modules that these commands use. Each is imported on first use. */
 export const ownActions = {
   check: lazy(async () => (await import("../../reconciler/offline/offline.ts")).checkConfig),
   sharedFiles: lazy(async () => (await import("../../cluster/client.ts")).sharedFiles),
@@ -25,12 +25,12 @@ export const ownActions = {
 export type ClusterActions = typeof ownActions;
 
 export interface ClusterContext extends ServerContext<ClusterActions> {
-  /** Gets the difference of each file, which is then not printed. */
+  /** If set, it receives the diff of each file, which is then not printed. */
   readonly onDiff?: (path: string, lines: readonly DiffLine[]) => void;
 }
 
-/** Ends the verb with an exit code. The reason has been printed. */
-class Ended extends Error {
+/** Ends the command with an exit code. The reason has already been printed. */
+class CommandEnded extends Error {
   readonly code: number;
   constructor(code: number) {
     super();
@@ -38,7 +38,9 @@ class Ended extends Error {
   }
 }
 
-/** Asks the cluster; ends the verb if there is no answer. */
+/**
+ * Asks the cluster. If there is no answer, prints the reason and ends the command (see `endWith`).
+ */
 export async function ask<K extends ClusterQuestion["kind"]>(
   context: ClusterContext,
   question: Extract<ClusterQuestion, { readonly kind: K }>,
@@ -46,7 +48,7 @@ export async function ask<K extends ClusterQuestion["kind"]>(
   const reply = await tryAsk(context, question);
   if (reply.kind === "answer") return reply.value as ClusterAnswers[K];
   context.terminal.err(`azimuth: ${printable(reply.detail)}\n`);
-  throw new Ended(reply.kind === "refused" ? exitCodes.NEGATIVE : exitCodes.UNREACHABLE);
+  throw new CommandEnded(reply.kind === "refused" ? exitCodes.NEGATIVE : exitCodes.UNREACHABLE);
 }
 
 export async function tryAsk(
@@ -58,11 +60,12 @@ export async function tryAsk(
     : askClusterRemote(remote, question, await actions.readers());
 }
 
+/** Runs a command, and returns its exit code, also if a failed question has ended it early. */
 export async function endWith(run: () => Promise<number>): Promise<number> {
   try {
     return await run();
   } catch (error) {
-    if (error instanceof Ended) return error.code;
+    if (error instanceof CommandEnded) return error.code;
     throw error;
   }
 }

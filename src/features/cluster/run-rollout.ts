@@ -20,25 +20,40 @@ export function runRollout(context: ClusterContext): Promise<number> {
   });
 }
 
-/** Gives the revision to so many percent of the clients; null: the next stage. 0 withdraws it. */
+/**
+ * Moves a rollout to `percent` of the clients. Null means the next stage, and 0 withdraws the
+ * revision.
+ */
 export function runRolloutMove(
   context: ClusterContext,
-  { percent, ...given }: Pick<MoveRequest, "percent" | "after"> & Pick<ChangeFlags, "force">,
+  { percent, ...flags }: Pick<MoveRequest, "percent" | "after"> & Pick<ChangeFlags, "force">,
   reason = "",
 ): Promise<number> {
   return endWith(async () => {
     const author = context.terminal.user();
-    // Two operators who promote at the same time mean the same stage.
+    // Fix the target stage first, so that two operators who promote at the same time do not advance
+    // it twice.
     const { next, revision } = await ask(context, { kind: "rollout" });
-    const wanted = percent ?? next?.percent ?? null;
-    const trial = () => request(context, "/api/v1/rollout/preview", "POST");
-    const accepted = (wanted ?? 100) === 100 ? await confirmWarnings(context, given, trial) : [];
-    if (accepted === null) return exitCodes.NEGATIVE;
-    const how = { ...given, ...(accepted.length > 0 && { force: true, revision }) };
-    const moved = await ask(context, { kind: "move", percent: wanted, ...how, author, reason });
+    const targetPercent = percent ?? next?.percent ?? null;
+
+    // Before all clients get the revision, the operator must accept the warnings of a new review.
+    const requestReview = () => request(context, "/api/v1/rollout/preview", "POST");
+    const acceptedWarnings =
+      (targetPercent ?? 100) === 100 ? await confirmWarnings(context, flags, requestReview) : [];
+    if (acceptedWarnings === null) return exitCodes.NEGATIVE;
+
+    const options = { ...flags, ...(acceptedWarnings.length > 0 && { force: true, revision }) };
+    const moved = await ask(context, {
+      kind: "move",
+      percent: targetPercent,
+      ...options,
+      author,
+      reason,
+    });
     const { warnings } = moved;
-    for (const line of warnings?.filter((one) => !accepted.includes(one)) ?? [])
+    for (const line of warnings?.filter((warning) => !acceptedWarnings.includes(warning)) ?? [])
       context.terminal.err(`azimuth: warning: ${printable(line)}\n`);
+
     const rollout = await watchStage(context, moved.revision);
     const isLate = isAwaited(rollout, moved.revision);
     if (moved.percent === 0) {
@@ -46,6 +61,7 @@ export function runRolloutMove(
       printDocument(context, rollout.revision === moved.revision ? rollout : moved, rolloutText);
       return isLate ? exitCodes.NEGATIVE : exitCodes.GOOD;
     }
+
     printDocument(context, { ...rollout, warnings }, rolloutText);
     if (rollout.percent === 100) return watch(context, rollout.revision);
     return rollout.percent === 0 || isLate ? exitCodes.NEGATIVE : exitCodes.GOOD;

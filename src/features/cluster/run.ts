@@ -59,8 +59,11 @@ const WATCH_MS = 30_000;
 /** How long to wait until all servers serve a revision. It is long, because the command fails afterwards. */
 const SERVED_MS = 120_000;
 const POLL_MS = 200;
-/** A follower also refuses a voter of its own cluster that is behind, but not for so long. */
-const ESTRANGED_MS = 10_000;
+/**
+ * How long a follower may refuse this cluster as outdated before the command fails. It also refuses
+ * a lagging voter of its own cluster, but only briefly.
+ */
+const REFUSED_AS_OLDER_MS = 10_000;
 /** Servers differ for a moment after each change. `fleet` reports only a difference that lasts this long. */
 const SETTLE_MS = 4000;
 /** A running server connects within this time after it was added. */
@@ -123,7 +126,10 @@ export async function runMarkdownPreview(
   return outcome;
 }
 
-/** Files for another machine or for a pull request are a checkout, even if their line that says so was removed. */
+/**
+ * Files that go to another machine or into a pull request are checked as an untrusted checkout,
+ * even if the line that marks them as one was removed.
+ */
 function chooseDistrust(context: ClusterContext, options: RemoteOptions): Distrust | undefined {
   if (!context.remote && !context.onDiff) return undefined;
   return { isCheckout: true, tokenFile: findTokenFile(context.terminal, options) };
@@ -158,7 +164,7 @@ export function runRollback(
   });
 }
 
-/** Revision 0 stands for the files that this server had before its first revision. */
+/** Revision 0 means the files that this server had before its first revision. */
 async function readEarlierFiles(context: ClusterContext, revision: number) {
   if (revision > 0) {
     const { files } = await ask(context, { kind: "files", revision });
@@ -170,8 +176,8 @@ async function readEarlierFiles(context: ClusterContext, revision: number) {
       error:
         "each server keeps its own revision 0: run the command on that server, without --server",
     };
-  const own = await context.actions.readOwnFiles(dirname(context.socketPath));
-  return "error" in own ? own : toProposal(own);
+  const ownFiles = await context.actions.readOwnFiles(dirname(context.socketPath));
+  return "error" in ownFiles ? ownFiles : toProposal(ownFiles);
 }
 
 function toProposal({ files }: SharedFiles): Pick<Proposal, "files" | "contents"> {
@@ -260,7 +266,8 @@ export function runMembership(
 
     if (!removed && member) printEnded(context, member);
     if (context.json) terminal.out(jsonText({ server: name, role }));
-    else if (!lacksRevision) terminal.out(`${printable(membershipText(name, removed, isDone))}\n`);
+    else if (!lacksRevision)
+      terminal.out(`${printable(describeMembership(name, removed, isDone))}\n`);
 
     if (before && role === "unreachable") {
       const text = `${name} does not answer at ${address}: start it, open that TCP port, or run \`azimuth move\` on it`;
@@ -288,7 +295,8 @@ async function waitForMember(
     const { members, revision } = await ask(context, { kind: "fleet" });
     const member = members.find((known) => known.name === name);
 
-    // For a moment the connection to its former address is still open, and says nothing about the new one.
+    // The connection to its former address stays open for a moment, and proves nothing about the
+    // new address.
     const hadAddress = before !== undefined && before.address !== "";
     const isFormerConnection = hadAddress && member?.since === before.since;
     const role = isFormerConnection ? "unreachable" : (member?.role ?? null);
@@ -313,7 +321,7 @@ function printEnded({ terminal }: ClusterContext, { name, report }: ClusterMembe
     terminal.err(`azimuth: warning: ${printable(`on ${name}, ${harm}`)}\n`);
 }
 
-function membershipText(name: string, removed: boolean, isDone: boolean): string {
+function describeMembership(name: string, removed: boolean, isDone: boolean): string {
   if (removed) return `${name} does not belong to the cluster any more.`;
   return isDone
     ? `${name} has joined and is up to date.`
@@ -465,10 +473,10 @@ export async function watch(context: ClusterContext, revision: number): Promise<
   const collectProgress = ({ members, subscribers: followers = [] }: ClusterDocument) =>
     new Set([...members, ...followers].map((server) => progressOf(server, revision)));
   const isFollowerSwitching = createSwitchCheck(revision);
-  let estrangedSince: number | null = null;
+  let refusedSince: number | null = null;
   const isOver = (document: ClusterDocument): boolean => {
-    estrangedSince = hasEstrangedFollower(document) ? (estrangedSince ?? Date.now()) : null;
-    if (estrangedSince !== null) return Date.now() - estrangedSince >= ESTRANGED_MS;
+    refusedSince = isRefusedByFollower(document) ? (refusedSince ?? Date.now()) : null;
+    if (refusedSince !== null) return Date.now() - refusedSince >= REFUSED_AS_OLDER_MS;
     return !isFollowerSwitching(document) && !collectProgress(document).has("pending");
   };
   const cluster = await waitForCluster(context, SERVED_MS, isOver);
@@ -486,18 +494,19 @@ export async function watch(context: ClusterContext, revision: number): Promise<
   }
 
   const states = collectProgress(cluster);
-  const hasFailed = states.has("refuses") || states.has("pending") || hasEstrangedFollower(cluster);
+  const hasFailed = states.has("refuses") || states.has("pending") || isRefusedByFollower(cluster);
   return hasFailed ? exitCodes.NEGATIVE : exitCodes.GOOD;
 }
 
 /**
- * Whether a follower refuses this cluster as older than its own state. Its revision is then one of another cluster,
- * whatever its number. It calls one voter after the other, and is absent in between.
+ * Whether a follower refuses this cluster as older than its own state. The follower's revision is
+ * then one of another cluster, whatever its number. It tries one voter after the other and is
+ * absent in between, so recently absent followers count too.
  */
-function hasEstrangedFollower(cluster: ClusterDocument): boolean {
+function isRefusedByFollower(cluster: ClusterDocument): boolean {
   const { subscribers = [], absentSubscribers = [] } = cluster;
   const recent = absentSubscribers.filter(
-    ({ seenAt }) => Date.now() - Date.parse(seenAt) < ESTRANGED_MS,
+    ({ seenAt }) => Date.now() - Date.parse(seenAt) < REFUSED_AS_OLDER_MS,
   );
   return [...subscribers, ...recent].some(({ reasons }) => reasons?.some(refusesAsOlder));
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the servers of a cluster serve, as text for people. */
+/**
+ * Formats the lines that `azimuth fleet` and `azimuth apply` print about the servers of a cluster:
+ * where a revision is in force, which servers differ or are absent, and their warnings.
+ */
 import { refusesAsOlder } from "../../cluster/fixed-texts.ts";
 import type { ClusterDocument } from "../../state/revision/documents.ts";
 import { progressOf } from "../../state/revision/progress.ts";
@@ -11,7 +14,7 @@ import {
   type Standing,
 } from "../../state/revision/served.ts";
 
-/** Servers that are named in one line, and lines of one kind; JSON has all. */
+/** The most servers in one line, and the most lines of one kind. JSON output has all. */
 const NAMED_MAX = 10;
 
 const PARTS: Readonly<Record<ComparedPart, string>> = {
@@ -31,15 +34,15 @@ export function differenceLines({
   subscribers: followers = [],
 }: ClusterDocument): readonly string[] {
   return Object.entries(PARTS).flatMap(([part, text]) => {
-    const odd = [...members, ...followers].filter(({ differs }) =>
-      differs?.some((one) => one === part),
+    const differing = [...members, ...followers].filter(({ differs }) =>
+      differs?.some((differingPart) => differingPart === part),
     );
-    if (odd.length === 0) return [];
-    return `${namesText(odd)} ${odd.length === 1 ? "differs" : "differ"} from the others: ${text}`;
+    if (differing.length === 0) return [];
+    return `${joinNames(differing)} ${differing.length === 1 ? "differs" : "differ"} from the others: ${text}`;
   });
 }
 
-/** Forced states that count on single servers. */
+/** Describes the forced states that apply to single servers only. */
 export function localForcedLines({
   name,
   members,
@@ -47,31 +50,38 @@ export function localForcedLines({
   following,
 }: ClusterDocument): readonly string[] {
   const servers = [...members, { name, report: following?.report }, ...followers];
-  const lines = servers.flatMap((one) => {
-    const states = (one.report?.localForced ?? []).map(
+  const lines = servers.flatMap((server) => {
+    const states = (server.report?.localForced ?? []).map(
       ({ subject, state }) => `${subject} ${state}`,
     );
     return states.length === 0
       ? []
-      : `${one.name} has forced states of its own: ${firstOf(states).join(", ")}`;
+      : `${server.name} has forced states of its own: ${shortenList(states).join(", ")}`;
   });
-  return firstOf(lines);
+  return shortenList(lines);
 }
 
-/** What needs attention without being wrong yet. */
+/**
+ * Lists the warnings of all servers and of the cluster. They need attention, but are not errors
+ * yet.
+ */
 export function warningLines(cluster: ClusterDocument): readonly string[] {
   const { name, members, subscribers: followers = [], following } = cluster;
   const servers = [...members, ...followers];
-  const warnings = [...servers, { name, report: following?.report }].flatMap((one) =>
-    (one.report?.warnings ?? []).map((text) => `${one.name}: ${text}`),
+  const warnings = [...servers, { name, report: following?.report }].flatMap((server) =>
+    (server.report?.warnings ?? []).map((text) => `${server.name}: ${text}`),
   );
   const copying = servers
     .filter(({ store }) => store?.isShared === false)
-    .map((one) => `${one.name}: waits for a copy of the store, and accepts no changes until then`);
+    .map(
+      (server) =>
+        `${server.name}: waits for a copy of the store, and accepts no changes until then`,
+    );
+
   return [
-    ...firstOf([...warnings, ...copying]),
+    ...shortenList([...warnings, ...copying]),
     ...commonWarningLines(cluster),
-    ...absenceLines(cluster),
+    ...describeAbsentServers(cluster),
   ];
 }
 
@@ -82,48 +92,59 @@ export function commonWarningLines({
   subscribers = [],
 }: ClusterDocument): readonly string[] {
   const servers = [...members, ...subscribers];
-  const own = members.find((one) => one.name === name)?.report;
-  const version = own?.digest?.version;
-  const others = servers.filter(
+
+  const ownReport = members.find((member) => member.name === name)?.report;
+  const version = ownReport?.digest?.version;
+  const otherVersions = servers.filter(
     ({ revision, report }) =>
       revision > 0 && (report === undefined || (report.digest?.version ?? version) !== version),
   );
-  const isMixed = version !== undefined && others.length > 0;
-  const mixed = `These servers run another version than ${name}, so their data is not compared: ${namesText(others)}`;
-  const reached = members.map((one) => (one.role === "unreachable" ? undefined : one));
+  const isMixed = version !== undefined && otherVersions.length > 0;
+  const mixed = `These servers run another version than ${name}, so their data is not compared: ${joinNames(otherVersions)}`;
+
+  const reached = members.map((member) => (member.role === "unreachable" ? undefined : member));
   const hasEtcd = members.some(({ role }) => role === "member");
   return [
     ...(!hasEtcd && hasFewCopies(reached) ? [FEW_COPIES] : []),
     ...(isMixed ? [mixed] : []),
-    ...unsignedLines(servers),
-    ...(own?.serialDifferences ?? []).map(
-      (one) => `The serials of secondary zone ${one.zone} differ: ${describeSerials(one)}`,
+    ...warnOfUnsignedServers(servers),
+    ...(ownReport?.serialDifferences ?? []).map(
+      (difference) =>
+        `The serials of secondary zone ${difference.zone} differ: ${describeSerials(difference)}`,
     ),
   ];
 }
 
-/** Earlier versions do not say how they sign. */
-function unsignedLines(
+/**
+ * Warns of servers that cannot sign zones. They run an earlier version, whose report has no
+ * `signing`.
+ */
+function warnOfUnsignedServers(
   servers: readonly (Standing & { name: string; revision: number })[],
 ): string[] {
   if (!servers.some(({ report }) => report?.signedUntil !== undefined)) return [];
   const earlier = servers.filter(({ revision, report }) => revision > 0 && !report?.signing);
   if (earlier.length === 0) return [];
   return [
-    `Until these servers are upgraded, they serve signed zones without signatures, and changes of DNSSEC keys wait: ${namesText(earlier)}`,
+    `Until these servers are upgraded, they serve signed zones without signatures, and changes of DNSSEC keys wait: ${joinNames(earlier)}`,
   ];
 }
 
-/** Where a revision is in force: the servers of the cluster by name, and a count of the others. */
+/**
+ * Describes where a revision is in force: the members of the cluster by name, and the followers as
+ * a count.
+ */
 export function inForceLines(
   { members, subscribers: followers = [] }: ClusterDocument,
   revision: number,
 ): readonly string[] {
-  const there = members.filter((one) => progressOf(one, revision) === "serves");
+  const serving = members.filter((member) => progressOf(member, revision) === "serves");
   const count = followers.filter(
-    (one) => progressOf(one, revision) === "serves" && !one.reasons.some(refusesAsOlder),
+    (follower) =>
+      progressOf(follower, revision) === "serves" && !follower.reasons.some(refusesAsOlder),
   ).length;
-  const names = there.map(({ name }) => name).join(", ");
+
+  const names = serving.map(({ name }) => name).join(", ");
   const all = `${followers.length} connected servers that follow the cluster`;
   return [
     ...(names === "" ? [] : [`It is in force on ${names}.`]),
@@ -133,22 +154,25 @@ export function inForceLines(
 
 /** Where a revision is not in force, and why. */
 export function obstacleLines(cluster: ClusterDocument, revision: number): readonly string[] {
-  const linesOf = (one: Parameters<typeof progressOf>[0] & { readonly name: string }): string[] => {
-    const progress = progressOf(one, revision);
-    if (progress === "serves" && !one.reasons.some(refusesAsOlder)) return [];
-    if (progress === "unreachable") return [`${one.name}: cannot be reached, and gets it later`];
+  const describeServer = (
+    server: Parameters<typeof progressOf>[0] & { readonly name: string },
+  ): string[] => {
+    const progress = progressOf(server, revision);
+    if (progress === "serves" && !server.reasons.some(refusesAsOlder)) return [];
+    if (progress === "unreachable") return [`${server.name}: cannot be reached, and gets it later`];
     const late = progress === "pending" ? ["does not serve it yet"] : [];
-    return [`${one.name}: ${[...late, ...one.reasons].join("; ")}`];
+    return [`${server.name}: ${[...late, ...server.reasons].join("; ")}`];
   };
+
   const { members, subscribers: followers = [] } = cluster;
   return [
-    ...members.flatMap(linesOf),
-    ...firstOf(followers.flatMap(linesOf)),
-    ...absenceLines(cluster),
+    ...members.flatMap(describeServer),
+    ...shortenList(followers.flatMap(describeServer)),
+    ...describeAbsentServers(cluster),
   ];
 }
 
-function absenceLines({
+function describeAbsentServers({
   absentSubscribers = [],
   shutOut = [],
 }: ClusterDocument): readonly string[] {
@@ -166,14 +190,14 @@ function absenceLines({
         : `it had revision ${revision} from ${follows}`;
     return `${name}: cannot be reached, and gets changes later (${last} at ${seenAt.slice(0, 19)}Z)`;
   });
-  return firstOf([...refused, ...absent]);
+  return shortenList([...refused, ...absent]);
 }
 
-function namesText(servers: readonly { readonly name: string }[]): string {
-  return firstOf(servers.map(({ name }) => name)).join(", ");
+function joinNames(servers: readonly { readonly name: string }[]): string {
+  return shortenList(servers.map(({ name }) => name)).join(", ");
 }
 
-function firstOf(texts: readonly string[]): readonly string[] {
+function shortenList(texts: readonly string[]): readonly string[] {
   const rest = texts.length - NAMED_MAX;
   return rest > 0 ? [...texts.slice(0, NAMED_MAX), `and ${rest} more`] : texts;
 }

@@ -37,7 +37,7 @@ import type { RevisionJobs, RevisionTask } from "./revision-jobs.ts";
 export interface ClusterAccess extends Service, Cluster {
   /** Reviews a revision with these changes. The answer is a `PreviewDocument`. */
   preview(changes: TreeChanges): Promise<ClusterReply>;
-  /** As `preview`, for a revision that is given by all its files. */
+  /** Like `preview`, for a revision that is given as a complete list of files. */
   previewFiles(files: Tree): Promise<ClusterReply>;
   /** Reviews the staged revision as if all clients got it now. */
   reviewPromotion(): Promise<PromotionDocument>;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Documents of a cluster as text for people. */
+/** Formats the output of `azimuth fleet`, `azimuth history` and `azimuth diff` for a terminal. */
 import { partialRevision } from "../../base/common/partial-revision.ts";
 import { type Cell, cell, paint, type Style, tableText } from "../../runtime/terminal/table.ts";
 import type { ClusterDocument, ClusterMember, HistoryRow } from "../../state/revision/documents.ts";
@@ -7,7 +7,7 @@ import { followersText, followingText, revisionCell } from "./follow-text.ts";
 import type { DiffLine } from "./line-diff.ts";
 import { differenceLines, localForcedLines, warningLines } from "./served-text.ts";
 
-const ROLES: Readonly<Record<ClusterMember["role"], Style>> = {
+const ROLE_STYLES: Readonly<Record<ClusterMember["role"], Style>> = {
   leader: "good",
   follower: "good",
   member: "good",
@@ -17,18 +17,24 @@ const ROLES: Readonly<Record<ClusterMember["role"], Style>> = {
 
 export function clusterText(cluster: ClusterDocument, colour: boolean): string {
   const { members, revision, trouble } = cluster;
-  // With an etcd the servers need no addresses of each other.
+  // In a cluster that uses etcd, the servers have no addresses of each other.
   const hasAddress = members.some(({ address }) => address !== "");
   const hasStore = members.some(({ store }) => (store?.version ?? 0) > 0);
-  const rows = members.map((one): Cell[] => [
-    cell(one.name, one.name === cluster.name ? "bold" : "plain"),
-    ...(hasAddress ? [cell(one.address)] : []),
-    // Raft's word "follower" would be taken for a server that follows the cluster.
-    cell(one.role === "follower" ? "voter" : one.role, ROLES[one.role]),
-    cell(one.since === null ? "" : timeText(one.since)),
-    one.role === "unreachable" ? cell("") : revisionCell(one, revision),
-    cell(one.revisionSince === null || partialRevision(one) ? "" : timeText(one.revisionSince)),
-    ...(hasStore ? [cell(one.store?.version ?? ""), cell(one.store?.digest ?? "")] : []),
+
+  const rows = members.map((member): Cell[] => [
+    cell(member.name, member.name === cluster.name ? "bold" : "plain"),
+    ...(hasAddress ? [cell(member.address)] : []),
+    // Raft's "follower" is shown as "voter", because here a follower is a server that does not
+    // vote.
+    cell(member.role === "follower" ? "voter" : member.role, ROLE_STYLES[member.role]),
+    cell(member.since === null ? "" : timeText(member.since)),
+    member.role === "unreachable" ? cell("") : revisionCell(member, revision),
+    cell(
+      member.revisionSince === null || partialRevision(member)
+        ? ""
+        : timeText(member.revisionSince),
+    ),
+    ...(hasStore ? [cell(member.store?.version ?? ""), cell(member.store?.digest ?? "")] : []),
   ]);
   const columns = [
     { heading: "SERVER" },
@@ -39,6 +45,7 @@ export function clusterText(cluster: ClusterDocument, colour: boolean): string {
     { heading: "SINCE" },
     ...(hasStore ? [{ heading: "STORE", right: true } as const, { heading: "DIGEST" }] : []),
   ];
+
   const notes = [
     ...(trouble === "" ? [] : [trouble]),
     ...members.flatMap(({ name, reasons }) => reasons.map((reason) => `${name}: ${reason}`)),
@@ -50,15 +57,16 @@ export function clusterText(cluster: ClusterDocument, colour: boolean): string {
     ...notes.map((note) => `${paint(note, "bad", colour)}\n`),
     ...warningLines(cluster).map((note) => `${paint(note, "warn", colour)}\n`),
   ].join("");
+
   const { following } = cluster;
   const table =
     following === undefined
       ? tableText(columns, rows, colour)
       : followingText(cluster.name, following, revision);
-  return `${table}${lines}${rolloutLine(cluster)}${followersText(cluster, colour, timeText)}`;
+  return `${table}${lines}${describeRollout(cluster)}${followersText(cluster, colour, timeText)}`;
 }
 
-function rolloutLine({ rollout = null, following }: ClusterDocument): string {
+function describeRollout({ rollout = null, following }: ClusterDocument): string {
   if (rollout === null) return "";
   const { revision, percent } = rollout;
   const where = following ? " on a server of the cluster" : "";
@@ -67,6 +75,7 @@ function rolloutLine({ rollout = null, following }: ClusterDocument): string {
 
 export function historyText(revisions: readonly HistoryRow[], colour: boolean): string {
   if (revisions.length === 0) return "There is no revision yet.\n";
+
   const hasRollouts = revisions.some(({ rollout }) => rollout !== undefined);
   const rows = revisions
     .toReversed()
@@ -75,7 +84,7 @@ export function historyText(revisions: readonly HistoryRow[], colour: boolean): 
       cell(timeText(new Date(atMs).toISOString())),
       cell(author),
       cell(reason),
-      ...(hasRollouts ? [rolloutCell(rollout)] : []),
+      ...(hasRollouts ? [formatRolloutCell(rollout)] : []),
     ]);
   const columns = [
     { heading: "REVISION", right: true } as const,
@@ -87,14 +96,14 @@ export function historyText(revisions: readonly HistoryRow[], colour: boolean): 
   return tableText(columns, rows, colour);
 }
 
-function rolloutCell(rollout: HistoryRow["rollout"]): Cell {
+function formatRolloutCell(rollout: HistoryRow["rollout"]): Cell {
   if (rollout === undefined) return cell("");
   const { percent, why } = rollout;
   if (percent > 0) return cell(`${percent} % of clients`, percent === 100 ? "good" : "warn");
   return cell(`withdrawn${why === "" ? "" : `: ${why}`}`, "bad");
 }
 
-const SIGNS: Readonly<Record<DiffLine["sign"], Style>> = {
+const SIGN_STYLES: Readonly<Record<DiffLine["sign"], Style>> = {
   " ": "plain",
   "-": "bad",
   "+": "good",
@@ -102,11 +111,13 @@ const SIGNS: Readonly<Record<DiffLine["sign"], Style>> = {
 };
 
 export function diffText(path: string, lines: readonly DiffLine[], colour: boolean): string {
-  const shown = lines.map(({ sign, text }) => `${paint(`${sign}${text}`, SIGNS[sign], colour)}\n`);
+  const shown = lines.map(
+    ({ sign, text }) => `${paint(`${sign}${text}`, SIGN_STYLES[sign], colour)}\n`,
+  );
   return `${paint(path, "bold", colour)}\n${shown.join("")}`;
 }
 
-/** To the second: `2026-12-20 09:10:11Z`. */
+/** Formats an ISO time to the second: `2026-12-20 09:10:11Z`. */
 export function timeText(iso: string): string {
   return `${iso.slice(0, 19).replace("T", " ")}Z`;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The zones to which a next revision gives another file, or other settings. */
+/**
+ * Helps to review a proposed revision: reads its configuration, and lists the zones whose file or
+ * settings would change.
+ */
 import { statSync } from "node:fs";
 import { join, relative, sep } from "node:path";
 import { createPool, runInPool } from "../../../reconciler/compile/pool.ts";
@@ -23,26 +26,34 @@ import type { DesiredState } from "../../../steering/resource/types.ts";
 
 export interface ChangedZone {
   readonly apex: string;
-  /** Of its file in the next revision; null if it has none there. */
+  /** The path of the zone's file in the next revision; null if it has none there. */
   readonly path: string | null;
+  /** The file is unchanged, and only the zone's settings differ. */
   readonly keepsFile?: boolean;
 }
 
 type Parts = Pick<Host, "stateFolder" | "configuration" | "loop">;
 
-/** Up to so many files, and octets of configuration, reading takes less than the start of a thread. */
+/**
+ * Up to this many files, and bytes of configuration, reading takes less time than starting a
+ * thread.
+ */
 const [FILES_MAX, SIZE_MAX] = [500, 32 * 1024];
 
-/** A large one is read in a thread of its own, so that failover does not wait for it. */
+/**
+ * Reads the configuration of a proposed revision. A large one is read in a separate thread, so that
+ * failover does not wait for it.
+ */
 export async function nextConfigOf(
   { stateFolder, configuration, entries }: Pick<Host, "stateFolder" | "configuration" | "entries">,
-  given: Omit<NextConfigJob, "stateFolder">,
+  request: Omit<NextConfigJob, "stateFolder">,
 ): ReturnType<typeof readNextConfig> {
-  const job = { ...given, stateFolder };
+  const job = { ...request, stateFolder };
   const file = join(stateFolder, FILES_FOLDER, job.changes.get(SHARED_CONFIG_NAME) ?? "");
   const size = job.text?.length ?? statSync(file, { throwIfNoEntry: false })?.size ?? 0;
-  const files = configuration.state.loaded.state.zones.length + job.changes.size;
-  if (size <= SIZE_MAX && files <= FILES_MAX) return readNextConfig(job);
+  const fileCount = configuration.state.loaded.state.zones.length + job.changes.size;
+  if (size <= SIZE_MAX && fileCount <= FILES_MAX) return readNextConfig(job);
+
   const pool = createPool(entries.compiler);
   try {
     return await runInPool(pool, "nextConfig", job, "the check of a revision");
@@ -51,16 +62,19 @@ export async function nextConfigOf(
   }
 }
 
-/** By apex: the paths of the zone files in the revision in force. */
+/** Returns the paths of the zone files in the revision in force, by apex. */
 export function presentPaths({ stateFolder, configuration }: Parts): ReadonlyMap<string, string> {
   const folder = join(stateFolder, SHARED_FOLDER, sep);
-  // For many zones `relative` alone would hold up the thread.
+  // With many zones, calling `relative` for each would block the thread.
   return pathsOf(configuration.state.loaded.state.zones, ({ file }) =>
     file.startsWith(folder) ? file.slice(folder.length) : relative(folder, file),
   );
 }
 
-/** `next`: null if each zone keeps the name of its file. */
+/**
+ * Lists the zones whose file is added, removed, renamed or edited, or includes an edited file.
+ * `next` is null if each zone keeps the name of its file.
+ */
 export function changedZones(
   host: Parts,
   changes: TreeChanges,
@@ -73,6 +87,7 @@ export function changedZones(
     (host.loop.filesRead.zones.get(apex) ?? []).some(
       ({ file }, i) => i > 0 && changes.has(relative(folder, file)),
     );
+
   return [...new Set([...before.keys(), ...after.keys()])].flatMap((apex) => {
     const path = after.get(apex) ?? null;
     const isSame = path === before.get(apex) && !changes.has(path) && !includesChanged(apex);
@@ -80,7 +95,10 @@ export function changedZones(
   });
 }
 
-/** The others whose new settings may clash with what the API has added. `after`: with all zones. */
+/**
+ * Lists the zones that keep their file, but whose new settings may clash with records that the API
+ * has added. `after` is the state after the revision, with the zones of the API.
+ */
 export function reconfiguredZones(
   host: Host,
   changed: readonly ChangedZone[],
@@ -88,11 +106,12 @@ export function reconfiguredZones(
   after: DesiredState,
 ): ChangedZone[] {
   if (next === null) return [];
+
   const { state } = host.configuration.state.loaded;
-  const known = new Set(changed.map(({ apex }) => apex));
+  const changedApexes = new Set(changed.map(({ apex }) => apex));
   return zoneChanges(state, next.state).put.flatMap(({ apex, steered, strict }) => {
     const [old, zone, path] = [zoneAt(state, apex), zoneAt(after, apex), next.paths.get(apex)];
-    if (!old || !zone || zone.isFromApi || path === undefined || known.has(apex)) return [];
+    if (!old || !zone || zone.isFromApi || path === undefined || changedApexes.has(apex)) return [];
     if (sameNames(old.steered, steered) && (old.strict || !strict)) return [];
     return hasRRsetRows(host.store.reader, apex) ? { apex, path, keepsFile: true } : [];
   });

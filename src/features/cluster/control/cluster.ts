@@ -57,7 +57,7 @@ export interface ClusterService extends Pick<Cluster, "standing" | "role"> {
   families(): readonly Family[];
   /** The latest revision that this server knows of. */
   latestRevision(): number;
-  /** 0 until the thread of the cluster runs. */
+  /** Reads one figure of the cluster thread. It is 0 until that thread runs. */
   figure(name: keyof Figures): number;
   /** How far the clock of the cluster is ahead of this server's. */
   clockOffsetMs(): number;
@@ -207,12 +207,12 @@ function ownProbesFamily({ following }: Pick<CoreView, "following">): Family {
 function describeMove({ revision, from, to, reason }: RolloutMoved): TransitionInput {
   const describeShare = (percent: number): string =>
     percent === 0 ? "not served" : `${percent} %`;
-  const turn = {
+  const change = {
     from: describeShare(from),
     to: to === 0 ? "withdrawn" : describeShare(to),
     reason,
   };
-  return { atMs: Date.now(), kind: "rollout", subject: `revision ${revision}`, ...turn };
+  return { atMs: Date.now(), kind: "rollout", subject: `revision ${revision}`, ...change };
 }
 
 /** Adds up the counters of all threads that answer queries, and of XDP. */

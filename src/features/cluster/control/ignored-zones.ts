@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Edits of a next revision that will not be served, because the API has deleted their zone or made it anew. */
+/**
+ * Finds the edits in a proposed revision that will not be served, because the API has deleted their
+ * zone or created it again.
+ */
 import { sameValue } from "../../../base/common/same-value.ts";
 import { ignoredZoneText } from "../../../state/merge/settings/exported-zones.ts";
 import { zoneAt } from "../../../steering/resource/changes.ts";
@@ -8,11 +11,14 @@ import type { DesiredState } from "../../../steering/resource/types.ts";
 import type { ChangedZone } from "./changed-zones.ts";
 
 export interface IgnoredZones {
+  /** Findings that need `force` if `node.requireForce` is set. */
   readonly harms: readonly string[];
   readonly warnings: readonly string[];
 }
 
-/** `present` and `next` are the files alone. `served`: all zones after the change. */
+/**
+ * `present` and `next` are the states of the files alone. `served` has all zones after the change.
+ */
 export function reviewIgnoredZones(
   changed: readonly ChangedZone[],
   [present, next]: readonly [DesiredState, DesiredState],
@@ -39,7 +45,8 @@ export function reviewIgnoredZones(
     if (hasSameSettings && !withNewFile.has(apex)) continue;
 
     if (servedZone !== undefined) harms.push(ignoredZoneText(apex));
-    // An export may well have a zone that was deleted before its first apply.
+    // Only a warning: an export may contain a zone that was deleted before the export was first
+    // applied.
     else if (old === undefined) warnings.push(deletedZoneText(apex));
     else if (isInStore(apex)) harms.push(deletedZoneText(apex));
   }

@@ -99,11 +99,14 @@ export interface Previewer extends Host {
 type WithApi = ReturnType<Host["storedZones"]["preview"]>;
 type States = readonly [before: DesiredState, after: DesiredState];
 
-const NOTHING: PreviewDocument = { overridden: [], broken: [], losses: [], missing: [] };
+const NO_FINDINGS: PreviewDocument = { overridden: [], broken: [], losses: [], missing: [] };
 /** Lines in each list of the result. The rest is only counted. */
 const LINES_MAX = 1000;
 
-/** `staged`: the number of the revision, if it is being rolled out already. */
+/**
+ * Reviews the revision that `changes` would make. `staged` is its number, if it is being rolled out
+ * already.
+ */
 export async function preview(
   host: Previewer,
   changes: TreeChanges,
@@ -127,7 +130,7 @@ export async function preview(
   }
 }
 
-/** As `preview`, for a revision that is given by all its files. */
+/** Like `preview`, for a revision that is given as a complete list of files. */
 export function previewFiles(host: Previewer, files: Tree): Promise<ClusterReply> {
   return preview(host, treeChanges(presentTree(host.stateFolder), files));
 }
@@ -142,18 +145,21 @@ async function reviewRevision(
   const presentFiles = presentTree(host.stateFolder);
 
   // Read the new configuration, unless only the contents of zone files change. Then `next` stays null.
-  const read = mayChangeConfiguration(changes, presentFiles)
+  const configRead = mayChangeConfiguration(changes, presentFiles)
     ? await nextConfigOf(host, { changes })
     : null;
-  if (read?.missing.length) return { ...NOTHING, missing: read.missing };
-  if (read?.next === null) throw new Error("the new configuration has errors");
+  if (configRead?.missing.length) return { ...NO_FINDINGS, missing: configRead.missing };
+  if (configRead?.next === null) throw new Error("the new configuration has errors");
 
   // The merge with the changes by API has special rules for a rollback and for a promotion, and needs their numbers.
   const nextFiles = changedTree(presentFiles, changes);
   const rollback = await reviewRollback(host, nextFiles);
   const isRollback = rollback.restores !== undefined;
   const numbers = { revision: staged, restores: rollback.restores };
-  const next = read && { ...read.next, state: { ...read.next.state, ...numbers } };
+  const next = configRead && {
+    ...configRead.next,
+    state: { ...configRead.next.state, ...numbers },
+  };
 
   // Merge the new files with the changes by API. An exported zone that they lack returns to the API, with its names.
   await turn();
@@ -192,7 +198,7 @@ async function reviewRevision(
     unknown: unknownZones(before, zoneDifferences),
     signed: listSignedZones(host, changed, after, next?.paths),
   });
-  if (zones.missing.length > 0) return { ...NOTHING, missing: zones.missing };
+  if (zones.missing.length > 0) return { ...NO_FINDINGS, missing: zones.missing };
 
   // Collect the harms.
   const { preview: compose } = host.composer;

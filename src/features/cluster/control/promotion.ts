@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reviews a staged revision again before all clients get it, since changes by API go on during its rollout. */
+/**
+ * Reviews a staged revision again before all clients get it. The first review may be out of date,
+ * because changes by API continue during a rollout.
+ */
 import { reasonOf } from "../../../base/common/reason.ts";
 import { currentRevision } from "../../../state/revision/changes.ts";
 import type {
@@ -13,18 +16,23 @@ import { warningsOf } from "../review-lines.ts";
 import type { TwoTrees } from "../revision-jobs.ts";
 import { type Previewer, preview } from "./preview.ts";
 
-/** Never rejects. Without a rollout it finds nothing. */
+/**
+ * Returns the warnings, and the reasons to refuse the promotion. Both are empty without a rollout.
+ * Never rejects.
+ */
 export async function reviewPromotion(
   host: Previewer,
-  changesOf: (trees: TwoTrees) => Promise<TreeChanges>,
+  compareTrees: (trees: TwoTrees) => Promise<TreeChanges>,
 ): Promise<PromotionDocument> {
   try {
-    const history = answerIn<readonly Revision[]>(await host.ask({ kind: "history" }));
+    const history = unwrapAnswer<readonly Revision[]>(await host.ask({ kind: "history" }));
     const { number, rollout, tree: after = "" } = history.at(-1) ?? {};
     if (!isRunning(rollout)) return { warnings: [], refusals: [] };
-    const changes = await changesOf({ before: currentRevision(history)!.tree, after });
-    const review = answerIn<PreviewDocument>(await preview(host, changes, number));
+
+    const changes = await compareTrees({ before: currentRevision(history)!.tree, after });
+    const review = unwrapAnswer<PreviewDocument>(await preview(host, changes, number));
     if (review.missing.length > 0) return unreviewed("this server lacks a file of the revision");
+
     const { isForced, allowsLoss } = rollout.limits;
     const refusesHarm =
       host.configuration.state.loaded.node.requireForce && !isForced && !allowsLoss;
@@ -37,7 +45,7 @@ export async function reviewPromotion(
   }
 }
 
-function answerIn<T>(reply: ClusterReply): T {
+function unwrapAnswer<T>(reply: ClusterReply): T {
   if (reply.kind !== "answer") throw new Error(reply.detail);
   return reply.value as T;
 }

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Measures what the guards of a rollout compare (src/state/revision/rollout-guard.ts): probes of endpoints that
- * only the staged revision has beside those of all others, SERVFAIL, and load.
+ * Measures the figures that the guards of a staged rollout compare
+ * (src/state/revision/rollout-guard.ts). A guard withdraws a revision that does harm. The figures
+ * are the probe results of endpoints that only the staged revision has, against those of all other
+ * endpoints, the rate of SERVFAIL, and the highest load.
  *
- * Everything is of the last five minutes, so a guard notices a failure as soon at the end of a long
- * stage as at its beginning. What was normal before is measured all the time, because a rollout begins
- * without notice. A server that has started only after that does not judge SERVFAIL and load.
+ * All figures cover the last five minutes, so a guard notices a failure as quickly at the end of a
+ * long stage as at its beginning. The baseline is measured all the time, because a rollout begins
+ * without notice. A server that started during the rollout has no baseline, and does not judge
+ * SERVFAIL and load.
  */
 
 import { isStagedId, plainId } from "../../../base/common/staged-id.ts";
@@ -24,29 +27,39 @@ export interface AnswerTotals {
 }
 
 export interface RolloutMeter {
-  /** Results of probes. */
+  /** Counts the results of probes, during a rollout only. */
   probed(outcomes: readonly Outcome[], now: number): void;
-  /** To be called often; figures only during a rollout. `revision`: the staged one, null for none. */
+  /**
+   * Takes a sample, and must be called regularly. Returns figures only during a rollout. `revision`
+   * is the staged revision, or null.
+   */
   sample(totals: AnswerTotals, revision: number | null, now: number): StageFigures | null;
 }
 
+/** The figures cover a sliding window, which is kept in slices. */
 const WINDOW_MS = 300_000;
 const SLICE_MS = 30_000;
-/** Probe times of one POP that are kept in a slice; and how many a P95 needs. */
+/**
+ * A slice keeps at most `TIMES_MAX` round-trip times for each POP. A P95 needs at least
+ * `TIMES_MIN`.
+ */
 const TIMES_MAX = 500;
 const TIMES_MIN = 20;
 
-/** The users of a target: only endpoints of the staged revision, or others too. */
-interface Role {
+/**
+ * How a probe target is used. `isNew`: only endpoints of the staged revision use it. `pops`: the
+ * POPs of its endpoints.
+ */
+interface TargetUse {
   readonly isNew: boolean;
   readonly pops: ReadonlySet<string>;
 }
 
-/** Probes of one kind of endpoints in one slice of time. */
+/** The probe results of either the staged or the other endpoints, in one slice of time. */
 interface Tally {
   passed: number;
   failed: number;
-  /** Milliseconds by POP. */
+  /** Round-trip times in milliseconds, by POP. */
   readonly times: Map<string, number[]>;
 }
 
@@ -66,7 +79,8 @@ interface Load {
   readonly ratio: number;
 }
 
-interface Before {
+/** The share of SERVFAIL answers and the highest load ratio before the rollout began. */
+interface Baseline {
   readonly servfail: number;
   readonly load: number;
 }
@@ -74,91 +88,108 @@ interface Before {
 type Measured = Pick<SteeringCore, "desired" | "targets" | "endpoints" | "loads">;
 
 export function createRolloutMeter(core: Measured): RolloutMeter {
-  const rolesNow = createRoles(core);
+  const getTargetUses = cacheTargetUses(core);
   let slices: Slice[] = [];
   let samples: Sample[] = [];
-  let staged: number | null = null;
-  let before: Before | null = null;
+  let stagedRevision: number | null = null;
+  let baseline: Baseline | null = null;
+
   return {
     probed(outcomes, now) {
-      if (staged === null) return;
-      const roles = rolesNow();
+      if (stagedRevision === null) return;
+
+      const uses = getTargetUses();
       if (slices.length === 0 || slices.at(-1)!.at + SLICE_MS <= now) {
         const kept = slices.filter(({ at }) => at + WINDOW_MS > now);
         slices = [...kept, { at: now, staged: newTally(), others: newTally() }];
       }
+
       const slice = slices.at(-1)!;
       for (const outcome of outcomes) {
-        const role = roles.get(outcome.key);
-        if (role === undefined || outcome.abstained || outcome.noVerdict) continue;
-        count(role.isNew ? slice.staged : slice.others, role, outcome);
+        const use = uses.get(outcome.key);
+        if (use === undefined || outcome.abstained || outcome.noVerdict) continue;
+        countOutcome(use.isNew ? slice.staged : slice.others, use, outcome);
       }
     },
     sample(totals, revision, now) {
-      const sample: Sample = { at: now, ...totals, load: highestLoad(core.loads) };
-      if (revision !== null && revision !== staged) {
-        // One that follows another at once is compared with what was before both.
-        if (staged === null) before = samples.length === 0 ? null : beforeOf([...samples, sample]);
+      const sample: Sample = { at: now, ...totals, load: findHighestLoad(core.loads) };
+
+      if (revision !== null && revision !== stagedRevision) {
+        // A rollout that directly follows another keeps the baseline from before both.
+        if (stagedRevision === null)
+          baseline = samples.length === 0 ? null : computeBaseline([...samples, sample]);
         slices = [];
         samples = [];
       }
-      staged = revision;
+      stagedRevision = revision;
+
       if (samples.length === 0 || samples.at(-1)!.at + SLICE_MS <= now) {
         samples = [...samples.filter(({ at }) => at + WINDOW_MS > now), sample];
       }
-      if (staged === null) return null;
-      return { ...probesOf(slices), ...answersOf([...samples, sample], before) };
+
+      if (stagedRevision === null) return null;
+      return { ...summarizeProbes(slices), ...summarizeAnswers([...samples, sample], baseline) };
     },
   };
 }
 
-/** By key of the target; listed anew when there is another configuration. */
-function createRoles(core: Measured) {
-  let last: SteeringCore["targets"] | null = null;
-  let roles: ReadonlyMap<string, Role> = new Map();
-  return (): ReadonlyMap<string, Role> => {
-    if (core.targets !== last) roles = rolesOf(core);
-    last = core.targets;
-    return roles;
+/**
+ * Returns a getter for the uses of all probe targets, by key. They are computed again when the
+ * targets change.
+ */
+function cacheTargetUses(core: Measured) {
+  let lastTargets: SteeringCore["targets"] | null = null;
+  let uses: ReadonlyMap<string, TargetUse> = new Map();
+  return (): ReadonlyMap<string, TargetUse> => {
+    if (core.targets !== lastTargets) uses = listTargetUses(core);
+    lastTargets = core.targets;
+    return uses;
   };
 }
 
-function rolesOf({ desired, targets, endpoints }: Measured): ReadonlyMap<string, Role> {
-  const isNewPool = newPools(desired);
-  const roles = new Map<string, { isNew: boolean; readonly pops: Set<string> }>();
+function listTargetUses({ desired, targets, endpoints }: Measured): ReadonlyMap<string, TargetUse> {
+  const isNewPool = createNewPoolTest(desired);
+  const uses = new Map<string, { isNew: boolean; readonly pops: Set<string> }>();
+
   for (const { id, pool, pop } of shownEndpoints(endpoints)) {
-    const { v4, v6, whole } = targets.endpoints.get(id) ?? NOT_ASKED;
+    const { v4, v6, whole } = targets.endpoints.get(id) ?? NOT_PROBED;
     for (const key of [...(v4 ?? []), ...(v6 ?? []), ...whole]) {
-      const role = roles.get(key) ?? { isNew: true, pops: new Set() };
-      role.isNew &&= isNewPool(pool);
-      role.pops.add(plainId(pop.id));
-      roles.set(key, role);
+      const use = uses.get(key) ?? { isNew: true, pops: new Set() };
+      use.isNew &&= isNewPool(pool);
+      use.pops.add(plainId(pop.id));
+      uses.set(key, use);
     }
   }
-  return roles;
+  return uses;
 }
 
-/** A pool that is new altogether has no mark in its id, but only staged policies name it. */
-function newPools({ policies }: Pick<DesiredState, "policies">): (pool: string) => boolean {
-  const namedBy = (isStaged: boolean): ReadonlySet<string> => {
-    const some = policies.filter(({ id }) => isStagedId(id) === isStaged);
-    return new Set(some.flatMap(({ match }) => match.flatMap(({ pools }) => pools)));
+/**
+ * Returns a test for pools of the staged revision. An entirely new pool has no staged mark in its
+ * id, but only staged policies name it.
+ */
+function createNewPoolTest({
+  policies,
+}: Pick<DesiredState, "policies">): (pool: string) => boolean {
+  const listNamedPools = (isStaged: boolean): ReadonlySet<string> => {
+    const selected = policies.filter(({ id }) => isStagedId(id) === isStaged);
+    return new Set(selected.flatMap(({ match }) => match.flatMap(({ pools }) => pools)));
   };
-  const [staged, inForce] = [namedBy(true), namedBy(false)];
+  const [staged, inForce] = [listNamedPools(true), listNamedPools(false)];
   return (pool) => isStagedId(pool) || (staged.has(pool) && !inForce.has(pool));
 }
 
-const NOT_ASKED = { v4: null, v6: null, whole: [] } as const;
+const NOT_PROBED = { v4: null, v6: null, whole: [] } as const;
 
 const newTally = (): Tally => ({ passed: 0, failed: 0, times: new Map() });
 
-function count(tally: Tally, { pops }: Role, { passed, rttMs }: Outcome): void {
+function countOutcome(tally: Tally, { pops }: TargetUse, { passed, rttMs }: Outcome): void {
   if (!passed) {
     tally.failed += 1;
     return;
   }
+
   tally.passed += 1;
-  // A verdict from outside has no RTT.
+  // An external verdict has no round-trip time.
   if (rttMs === 0) return;
   for (const pop of pops) {
     const times = tally.times.get(pop) ?? [];
@@ -167,7 +198,13 @@ function count(tally: Tally, { pops }: Role, { passed, rttMs }: Outcome): void {
   }
 }
 
-function probesOf(slices: readonly Slice[]): Pick<StageFigures, "staged" | "others" | "latency"> {
+/**
+ * Adds up the probe results. `latency` is that of the POP where the staged endpoints are slowest
+ * relative to the others.
+ */
+function summarizeProbes(
+  slices: readonly Slice[],
+): Pick<StageFigures, "staged" | "others" | "latency"> {
   const sum = (kind: "staged" | "others"): ProbeCounts => ({
     passed: slices.reduce((total, slice) => total + slice[kind].passed, 0),
     failed: slices.reduce((total, slice) => total + slice[kind].failed, 0),
@@ -177,46 +214,51 @@ function probesOf(slices: readonly Slice[]): Pick<StageFigures, "staged" | "othe
     times.sort((a, b) => a - b);
     return times.length < TIMES_MIN ? null : times[Math.floor(times.length * 0.95)]!;
   };
+
   const pops = new Set(slices.flatMap(({ staged }) => [...staged.times.keys()]));
   const latencies = [...pops].flatMap((pop) => {
     const [stagedMs, othersMs] = [p95("staged", pop), p95("others", pop)];
     return stagedMs === null || othersMs === null ? [] : [{ pop, stagedMs, othersMs }];
   });
   latencies.sort((a, b) => b.stagedMs / b.othersMs - a.stagedMs / a.othersMs);
+
   return { staged: sum("staged"), others: sum("others"), latency: latencies[0] ?? null };
 }
 
-function beforeOf(samples: readonly Sample[]): Before {
-  const [answers, servfail] = growthOf(samples);
+function computeBaseline(samples: readonly Sample[]): Baseline {
+  const [answers, servfail] = countAnswersBetween(samples);
   return {
     servfail: answers === 0 ? 0 : servfail / answers,
     load: Math.max(0, ...samples.map(({ load }) => load?.ratio ?? 0)),
   };
 }
 
-function answersOf(
+function summarizeAnswers(
   samples: readonly Sample[],
-  before: Before | null,
+  baseline: Baseline | null,
 ): Pick<StageFigures, "answers" | "servfail" | "servfailBefore" | "load"> {
-  if (before === null) return { answers: 0, servfail: 0, servfailBefore: 0, load: null };
-  const [answers, servfail] = growthOf(samples);
+  if (baseline === null) return { answers: 0, servfail: 0, servfailBefore: 0, load: null };
+
+  const [answers, servfail] = countAnswersBetween(samples);
   const load = samples.at(-1)!.load;
   return {
     answers,
     servfail,
-    servfailBefore: before.servfail,
-    load: load && { ...load, before: before.load },
+    servfailBefore: baseline.servfail,
+    load: load && { ...load, before: baseline.load },
   };
 }
 
 /** Answers and SERVFAILs between the first sample and the last. */
-function growthOf(samples: readonly Sample[]): readonly [answers: number, servfail: number] {
+function countAnswersBetween(
+  samples: readonly Sample[],
+): readonly [answers: number, servfail: number] {
   const [first, last] = [samples[0]!, samples.at(-1)!];
   return [last.answers - first.answers, last.servfail - first.servfail];
 }
 
-/** Of those that report their capacity. */
-function highestLoad(loads: ReadonlyMap<string, LoadFact>): Load | null {
+/** Finds the fullest endpoint among those that report their capacity. */
+function findHighestLoad(loads: ReadonlyMap<string, LoadFact>): Load | null {
   let highest: Load | null = null;
   for (const [endpoint, fact] of loads) {
     const ratio = fullestOf(fact);

@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps serials from falling with the next revision, as they would with a rollback.
+ * Prevents the SOA serial of a zone from decreasing with the next revision of a cluster, as it
+ * would with a rollback.
  *
- * Once the store has the serial of a zone, every server serves a changed file with a higher one
- * (src/state/merge/records/judge.ts). So the serial is put there before the revision is made, if the new file does
- * not raise it. Clusters whose files always do need no store.
+ * Once the store has the serial of a zone, every server serves a changed file with a higher serial
+ * (src/state/merge/records/judge.ts). So if the new file does not raise the serial, it is "pinned":
+ * written to the store before the revision is made. A cluster whose files always raise their
+ * serials needs no store.
  *
- * A zone that is in the store already is brought up to date with the revision in force. Otherwise two
- * quick revisions would get one serial, and a rollback would bring overridden records back.
+ * A zone that is already in the store is brought up to date with the revision in force. Otherwise
+ * two revisions in quick succession would get the same serial, and a rollback would bring
+ * overridden records back.
  */
 import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
 import { reasonOf } from "../../../base/common/reason.ts";
@@ -23,26 +26,30 @@ import { SHARED_CONFIG_NAME } from "../../../state/revision/revision.ts";
 import { readZoneHead, zoneScope } from "../../../state/store/zone-rows.ts";
 import { type ChangedZone, changedZones, nextConfigOf, presentPaths } from "./changed-zones.ts";
 
-/** For the revision in force to be served here. Milliseconds. */
+/** How long to wait until this server serves the revision in force. Milliseconds. */
 const SERVED_MS_MAX = 20_000;
 const POLL_MS = 20;
 const ZONES_AT_ONCE = 100;
-/** Octets that the records of a file's head may take, such as those of a $GENERATE. */
+/** The limit in bytes for the records at the beginning of a file, which a $GENERATE can inflate. */
 const SCAN_SIZE_MAX = 64 * 1024;
 
-/** Answers the cluster thread. Never rejects. */
+/**
+ * Pins the serials for a proposed revision, and replies to the cluster thread, with a refusal if a
+ * pin has failed. Never rejects.
+ */
 export async function keepSerials(host: Host, proposal: RevisionProposed): Promise<void> {
   let refusal = "";
   try {
     const { state } = host.configuration;
     await waitWhile(() => (state.loaded.revision ?? 0) < proposal.base && !state.isRefused);
-    const zones = await zonesOf(host, proposal);
-    for (let at = 0; at < zones.length && refusal === ""; at += ZONES_AT_ONCE) {
-      const pins = zones.slice(at, at + ZONES_AT_ONCE).map(({ apex, path }) => {
+
+    const zones = await listProposedZones(host, proposal);
+    for (let offset = 0; offset < zones.length && refusal === ""; offset += ZONES_AT_ONCE) {
+      const pins = zones.slice(offset, offset + ZONES_AT_ONCE).map(({ apex, path }) => {
         if (path === null || !host.loop.core.zones.get(apex)?.inForce) return "";
-        return pin(host, apex, proposal.heads.get(proposal.changes.get(path) ?? ""));
+        return pinSerial(host, apex, proposal.heads.get(proposal.changes.get(path) ?? ""));
       });
-      refusal = (await Promise.all(pins)).find((one) => one !== "") ?? "";
+      refusal = (await Promise.all(pins)).find((reason) => reason !== "") ?? "";
       await turn();
     }
   } catch (error) {
@@ -51,45 +58,57 @@ export async function keepSerials(host: Host, proposal: RevisionProposed): Promi
       "serials could not be checked, and may decrease with the next revision",
     );
   }
+
   host.post({ kind: "revision-prepared", id: proposal.id, refusal });
 }
 
-async function waitWhile(isLate: () => boolean): Promise<void> {
+async function waitWhile(mustWait: () => boolean): Promise<void> {
   const until = performance.now() + SERVED_MS_MAX;
-  while (isLate() && performance.now() < until) await pause(POLL_MS);
+  while (mustWait() && performance.now() < until) await pause(POLL_MS);
 }
 
-/** The configuration is read only if a zone may have got a file of another name. */
-async function zonesOf(
+/**
+ * Lists the zones whose file changes. The new configuration is read only if a zone may have moved
+ * to a file with another name.
+ */
+async function listProposedZones(
   host: Host,
   { changes, heads }: RevisionProposed,
 ): Promise<readonly ChangedZone[]> {
   const text = heads.get(changes.get(SHARED_CONFIG_NAME) ?? "");
   const paths = text === undefined ? [] : [...presentPaths(host).values()];
-  const mayMove =
+  const mayHaveMoved =
     paths.some((path) => changes.get(path) === null) || new Set(paths).size < paths.length;
-  if (!mayMove) return changedZones(host, changes, null);
+
+  if (!mayHaveMoved) return changedZones(host, changes, null);
   return changedZones(host, changes, (await nextConfigOf(host, { changes, text: text! })).next);
 }
 
-/** Why the revision must wait; "" if it need not. `head`: of the new file, if that has changed. */
-async function pin(host: Host, apex: string, head: Uint8Array | undefined): Promise<string> {
+/**
+ * Writes the zone's serial to the store if necessary. Returns why the revision must be refused for
+ * now, or "". `head` is the beginning of the new file, if the file has changed.
+ */
+async function pinSerial(host: Host, apex: string, head: Uint8Array | undefined): Promise<string> {
   const { store, loop, transfer, log } = host;
   const isStored = (): boolean => readZoneHead(store.reader, zoneScope(apex)).file !== null;
   const { compiling, waiting } = loop.core.zones;
   await waitWhile(() => (compiling.has(apex) || waiting.has(apex)) && !isStored());
-  const serial = head === undefined ? null : serialIn(apex, head);
-  const served = loop.signing.sourceSerial(apex) ?? 0;
-  const isRaised = serial !== null && serialNewer(serial, served);
+
+  const serial = head === undefined ? null : readSerial(apex, head);
+  const servedSerial = loop.signing.sourceSerial(apex) ?? 0;
+  const isRaised = serial !== null && serialNewer(serial, servedSerial);
   if (isRaised && !isStored()) return "";
+
   const change = { serial: null, sets: [], records: [], by: "a revision", pin: true } as const;
   const { outcome, reason } = await transfer.change(apex, change);
   const isSettled = isStored() && !loop.rows.unsettled.has(apex);
   if (outcome === "done" || isSettled || isRaised) return "";
+
   // A zone with an error cannot be changed, and this revision may be its repair.
   if (outcome !== "refused" && loop.core.zones.get(apex)?.phase === "loaded") {
     return `the serial of ${apex} would not rise, and cannot be raised now: ${reason}. Try again, or raise it in the file`;
   }
+
   log.warn(
     { zone: apex, reason },
     "the serial does not rise with the next revision, so secondaries may miss its changes",
@@ -97,11 +116,15 @@ async function pin(host: Host, apex: string, head: Uint8Array | undefined): Prom
   return "";
 }
 
-/** Null if the SOA is not in these lines. */
-function serialIn(apex: string, head: Uint8Array): number | null {
+/**
+ * Reads the serial from the complete lines at the beginning of a zone file. Returns null if they
+ * have no SOA.
+ */
+function readSerial(apex: string, head: Uint8Array): number | null {
   const scanner = createScanner({ apex: nameFromText(apex)!, file: apex, sizeMax: SCAN_SIZE_MAX });
   pushPieces(scanner, head, 0, head.lastIndexOf(0x0a) + 1);
   const { value } = scanner.end();
+
   for (let record = 0; record < value.recordCount; record += 1) {
     if (recordType(value, record) === Type.SOA) return soaSerial(recordRdata(value, record));
   }

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a next revision needs of this server: secrets, certificates, databases, strategies and options of `node`.
- * A checkout has none of them, so its own check cannot tell.
+ * Checks that this server has all that a proposed revision needs: secrets, certificates, databases,
+ * strategies and options of `node`. The operator's checkout has none of these, so they cannot be
+ * checked there.
  *
- * What the server lacks already is not reported: it must not hold up a change of something else.
+ * A file that the revision in force already lacks is not reported, because that must not block an
+ * unrelated change.
  */
 
 import { existsSync } from "node:fs";
@@ -24,20 +26,20 @@ import type { DesiredState, GeoMap } from "../../../steering/resource/types.ts";
 import { service as strategyService } from "../../strategies/service.ts";
 
 export interface ServerLacks {
-  /** The server would refuse the revision, or serve it in part. */
+  /** Errors for which the server would refuse the revision, or serve only a part of it. */
   readonly unusable: readonly string[];
   readonly warnings: readonly string[];
 }
 
 const placeOf = placeNowhere(SHARED_CONFIG_NAME);
 
-/** `tree`: all files of the next revision. */
+/** `tree` lists all files of the next revision. */
 export function reviewServerFiles(host: Host, next: NextConfig, tree: Tree): ServerLacks {
   const { node, state: present } = host.configuration.state.loaded;
   const isSecret = createNodeSecretTest(node);
   const secrets = new Set<string>();
   const resolvePath = (path: string): string => {
-    // A file that comes with the revision is none of the server.
+    // A file that comes with the revision need not exist on the server.
     if (tree.has(normalize(path))) return "";
 
     const file = resolve(dirname(host.data.configFile), path);
@@ -53,7 +55,7 @@ export function reviewServerFiles(host: Host, next: NextConfig, tree: Tree): Ser
     learnedFolder: host.stateFolder,
   });
 
-  const known = new Set(
+  const presentFaults = new Set(
     [...findFileFaults(host, present), ...findStrategyFaults(host, present)].map(faultLine),
   );
   const plain = plainState(next.state);
@@ -65,11 +67,11 @@ export function reviewServerFiles(host: Host, next: NextConfig, tree: Tree): Ser
   ];
   placeSite({ state: plain, broken: decoded.broken }, node, placeOf, faults);
 
-  const added = faults.filter((found) => !known.has(faultLine(found)));
-  const describe = (found: Fault): string => `on ${node.name}, ${faultLine(found)}`;
+  const added = faults.filter((finding) => !presentFaults.has(faultLine(finding)));
+  const describe = (finding: Fault): string => `on ${node.name}, ${faultLine(finding)}`;
   return {
     unusable: errorsOf(added).map(describe),
-    warnings: added.filter((found) => severityOf(found) !== "error").map(describe),
+    warnings: added.filter((finding) => severityOf(finding) !== "error").map(describe),
   };
 }
 
@@ -77,7 +79,7 @@ function findFileFaults({ configuration, data }: Host, state: DesiredState): Fau
   const { node } = configuration.state.loaded;
   const downloaded = new Set(node.databases?.map(({ file }) => file));
 
-  const ofMaps = state.maps.flatMap((map) =>
+  const mapFaults = state.maps.flatMap((map) =>
     mapFiles(map)
       .filter((file) => !downloaded.has(file) && !existsSync(file))
       .map((file) => {
@@ -85,10 +87,13 @@ function findFileFaults({ configuration, data }: Host, state: DesiredState): Fau
         return fault(key, { file, line: 0, column: 0 }, `map ${map.id}: no such file`);
       }),
   );
-  return [...fileFaults({ node, state }), ...ofMaps];
+  return [...fileFaults({ node, state }), ...mapFaults];
 }
 
-/** A map works without its lists. But a geofeed below the configuration should have come with the revision. */
+/**
+ * Chooses the fault for a missing file of a map. A map works without its lists. But a geofeed
+ * inside the folder of the configuration should have come with the revision.
+ */
 function chooseFaultKey(map: GeoMap, file: string, folder: string): Fault["key"] {
   if (file === map.latencyFile) return "MAP_LATENCY";
   if (file === map.resolverFile) return "MAP_RESOLVERS";

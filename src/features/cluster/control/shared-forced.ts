@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Forced states of a cluster: a command on one server applies to all, which get the complete list.
+ * Shares forced states (drains, and `force up` or `force down`) in a cluster. A command on one
+ * server is agreed on by a majority, and every server then gets the complete list. A state in that
+ * list is called common; a server can also have local states of its own.
  *
  * Invariants
  *   F1  Without a majority a command applies to this server only, and the reply reports that. If it
  *       is repeated later, it applies to all servers.
- *   F2  Only a majority can end a common state, or tell that there is none: a part of a split network
- *       may take endpoints out of service, but must not bring back what the others keep out. `force
- *       up` does that for one server.
- *   F3  If a subject has a state of this server and a common one, the later one applies.
- *   F4  A server that follows a cluster decides for itself alone, as in F1 and F2, and names the
- *       servers that decide for all.
+ *   F2  Only a majority can end a common state, or confirm that there is none. A minority of a
+ *       split network may take endpoints out of service, but must not bring back what the others
+ *       keep out. `force up` does that for one server.
+ *   F3  If a subject has both a local and a common state, the later one applies.
+ *   F4  A server that only follows a cluster decides for itself alone, as in F1 and F2. Its reply
+ *       names the servers that decide for all.
  *   F5  A command is checked against the list that a majority has confirmed, and counts only if the
  *       cluster has changed nothing since. Otherwise it is checked again. So the guards (D2 of
  *       src/features/drain/service.ts) hold for commands on different servers too.
@@ -43,9 +45,9 @@ import type { ForcedPlan, ForcedService } from "../../drain/service.ts";
 
 export interface SharedForcedService {
   order(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
-  /** The cluster has agreed on this list. */
+  /** Applies the list that the cluster has agreed on. */
   agreed(list: AgreedForced): void;
-  /** The clock of the cluster is so much ahead of that of this server. */
+  /** Sets how far the clock of the cluster is ahead of this server's. */
   setClock(offsetMs: number): void;
   clockOffsetMs(): number;
 }
@@ -55,9 +57,9 @@ export interface SharedForcedOptions {
   readonly forced: Omit<ForcedService, "tick">;
   /** Null without a cluster. */
   readonly ask: Ask | null;
-  /** Of this server. */
+  /** The name of this server. */
   readonly name: string;
-  /** Servers of the cluster that this one only follows; none if it belongs to the cluster. */
+  /** The servers that this one follows. Empty if it is a member of the cluster itself. */
   readonly follows?: readonly string[];
   readonly unixNow?: () => number;
 }
@@ -66,33 +68,40 @@ type Ask = (question: ClusterQuestion) => Promise<ClusterReply>;
 type States = readonly ForcedState[];
 type Subjects = ForcedPlan["subjects"];
 
-/** Each try fails only if another change has succeeded. */
+/** An attempt is repeated only if another change has succeeded in the meantime. */
 const TRIES_MAX = 50;
 
 export function createSharedForced(options: SharedForcedOptions): SharedForcedService {
   const { forced, ask, follows = [] } = options;
   const common = createCommonList(options);
   const inTurn = createTurns();
+
   const orderShared = async (context: Context, request: ForcedRequest): Promise<ForcedReply> => {
-    if (follows.length > 0) return orderFollowing(context, request);
-    // Without a majority each command waits for seconds, and must not wait for others too.
-    const given = await context.ask({ kind: "forced-list" });
-    if (given.kind !== "answer") return orderAlone(context, request, given.detail);
+    if (follows.length > 0) return orderOnFollower(context, request);
+    // Without a majority each command waits for seconds. So that is found out before it queues
+    // behind other commands.
+    const listReply = await context.ask({ kind: "forced-list" });
+    if (listReply.kind !== "answer") return orderAlone(context, request, listReply.detail);
     return inTurn(() => orderForAll(context, request));
   };
+
   return {
     order(request) {
       if (request.action === "resume" && ask !== null)
         return orderResume({ ...options, ask, common }, request);
+
       if (request.dryRun && follows.length > 0 && request.subject !== SERVER.id) {
         const warning = `this would apply to ${options.name} alone, which only follows the cluster`;
         return withWarnings(forced.order(request), [warning]);
       }
+
       if (ask === null) return forced.order(request);
-      // Its anycast address is withdrawn here, and goes on elsewhere.
+      // A drain of the server itself is never shared: its anycast address is withdrawn here, and
+      // stays announced elsewhere.
       if (request.subject === SERVER.id && isAboutServer(forced.plan(request)))
         return forced.order(request);
-      return (request.dryRun ? tryShared : orderShared)({ ...options, ask, common }, request);
+
+      return (request.dryRun ? dryRunShared : orderShared)({ ...options, ask, common }, request);
     },
     agreed: common.announced,
     setClock: common.setClock,
@@ -100,7 +109,10 @@ export function createSharedForced(options: SharedForcedOptions): SharedForcedSe
   };
 }
 
-/** Waits are not shared. The reply has no `shared: false`, which would report the command as failed. */
+/**
+ * `resume` ends the wait of recovered endpoints, which each server keeps for itself. The reply has
+ * no `shared: false`, which would report the command as failed.
+ */
 async function orderResume(context: Context, request: ForcedRequest): Promise<ForcedReply> {
   const reply = context.forced.order(request);
   if ("refusal" in reply || (await isOnlyServer(context))) return reply;
@@ -114,22 +126,28 @@ async function orderResume(context: Context, request: ForcedRequest): Promise<Fo
 async function isOnlyServer({ ask, follows = [] }: Context): Promise<boolean> {
   if (follows.length > 0) return false;
 
-  const given = await ask({ kind: "fleet" });
-  if (given.kind !== "answer") return false;
-  const { members, subscribers = [], absentSubscribers = [] } = given.value as ClusterDocument;
+  const fleetReply = await ask({ kind: "fleet" });
+  if (fleetReply.kind !== "answer") return false;
+  const { members, subscribers = [], absentSubscribers = [] } = fleetReply.value as ClusterDocument;
   return members.length + subscribers.length + absentSubscribers.length <= 1;
 }
 
-/** F1 for a dry run. It takes what this server knows, since a majority that is gone costs seconds. */
-async function tryShared(context: Context, request: ForcedRequest): Promise<ForcedReply> {
-  const given = await context.ask({ kind: "fleet" });
-  const trouble = given.kind === "answer" ? (given.value as ClusterDocument).trouble : given.detail;
+/**
+ * A dry run, which warns if the command would apply to this server only (F1). It uses this server's
+ * view of the cluster, because asking a missing majority takes seconds.
+ */
+async function dryRunShared(context: Context, request: ForcedRequest): Promise<ForcedReply> {
+  const fleetReply = await context.ask({ kind: "fleet" });
+  const trouble =
+    fleetReply.kind === "answer"
+      ? (fleetReply.value as ClusterDocument).trouble
+      : fleetReply.detail;
   const reply = context.forced.order(request);
   if (trouble === "") return reply;
   return withWarnings(reply, [`this would apply only to ${context.name}, because ${trouble}`]);
 }
 
-/** A POP or pool may have the same name. */
+/** Whether the subject really is the server. A POP or pool may have the same name. */
 function isAboutServer(plan: ReturnType<ForcedService["plan"]>): boolean {
   return "refusal" in plan || plan.subject === SERVER.id;
 }
@@ -139,24 +157,31 @@ interface Context extends SharedForcedOptions {
   readonly common: ReturnType<typeof createCommonList>;
 }
 
-/** Keeps the list of the cluster in force. It comes by two ways, either of which may be late. */
+/**
+ * Keeps the cluster's list in force on this server. The list arrives in two ways, either of which
+ * may be late: announced by the cluster thread, or confirmed in the reply to a request.
+ */
 function createCommonList({ core, forced, name, unixNow = Date.now }: SharedForcedOptions) {
   let latest: AgreedForced | null = null;
   let confirmedIndex = 0;
   let offsetMs = 0;
+
   const states = (): States => {
-    if (latest === null) return core.forced.filter((one) => one.shared === true);
+    if (latest === null) return core.forced.filter((entry) => entry.shared === true);
     const rows = latest.list.map(({ state }) => ({
       ...(state as ForcedState),
       shared: true as const,
     }));
     return expireForced(shiftForced(rows, -offsetMs), unixNow());
   };
+
   const common = {
     states,
     /** The author of the request that is ending states; "" if there is none on this server. */
     author: "",
-    /** `own`: the states of this server from now on. */
+    /**
+     * Puts the common states in force, merged with `own`, the local states that apply from now on.
+     */
     put(own: States = core.forced): void {
       const next = mergeForced(own, states());
       if (JSON.stringify(next) === JSON.stringify(core.forced)) return;
@@ -178,65 +203,84 @@ function createCommonList({ core, forced, name, unixNow = Date.now }: SharedForc
       common.put();
     },
     offsetMs: () => offsetMs,
-    /** F7. */
+    /** Converts the times of a state to the clock of the cluster (F7). */
     toCluster: (state: ForcedState): ForcedState => shiftForced([state], offsetMs)[0]!,
   };
   return common;
 }
 
-/** F3: what this server alone has, beside what all have. */
+/**
+ * Merges the local states in `before` with the common ones. For the same subject the later one
+ * applies (F3).
+ */
 function mergeForced(before: States, agreed: States): States {
-  const shared = new Map(agreed.map((one) => [subjectText(one), one]));
-  const own = before.filter((one) => {
-    const other = shared.get(subjectText(one));
-    return one.shared !== true && (other === undefined || (other.since ?? 0) < (one.since ?? 0));
+  const shared = new Map(agreed.map((entry) => [subjectText(entry), entry]));
+  const local = before.filter((entry) => {
+    const commonState = shared.get(subjectText(entry));
+    return (
+      entry.shared !== true &&
+      (commonState === undefined || (commonState.since ?? 0) < (entry.since ?? 0))
+    );
   });
-  return overlay(own, agreed);
+  return overlayStates(local, agreed);
 }
 
-function overlay(first: States, second: States): States {
+/** Joins two lists. For a subject that is in both, `first` wins. */
+function overlayStates(first: States, second: States): States {
   const taken = new Set(first.map(subjectText));
-  return [...first, ...second.filter((one) => !taken.has(subjectText(one)))];
+  return [...first, ...second.filter((entry) => !taken.has(subjectText(entry)))];
 }
 
-/** F5. */
+/**
+ * Checks the command against the confirmed list and proposes it. Starts again if the cluster has
+ * changed the list in the meantime (F5).
+ */
 async function orderForAll(context: Context, request: ForcedRequest): Promise<ForcedReply> {
   const { core, forced, ask, common } = context;
   for (let tries = 0; tries < TRIES_MAX; tries += 1) {
-    const read = await ask({ kind: "forced-list" });
-    if (read.kind !== "answer") return orderAlone(context, request, read.detail);
-    const { others, ...list } = read.value as ClusterAnswers["forced-list"];
+    const listReply = await ask({ kind: "forced-list" });
+    if (listReply.kind !== "answer") return orderAlone(context, request, listReply.detail);
+    const { others, ...list } = listReply.value as ClusterAnswers["forced-list"];
     common.confirmed(list);
+
     const plan = forced.plan(request);
     if ("refusal" in plan) return plan;
     const { subject, subjects } = plan;
-    const begun = isEnd(request) ? [] : plan.states.filter((one) => isMeant(one, subjects));
-    const left = isEnd(request) ? remainingText(others, subjects) : [];
-    if (isEnd(request) && !common.states().some((one) => isMeant(one, subjects))) {
+
+    const newStates = isEnd(request)
+      ? []
+      : plan.states.filter((entry) => isAboutSubjects(entry, subjects));
+    const leftoverWarnings = isEnd(request) ? describeRemainingStates(others, subjects) : [];
+
+    // There is no common state to end, so the command concerns local states only.
+    if (isEnd(request) && !common.states().some((entry) => isAboutSubjects(entry, subjects))) {
       const reply = forced.order(request);
-      return left.length === 0 ? reply : withScope(reply, false, left);
+      return leftoverWarnings.length === 0 ? reply : withScope(reply, false, leftoverWarnings);
     }
-    const refusal = request.force ? null : refusalElsewhere(context, others, plan, begun);
+
+    const refusal = request.force ? null : findRefusalElsewhere(context, others, plan, newStates);
     if (refusal !== null) return refusal;
 
     const [first, ...more] = isEnd(request)
       ? subjects.map((name) => ({ subject: name, state: null }))
-      : begun.map((state) => ({ subject: subjectText(state), state: common.toCluster(state) }));
+      : newStates.map((state) => ({ subject: subjectText(state), state: common.toCluster(state) }));
     common.author = isEnd(request) ? request.author : "";
     try {
-      const given = await ask({
+      const changeReply = await ask({
         kind: "forced",
         subject: subject === "all" ? null : first!.subject,
         state: first!.state,
         ...(more.length > 0 && { more }),
         base: list.index,
       });
-      if (given.kind !== "answer") return orderAlone(context, request, given.detail);
-      const outcome = given.value as ClusterAnswers["forced"];
+      if (changeReply.kind !== "answer") return orderAlone(context, request, changeReply.detail);
+
+      const outcome = changeReply.value as ClusterAnswers["forced"];
       if (outcome.kind === "conflict") continue;
-      common.confirmed(outcome, without(core.forced, subjects));
-      const warnings = [...left, ...describeUnreachable(outcome.unreachable)];
-      return withScope(plan.reply(), left.length === 0, warnings);
+
+      common.confirmed(outcome, withoutSubjects(core.forced, subjects));
+      const warnings = [...leftoverWarnings, ...describeUnreachable(outcome.unreachable)];
+      return withScope(plan.reply(), leftoverWarnings.length === 0, warnings);
     } finally {
       common.author = "";
     }
@@ -248,64 +292,89 @@ async function orderForAll(context: Context, request: ForcedRequest): Promise<Fo
 
 type Others = ClusterAnswers["forced-list"]["others"];
 
-/** F6. Without `begun`, the states of the subjects end. */
-function refusalElsewhere(
+/**
+ * Runs the guards for each other server, with its local states (F6). Returns the first refusal. If
+ * `newStates` is empty, the command ends the states of its subjects.
+ */
+function findRefusalElsewhere(
   { core, forced, common }: Context,
   others: Others,
   { subject, subjects }: ForcedPlan,
-  begun: States,
+  newStates: States,
 ): ForcedReply | null {
   const before = common.states();
-  const after = [...without(before, subjects), ...begun];
-  const hasOwn = core.forced.some((one) => one.shared !== true);
-  const servers = [...(hasOwn ? [{ name: "the other servers", states: [] }] : []), ...others];
+  const after = [...withoutSubjects(before, subjects), ...newStates];
+
+  const hasLocalStates = core.forced.some((entry) => entry.shared !== true);
+  // If this server has local states, its own check did not cover servers that have none.
+  const servers = [
+    ...(hasLocalStates ? [{ name: "the other servers", states: [] }] : []),
+    ...others,
+  ];
   for (const { name, states } of servers) {
-    const own = states.flatMap(stateOf);
-    const left = begun.length === 0 ? own : without(own, subjects);
-    const refusal = forced.guard(subject, overlay(own, before), overlay(left, after), name);
+    const local = states.flatMap(expandLocalState);
+    const localAfter = newStates.length === 0 ? local : withoutSubjects(local, subjects);
+    const refusal = forced.guard(
+      subject,
+      overlayStates(local, before),
+      overlayStates(localAfter, after),
+      name,
+    );
     if (refusal !== null) return refusal;
   }
   return null;
 }
 
-function stateOf({ subject, state }: LocalForced): States {
+function expandLocalState({ subject, state }: LocalForced): States {
   const { scope = null, id = "" } = parseSubject(subject) ?? {};
   if (scope === null) return [];
   return [{ scope, id, state, source: "verb", author: "", reason: "", since: null, until: null }];
 }
 
-/** What the end of common states leaves on other servers. */
-function remainingText(others: Others, subjects: Subjects): readonly string[] {
+/** Warns of the local states that remain on other servers when common states end. */
+function describeRemainingStates(others: Others, subjects: Subjects): readonly string[] {
   return others.flatMap(({ name, states }) => {
-    const left = states.filter((one) => subjects[0] === "all" || subjects.includes(one.subject));
-    const list = left.map((one) => `${one.subject} ${one.state}`).join(", ");
+    const remaining = states.filter(
+      (entry) => subjects[0] === "all" || subjects.includes(entry.subject),
+    );
+    const list = remaining.map((entry) => `${entry.subject} ${entry.state}`).join(", ");
     return list === ""
       ? []
       : [`${name} still has forced states of its own: ${list}. Run the command on ${name} too`];
   });
 }
 
-/** F4. */
-async function orderFollowing(context: Context, request: ForcedRequest): Promise<ForcedReply> {
-  const there = context.follows!.join(" or ");
+/** Runs a command on a follower, for this server only (F4). */
+async function orderOnFollower(context: Context, request: ForcedRequest): Promise<ForcedReply> {
+  const voters = context.follows!.join(" or ");
   if (!isEnd(request)) {
-    const why = `it only follows the cluster. For all servers run the command on ${there}`;
-    return countsHere(context, context.forced.order(request), why);
+    const why = `it only follows the cluster. For all servers run the command on ${voters}`;
+    return markAsLocal(context, context.forced.order(request), why);
   }
-  const given = await context.ask({ kind: "fleet" });
-  const trouble = given.kind === "answer" ? (given.value as ClusterDocument).trouble : given.detail;
-  return endAlone(context, request, trouble, `end it on ${there}`);
+
+  const fleetReply = await context.ask({ kind: "fleet" });
+  const trouble =
+    fleetReply.kind === "answer"
+      ? (fleetReply.value as ClusterDocument).trouble
+      : fleetReply.detail;
+  return endAlone(context, request, trouble, `end it on ${voters}`);
 }
 
-/** F1, F2. */
+/**
+ * Runs a command without a majority. It applies to this server only (F1), and cannot end a common
+ * state (F2).
+ */
 function orderAlone(context: Context, request: ForcedRequest, trouble: string): ForcedReply {
   if (isEnd(request))
     return endAlone(context, request, trouble, `they cannot agree to end it: ${trouble}`);
   const why = `${trouble}. Repeat the command later for all servers`;
-  return countsHere(context, context.forced.order(request), why);
+  return markAsLocal(context, context.forced.order(request), why);
 }
 
-/** F2. `trouble`: why the common list may be outdated; "" if it is not. */
+/**
+ * Ends local states, and refuses to end common ones (F2). `trouble` is why the common list may be
+ * outdated, or "".
+ */
 function endAlone(
   context: Context,
   request: ForcedRequest,
@@ -313,39 +382,41 @@ function endAlone(
   why: string,
 ): ForcedReply {
   const { core, forced, common, name } = context;
-  // A common state returns that one of this server has hidden.
-  const plan = forced.plan(request, (states) => overlay(states, common.states()));
+  // A common state that was hidden by the ending local state applies again.
+  const plan = forced.plan(request, (states) => overlayStates(states, common.states()));
   if ("refusal" in plan) return plan;
-  const meant = core.forced.filter((one) => isMeant(one, plan.subjects));
-  if (meant.some((one) => one.shared === true)) {
+
+  const affected = core.forced.filter((entry) => isAboutSubjects(entry, plan.subjects));
+  if (affected.some((entry) => entry.shared === true)) {
     return refuse(
       `this state applies to all servers of the cluster, and was not ended: ${why}. To override it on this server alone, use \`azimuth force up\``,
     );
   }
-  if (meant.length === 0 && trouble !== "") {
+  if (affected.length === 0 && trouble !== "") {
     return refuse(
       `${name} has no such drain or forced state to end, and cannot check whether the cluster has one: ${trouble}`,
     );
   }
-  if (meant.length > 0) forced.replace(plan.states, `ended by ${request.author}`);
-  return trouble === "" ? plan.reply() : countsHere(context, plan.reply(), trouble);
+
+  if (affected.length > 0) forced.replace(plan.states, `ended by ${request.author}`);
+  return trouble === "" ? plan.reply() : markAsLocal(context, plan.reply(), trouble);
 }
 
 const isEnd = ({ action }: ForcedRequest): boolean => action === "undrain" || action === "auto";
 
-const isMeant = (one: ForcedState, subjects: Subjects): boolean =>
-  subjects[0] === "all" || subjects.includes(subjectText(one));
+const isAboutSubjects = (state: ForcedState, subjects: Subjects): boolean =>
+  subjects[0] === "all" || subjects.includes(subjectText(state));
 
-const without = (states: States, subjects: Subjects): States =>
-  states.filter((one) => !isMeant(one, subjects));
+const withoutSubjects = (states: States, subjects: Subjects): States =>
+  states.filter((state) => !isAboutSubjects(state, subjects));
 
 const refuse = (refusal: string): ForcedReply => ({ refusal, reasons: [], unknown: false });
 
-function countsHere({ name }: Context, reply: ForcedReply, why: string): ForcedReply {
+function markAsLocal({ name }: Context, reply: ForcedReply, why: string): ForcedReply {
   return withScope(reply, false, [`this applies to ${name} alone, because ${why}`]);
 }
 
-/** Adds whether it counts on all servers. */
+/** Adds to a reply whether the command applies to all servers, and further warnings. */
 function withScope(reply: ForcedReply, shared: boolean, more: readonly string[]): ForcedReply {
   return withWarnings("refusal" in reply ? reply : { result: { ...reply.result, shared } }, more);
 }

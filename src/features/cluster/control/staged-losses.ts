@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the steered names that a staged revision leaves without an address, with the health that this
- * server knows.
+ * Finds the steered names that a staged revision (one that is being rolled out to a share of the
+ * clients) leaves without an address, given the health that this server knows.
  *
- * The whole revision is judged, also what comes only with the last stage, such as another policy for a
- * name. Zone files are not read here, so a name that is no longer steered is left to `azimuth apply`.
+ * The whole revision is judged, including changes that take effect only at the last stage, such as
+ * another policy for a name. Zone files are not read here, so `azimuth apply` has to check names
+ * that are no longer steered.
  */
 
 import type { CoreView } from "../../../reconciler/core/state.ts";
@@ -12,7 +13,7 @@ import { lostAddresses, presentHealth } from "../../../steering/planning/lost-ad
 import { applyPeriods } from "../../../steering/resource/periods.ts";
 import type { DesiredState } from "../../../steering/resource/types.ts";
 
-/** Losses that are reported to the other servers. */
+/** At most this many losses are reported to the other servers. */
 const REPORTED_MAX = 5;
 
 export function stagedLosses(
@@ -22,7 +23,8 @@ export function stagedLosses(
 ): readonly string[] {
   const before = { state: applyPeriods(inForce, Date.now()).state, answerOf: () => false };
   const after = { state: applyPeriods(staged, Date.now()).state, answerOf: () => true };
-  // Endpoints that are down are the matter of the guard `success`, which allows for chance.
+  // Only losses that leave clients without any address count. Endpoints that are down are left to
+  // the guard `success`, which allows for chance.
   const losses = lostAddresses(before, after, presentHealth(core)).filter(({ isEmpty }) => isEmpty);
   return losses.slice(0, REPORTED_MAX).map(({ text }) => text);
 }

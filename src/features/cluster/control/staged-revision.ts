@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Serves a staged revision to a part of the clients, beside the configuration in force.
+ * Serves a staged revision, one that is being rolled out, to a share of the clients. The other
+ * clients keep the configuration in force. The cluster thread sends an order with the revision and
+ * the share, and gets a report of the outcome.
  *
  * Invariants
  *   R1  A staged revision that cannot be served changes nothing: it is withdrawn, and the cluster
  *       gets the reason.
- *   R2  A restart goes on with the same revision and the same share, before the cluster can be asked.
- *       Otherwise these clients would go back and forth.
- *   R3  The report that it is served names the addresses that it loses, so no stage ends before these
- *       are known. Health changes, so they are checked again until the rollout is over.
+ *   R2  A restart continues with the same revision and the same share, before the cluster can be
+ *       asked. Otherwise these clients would switch back and forth.
+ *   R3  The report that the revision is served lists the addresses that it loses, so no stage ends
+ *       before these are known. Health changes, so they are checked again until the rollout is
+ *       over.
  *   R4  The end of a rollout is reported when the table no longer has the staged revision.
  */
 import { readFileSync, rmSync } from "node:fs";
@@ -31,9 +34,12 @@ import type { DesiredState } from "../../../steering/resource/types.ts";
 import { stagedLosses } from "./staged-losses.ts";
 
 interface StagedRevisionService {
-  /** What is wanted, with the staged revision for its share of the clients. */
+  /** Adds the staged revision to the desired state, for its share of the clients. */
   extend(state: DesiredState): DesiredState;
-  /** Null: there is no staged revision any more. Resolves when that is in force, or refused. */
+  /**
+   * Carries out an order of the cluster; null ends the rollout. Resolves when the order is in force
+   * or refused.
+   */
   order(order: StagedRevision | null): Promise<void>;
 }
 
@@ -46,7 +52,7 @@ interface StagedRevisionOptions {
   /** Applies the configuration once more. */
   readonly apply: () => void;
   readonly report: (loaded: StageLoaded) => void;
-  /** Adds the endpoints from outside. */
+  /** Adds the endpoints that come from discovery. */
   readonly expand?: (state: DesiredState) => DesiredState;
   /** Adds the changes by API. It gets null while nothing is staged. */
   readonly withOverrides?: (staged: Staged | null) => Staged | null;
@@ -57,7 +63,7 @@ type StageLoaded = Omit<Extract<ClusterReport, { readonly kind: "stage-loaded" }
 const UNLIMITED = { ms: Number.POSITIVE_INFINITY, ref: false };
 const NOTHING_STAGED = { revision: 0, share: 0, inForce: true, reasons: [], policies: [] };
 
-/** Between two checks for lost addresses. Milliseconds. */
+/** The interval between checks for lost addresses. Milliseconds. */
 const LOSSES_MS = 5000;
 
 interface Current {
@@ -69,7 +75,7 @@ interface Current {
 interface Extended {
   readonly from: DesiredState;
   readonly by: Current;
-  /** With the changes by API. */
+  /** The staged state, merged with the changes by API. */
   readonly staged: DesiredState;
   readonly to: WithStaged;
 }
@@ -77,9 +83,10 @@ interface Extended {
 export function createStagedRevision(options: StagedRevisionOptions): StagedRevisionService {
   const { apply, log, report, stateFolder } = options;
   const file = join(stateFolder, STAGE_FILE);
-  let current = saved(options, file);
-  let last: Extended | null = null;
-  const put = (next: Current | null): void => {
+  let current = loadSavedOrder(options, file);
+  let lastExtended: Extended | null = null;
+
+  const saveAndApply = (next: Current | null): void => {
     current = next;
     try {
       if (next === null) rmSync(file, { force: true });
@@ -90,78 +97,98 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
     }
     apply();
   };
-  let orders = 0;
+
+  let latestOrderId = 0;
   let timer: NodeJS.Timeout | undefined;
-  /** R3. `reported`: the losses of the last report. */
+
+  /**
+   * Reports that the revision is served, and again whenever its losses differ from `reported`,
+   * those of the last report (R3).
+   */
   const reportServed = (served: Current, reported: string | null = null): void => {
     if (current !== served) return;
+
     const { expand = (state) => state } = options;
-    const losses = last ? stagedLosses(options.core(), expand(last.from), expand(last.staged)) : [];
-    const { policies = [] } = last?.to ?? {};
+    const losses = lastExtended
+      ? stagedLosses(options.core(), expand(lastExtended.from), expand(lastExtended.staged))
+      : [];
+    const { policies = [] } = lastExtended?.to ?? {};
     const loaded = { ...served.order, inForce: true, reasons: [], policies };
     if (losses.join() !== reported) report(losses.length === 0 ? loaded : { ...loaded, losses });
+
     clearTimeout(timer);
     timer = setTimeout(reportServed, LOSSES_MS, served, losses.join()).unref();
   };
+
   const refuse = (order: StagedRevision, reasons: readonly string[]): void => {
     log.error({ revision: order.revision, reasons }, "the staged revision was refused");
     const { revision, share } = order;
     report({ revision, share, inForce: false, reasons, policies: [] });
   };
+
   return {
     extend(from) {
       const staged = options.withOverrides?.(current?.staged ?? null) ?? current?.staged;
       if (current === null || staged === undefined) return from;
-      if (last?.from !== from || last.by !== current || last.staged !== staged.state) {
-        last = { from, by: current, staged: staged.state, to: withStaged(from, staged) };
+      if (
+        lastExtended?.from !== from ||
+        lastExtended.by !== current ||
+        lastExtended.staged !== staged.state
+      ) {
+        lastExtended = { from, by: current, staged: staged.state, to: withStaged(from, staged) };
       }
-      return last.to.state;
+      return lastExtended.to.state;
     },
     async order(order) {
-      const number = ++orders;
+      const orderId = ++latestOrderId;
       // A saved table stays as it is until there is a configuration.
       const isNothing = order === null && current === null;
       const isApplied = (): boolean => isNothing || options.core().isConfigured;
-      /** Also ends with the next order. */
-      const settled = (isOver: (serving: Serving) => boolean) =>
+
+      /** Waits until `isOver`, or until the next order arrives. */
+      const waitForTable = (isOver: (serving: Serving) => boolean) =>
         waitUntil(
-          () => orders !== number || (isApplied() && isOver(options.serving.ofSteering())),
+          () => latestOrderId !== orderId || (isApplied() && isOver(options.serving.ofSteering())),
           UNLIMITED,
         );
+
       if (order === null) {
-        if (current !== null) put(null);
-        await settled((serving) => serving.kind === "served");
-        if (current === null && orders === number) report(NOTHING_STAGED);
+        if (current !== null) saveAndApply(null);
+        await waitForTable((serving) => serving.kind === "served");
+        if (current === null && latestOrderId === orderId) report(NOTHING_STAGED);
         return;
       }
+
       const isKnown = JSON.stringify(order) === JSON.stringify(current?.order);
-      const next = isKnown ? current! : read(options, order);
+      const next = isKnown ? current! : loadStagedRevision(options, order);
       if (!("staged" in next)) {
-        if (current !== null) put(null);
+        if (current !== null) saveAndApply(null);
         refuse(order, next.map(faultLine));
         return;
       }
-      if (!isKnown) put(next);
-      await settled(({ kind }) => kind !== "pending");
-      // Another one has come meanwhile, and is reported by its own call.
-      if (orders !== number) return;
-      const reasons = refusalOf(options.core());
+
+      if (!isKnown) saveAndApply(next);
+      await waitForTable(({ kind }) => kind !== "pending");
+      // Another order has arrived in the meantime, and its own call reports it.
+      if (latestOrderId !== orderId) return;
+
+      const reasons = listRefusals(options.core());
       if (reasons.length === 0) reportServed(next);
       else {
-        put(null);
+        saveAndApply(null);
         refuse(order, reasons);
       }
     },
   };
 }
 
-/** Why the table does not have it. */
-function refusalOf({ refusal, maps }: CoreView): readonly string[] {
-  const ofMaps = [...maps].flatMap(([id, { faults }]) => (isStagedId(id) ? faults : []));
-  return errorsOf([...refusal, ...ofMaps]).map(faultLine);
+/** Lists the errors that keep the staged revision out of the table. */
+function listRefusals({ refusal, maps }: CoreView): readonly string[] {
+  const mapFaults = [...maps].flatMap(([id, { faults }]) => (isStagedId(id) ? faults : []));
+  return errorsOf([...refusal, ...mapFaults]).map(faultLine);
 }
 
-function read(
+function loadStagedRevision(
   { configFile }: StagedRevisionOptions,
   order: StagedRevision,
 ): Current | readonly Fault[] {
@@ -169,15 +196,23 @@ function read(
   const options = { defaultCountryFile: defaultCountryFile(), served: true, stagedFolder };
   const { value, faults } = loadConfig(configFile, options);
   if (value === null) return faults;
+
+  // The share is counted in 256ths, and is never none or all of the clients.
   const parts = Math.min(255, Math.max(1, Math.round(share * 256)));
   return { order, staged: { revision, state: value.state, share: parts } };
 }
 
-/** R2. What cannot be read any more is left out: the cluster sends it again. */
-function saved(options: StagedRevisionOptions, file: string): Current | null {
+/**
+ * Loads the order that was saved before a restart (R2). An unreadable one is ignored, since the
+ * cluster sends it again.
+ */
+function loadSavedOrder(options: StagedRevisionOptions, file: string): Current | null {
   try {
-    const found = read(options, JSON.parse(readFileSync(file, "utf8")) as StagedRevision);
-    return "staged" in found ? found : null;
+    const result = loadStagedRevision(
+      options,
+      JSON.parse(readFileSync(file, "utf8")) as StagedRevision,
+    );
+    return "staged" in result ? result : null;
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code !== "ENOENT")

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is wrong with the cluster, its other servers and a rollout, for the list of troubles. */
+/**
+ * Finds the symptoms (signs that something is wrong) of the cluster, its other servers and a
+ * rollout, for the list of troubles. They are derived from two documents of the cluster thread,
+ * "fleet" and "rollout".
+ */
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -19,7 +23,10 @@ import { FEW_COPIES, hasFewCopies, type Standing } from "../../../state/revision
 
 /** All in milliseconds. The documents are read again after `FRESH_MS`, and `EACH_MS` more for each follower. */
 const [FRESH_MS, EACH_MS] = [1000, 10];
-/** A look goes on with the last documents after `WAIT_MS`. After `SILENT_MS` they count no longer. */
+/**
+ * A caller waits `WAIT_MS` for new documents, and then gets the last symptoms. After `SILENT_MS`
+ * without a reply the cluster thread counts as silent.
+ */
 const [WAIT_MS, SILENT_MS] = [1000, 5000];
 const WITHDRAWAL_SHOWN_MS = 3_600_000;
 
@@ -27,48 +34,57 @@ const SILENT = warned("no-leader", ["the cluster thread does not answer"]);
 
 const classifyTrouble = (lacksPort = false) => (lacksPort ? "cluster-port" : "no-leader");
 
+/** Returns a function that gives the present symptoms, with at most one request under way. */
 export function watchFleet(
   host: Host,
   ask: (question: ClusterQuestion) => Promise<ClusterReply>,
 ): () => Promise<readonly Symptom[]> {
-  let last = SILENT;
+  let symptoms = SILENT;
   let [askedAt, dueAt] = [0, 0];
-  let asking: Promise<void> | null = null;
-  const read = async (): Promise<void> => {
+  let pendingRefresh: Promise<void> | null = null;
+
+  const refresh = async (): Promise<void> => {
     askedAt = host.now();
     const [fleet, rollout] = await Promise.all([ask({ kind: "fleet" }), ask({ kind: "rollout" })]);
-    asking = null;
+    pendingRefresh = null;
     if (fleet.kind !== "answer") {
       const lacksPort = existsSync(join(host.stateFolder, CLUSTER_NO_PORT_NAME));
-      last = warned(classifyTrouble(lacksPort), [fleet.detail]);
+      symptoms = warned(classifyTrouble(lacksPort), [fleet.detail]);
       return;
     }
 
     const cluster = fleet.value as ClusterDocument;
-    const own = ownOf(host);
+    const ownFindings = createOwnFindings(host);
     const staged = rollout.kind === "answer" ? (rollout.value as RolloutDocument) : null;
-    last = [...fleetSymptoms(cluster, own), ...rolloutSymptoms(cluster, staged, Date.now())];
+    symptoms = [
+      ...fleetSymptoms(cluster, ownFindings),
+      ...rolloutSymptoms(cluster, staged, Date.now()),
+    ];
     dueAt = host.now() + FRESH_MS + EACH_MS * (cluster.subscribers?.length ?? 0);
   };
+
   return async () => {
     if (host.now() >= dueAt) {
-      asking ??= read();
-      await Promise.race([asking, pause(WAIT_MS, null, { ref: false })]);
+      pendingRefresh ??= refresh();
+      await Promise.race([pendingRefresh, pause(WAIT_MS, null, { ref: false })]);
     }
-    return asking !== null && host.now() > askedAt + SILENT_MS ? SILENT : last;
+    return pendingRefresh !== null && host.now() > askedAt + SILENT_MS ? SILENT : symptoms;
   };
 }
 
-/** What other services of this server report already. */
+/**
+ * The problems that other services of this server already report, and which must not be listed
+ * twice.
+ */
 export interface Own {
   readonly startedAtMs: number;
   warnings(): readonly string[];
-  /** It refuses its configuration, a zone or a table. */
+  /** Whether this server refuses its configuration, a zone or a table. */
   hasRefusal(): boolean;
 }
 
-/** Both functions count zones, and a calm cluster needs neither. */
-function ownOf({ data, services, configuration, loop }: Host): Own {
+/** Both functions visit all zones, so they run on demand. A healthy cluster needs neither. */
+function createOwnFindings({ data, services, configuration, loop }: Host): Own {
   let warnings: readonly string[] | undefined;
   return {
     startedAtMs: data.startedAtMs,
@@ -86,28 +102,34 @@ interface Server extends Standing {
   readonly reasons: readonly string[];
 }
 
-/** A server that is missing so soon after the start of this one may have failed before. */
+/**
+ * A server that goes missing this soon after the start of this one may have failed earlier, so no
+ * time is reported.
+ */
 const FIRST_CONTACT_MS = 10_000;
 
-export function* fleetSymptoms(cluster: ClusterDocument, own: Own): Generator<Symptom> {
+export function* fleetSymptoms(cluster: ClusterDocument, ownFindings: Own): Generator<Symptom> {
   const { name, members, subscribers = [], absentSubscribers = [], following, trouble } = cluster;
   yield* warned(
     following ? "not-following" : classifyTrouble(cluster.lacksPort),
     trouble === "" ? [] : [trouble],
   );
+
   for (const subject of cluster.shutOut ?? []) {
     yield { kind: "server-shut-out", subject, details: ["the cluster was recovered without it"] };
   }
+
   const reached = members.filter(({ role }) => role !== "unreachable");
   for (const { name: subject, address, since, reasons } of members.filter(
-    (one) => !reached.includes(one),
+    (member) => !reached.includes(member),
   )) {
-    const at = Date.parse(since ?? "");
-    const sinceMs = at > own.startedAtMs + FIRST_CONTACT_MS ? at : undefined;
+    const lostAtMs = Date.parse(since ?? "");
+    const sinceMs = lostAtMs > ownFindings.startedAtMs + FIRST_CONTACT_MS ? lostAtMs : undefined;
     const details =
       reasons.length > 0 || address === "" ? reasons : [`no connection to ${address}`];
     yield { kind: "server-unreachable", subject, details, sinceMs };
   }
+
   for (const { name: subject, follows, revision, seenAt, reasons = [] } of absentSubscribers) {
     const details = [
       follows === ""
@@ -117,14 +139,17 @@ export function* fleetSymptoms(cluster: ClusterDocument, own: Own): Generator<Sy
     ];
     yield { kind: "follower-absent", subject, details, sinceMs: Date.parse(seenAt) };
   }
+
   const { inForce: revision = cluster.revision, reasons = [], report } = following ?? {};
   const self = following === undefined ? [] : [{ name, revision, reasons, report }];
   const servers: readonly Server[] = [...reached, ...self, ...subscribers];
-  // Where others refuse too, their number must include this server.
-  const othersRefuse = servers.some((one) => one.name !== name && (one.refused ?? 0) > 0);
-  for (const server of servers) yield* serverSymptoms(server, cluster, own, othersRefuse);
+  // If other servers refuse too, this server is listed with them, so that their number is right.
+  const othersRefuse = servers.some((server) => server.name !== name && (server.refused ?? 0) > 0);
+  for (const server of servers)
+    yield* findServerSymptoms(server, cluster, ownFindings, othersRefuse);
+
   const hasEtcd = members.some(({ role }) => role === "member");
-  const copies = members.map((one) => (reached.includes(one) ? one : undefined));
+  const copies = members.map((member) => (reached.includes(member) ? member : undefined));
   yield* warned("cluster", !hasEtcd && hasFewCopies(copies) ? [FEW_COPIES] : []);
 }
 
@@ -137,28 +162,27 @@ const PARTS = {
   store: "changes in its store",
 } as const;
 
-function* serverSymptoms(
+function* findServerSymptoms(
   server: Server,
   cluster: ClusterDocument,
-  own: Own,
+  ownFindings: Own,
   othersRefuse: boolean,
 ): Generator<Symptom> {
   const { name: subject, revision, reasons, refused = 0, differs = [], report, store } = server;
   const isSelf = subject === cluster.name;
-  const isSaid = isSelf && (cluster.trouble !== "" || (reasons.length > 0 && own.hasRefusal()));
-  if (refused > 0 && (othersRefuse || !isSaid)) {
+  const isReportedAlready =
+    isSelf && (cluster.trouble !== "" || (reasons.length > 0 && ownFindings.hasRefusal()));
+  const isOutdated = revision < cluster.revision;
+  const awaitsStore = store?.isShared === false;
+
+  if (refused > 0 && (othersRefuse || !isReportedAlready)) {
     yield { kind: "server-refuses", subject, details: reasons, figures: { count: refused } };
-  } else if (
-    !isSaid &&
-    (revision < cluster.revision || reasons.length > 0 || store?.isShared === false)
-  ) {
-    const lag =
-      revision < cluster.revision
-        ? [`it serves revision ${revision}, not ${cluster.revision}`]
-        : [];
-    const copy = store?.isShared === false ? ["it waits for a copy of the store"] : [];
+  } else if (!isReportedAlready && (isOutdated || reasons.length > 0 || awaitsStore)) {
+    const lag = isOutdated ? [`it serves revision ${revision}, not ${cluster.revision}`] : [];
+    const copy = awaitsStore ? ["it waits for a copy of the store"] : [];
     yield { kind: "server-behind", subject, details: [...lag, ...reasons, ...copy] };
   }
+
   if (differs.length > 0) {
     yield {
       kind: "server-differs",
@@ -166,9 +190,11 @@ function* serverSymptoms(
       details: differs.map((part) => `it has other ${PARTS[part]}`),
     };
   }
-  // Of this server only the clock is missing in its own symptoms.
-  const details = (report?.warnings ?? []).filter((one) =>
-    isSelf ? isClockWarning(one) : !own.warnings().includes(one),
+
+  // Other services report all warnings of this server, except that of its clock. Warnings that
+  // another server shares with this one are not repeated.
+  const details = (report?.warnings ?? []).filter((warning) =>
+    isSelf ? isClockWarning(warning) : !ownFindings.warnings().includes(warning),
   );
   if (details.length > 0) yield { kind: "server-warns", subject, details };
 }
@@ -181,21 +207,25 @@ export function rolloutSymptoms(
 ): readonly Symptom[] {
   if (cluster.rollout) {
     const { revision, percent: count } = cluster.rollout;
-    const same = staged?.revision === revision ? staged : null;
-    const failing = (same?.servers ?? []).flatMap(({ name, guards }) =>
+    const current = staged?.revision === revision ? staged : null;
+    const failing = (current?.servers ?? []).flatMap(({ name, guards }) =>
       guards.flatMap(({ guard, holds, text }) =>
         holds ? [] : `guard ${guard} on ${name}: ${text}`,
       ),
     );
     const subject = String(revision);
     if (failing.length > 0) return [{ kind: "rollout-held", subject, details: failing }];
-    const details = [...(same?.reason ? [same.reason] : []), ...(same?.obstacles ?? [])];
-    const sinceMs = same?.at ? Date.parse(same.at) : undefined;
+
+    const details = [...(current?.reason ? [current.reason] : []), ...(current?.obstacles ?? [])];
+    const sinceMs = current?.at ? Date.parse(current.at) : undefined;
     return [{ kind: "rollout", subject, details, figures: { count }, sinceMs }];
   }
+
+  // A withdrawal that no operator has ordered is shown for an hour, unless a later revision is in
+  // force.
   if (staged === null || staged.percent > 0 || staged.movedBy !== "") return [];
   const sinceMs = Date.parse(staged.since ?? "");
-  const isNews = nowMs < sinceMs + WITHDRAWAL_SHOWN_MS && staged.revision > cluster.revision;
+  const isRecent = nowMs < sinceMs + WITHDRAWAL_SHOWN_MS && staged.revision > cluster.revision;
   const subject = String(staged.revision);
-  return isNews ? [{ kind: "rollout-withdrawn", subject, details: [staged.why], sinceMs }] : [];
+  return isRecent ? [{ kind: "rollout-withdrawn", subject, details: [staged.why], sinceMs }] : [];
 }

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The revisions that have led to the one in force, without those that were rolled back. Files are read when needed. */
+/**
+ * Walks back through the ancestors of a revision: the earlier revisions that led to it, without
+ * those that were rolled back. Their files are read on demand. The repair of exports (README.md)
+ * uses this to see when a file changed.
+ */
 
 import {
   type RevisionConfig,
@@ -16,20 +20,24 @@ import { readKept, treeOf } from "../kept-files.ts";
 
 export interface Ancestor extends RevisionSource {
   readonly number: number;
-  /** Of its list of files. */
+  /** The digest of its list of files. */
   readonly digest: string;
   /** Null for the oldest one that is kept. */
   parent(): Ancestor | null;
-  /** Null if it has errors. */
+  /** Its parsed configuration; null if that has errors. */
   config(): Promise<RevisionConfig | null>;
-  /** Empty if there is no such file. */
+  /** The content of a file; empty if there is no such file. */
   octetsOf(path: string): Buffer;
 }
 
-/** The latest first. A rollback stands for the revision that it has returned to. */
+/**
+ * Yields the ancestry of revision `upTo`, the latest first. A rollback is replaced by the revision
+ * that it returned to.
+ */
 export function* lineageOf(revisions: readonly HistoryRow[], upTo: number): Generator<HistoryRow> {
-  const row = revisions.findLast((one) => one.number <= upTo && wasInForce(one));
+  const row = revisions.findLast((revision) => revision.number <= upTo && wasInForce(revision));
   if (row === undefined) return;
+
   const first = firstWithFiles(revisions, row.tree)!;
   yield revisions.find(({ number }) => number === first)!;
   yield* lineageOf(revisions, first - 1);
@@ -43,9 +51,16 @@ export function ancestorAt(
 ): Ancestor | null {
   const [row] = lineageOf(revisions, upTo);
   if (row === undefined) return null;
+
   const read = (digest: string): Buffer => readKept(stateFolder, digest);
   const [{ number }, tree] = [row, treeOf(stateFolder, row.tree)];
-  const source = { tree, scratch, name: String(number), read: async (one: string) => read(one) };
+  const source = {
+    tree,
+    scratch,
+    name: String(number),
+    read: async (digest: string) => read(digest),
+  };
+
   let parent: Ancestor | null = null;
   let config: Promise<RevisionConfig | null> | undefined;
   return {
@@ -58,13 +73,13 @@ export function ancestorAt(
   };
 }
 
-/** The revision that has brought this version of a file. */
+/** Finds the revision that introduced the version of a file that `last` has. */
 export function firstWith(last: Ancestor, path: string): Ancestor {
   const parent = last.parent();
   return parent && parent.tree.get(path) === last.tree.get(path) ? firstWith(parent, path) : last;
 }
 
-/** The revisions that have changed the configuration, the latest first. */
+/** Yields the revisions that changed the configuration, the latest first. */
 export function* configurations(last: Ancestor | null): Generator<Ancestor> {
   if (last === null) return;
   const first = firstWith(last, SHARED_CONFIG_NAME);

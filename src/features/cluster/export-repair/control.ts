@@ -1,5 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Looks at all zones after a start, and then at those that change: in a mixed cluster either version may merge them. */
+/**
+ * Schedules the repair of exports on the control thread. `azimuth export` writes changes made by
+ * API into the files. When such files were applied, version 0.3.0 deleted those changes from the
+ * store, so a rollback would lose them. The repair writes these rows again. It checks all zones
+ * after a start, and then those that change, because in a mixed cluster a server of version 0.3.0
+ * may still delete rows.
+ */
 
 import { reasonOf } from "../../../base/common/reason.ts";
 import type { Earlier } from "../../../cluster/thread/earlier-servers.ts";
@@ -21,27 +27,37 @@ import { type Trace, traceOf } from "./traces.ts";
 
 /** Zones that are checked in one tick. */
 const BATCH_MAX = 500;
-/** After a failure, as without a majority. It doubles. Milliseconds. */
+/**
+ * The delay after a failure, such as a missing majority. It doubles with each failure.
+ * Milliseconds.
+ */
 const RETRY_MS = 500;
 const RETRY_MAX_MS = 30_000;
-/** The first ones are usual: at a start there may be no leader yet. */
+/**
+ * Failures before a warning is logged. The first ones are normal, since at a start there may be no
+ * leader yet.
+ */
 const QUIET_FAILURES = 6;
-/** Of the review of a rollback. Milliseconds. */
+/** How long the review of a rollback waits for the repair. Milliseconds. */
 const WAIT_MS = 5000;
 
 interface Repairer extends Host {
   ask(question: ClusterQuestion): Promise<ClusterReply>;
-  /** Null if the cluster thread does not answer. */
+  /** Asks which servers run an earlier version. Null if the cluster thread does not answer. */
   earlier(): Promise<Earlier | null>;
   compare(kind: "exportedRows", job: RepairJob): Promise<Put[]>;
 }
 
 export interface ExportRepair {
+  /** Marks the zones that these changes of the store concern, to be checked again. */
   note(changes: StoreChanges): void;
   tick(): void;
   /** The last revision with which version 0.3.0 may have deleted changes by API; 0 for none. */
   lastEarlier(): Promise<number>;
-  /** False unless all zones are checked soon, and what was found is written. */
+  /**
+   * Waits briefly until all zones are checked and the repairs are written. False if that takes
+   * longer.
+   */
   isDone(): Promise<boolean>;
 }
 
@@ -49,45 +65,55 @@ export interface ExportRepair {
 export function createExportRepair(host: Repairer): ExportRepair | null {
   const { configuration, store, data, log, now } = host;
   if (!data.node.cluster || "follow" in data.node.cluster) return null;
-  /** Apexes. Null: all, and the steering. */
+
+  /** The apexes of the zones to check. Null means all zones, and the steering too. */
   let unchecked: Set<string> | null = null;
-  let files = configuration.state.loaded.state;
+  let checkedFiles = configuration.state.loaded.state;
   let [nextAt, failures] = [0, 0];
-  let isThrough = false;
+  let isComplete = false;
+
   const canRun = ({ isConfigured, isRefused, loaded } = configuration.state): boolean =>
     isConfigured && !isRefused && Boolean(loaded.revision);
-  const run = async (): Promise<void> => {
+
+  const checkNextBatch = async (): Promise<void> => {
     // An empty store may still be copied. A failure of the cluster thread has its own warning.
     if (unchecked === null && !(store.head().version > 0 && (await host.earlier()))) {
       nextAt = now() + RETRY_MS;
       return;
     }
+
     const { state } = configuration.state.loaded;
-    const isFirst = unchecked === null;
+    const isFirstBatch = unchecked === null;
     unchecked ??= new Set(Array.from(state.zones, apexOf));
-    if (state !== files) for (const { apex } of zoneChanges(files, state).put) unchecked.add(apex);
-    files = state;
+    if (state !== checkedFiles)
+      for (const { apex } of zoneChanges(checkedFiles, state).put) unchecked.add(apex);
+    checkedFiles = state;
+
     const batch = [...unchecked.values().take(BATCH_MAX)];
     for (const apex of batch) unchecked.delete(apex);
     const zones = batch.flatMap((apex) => zoneAt(state, apex) ?? []);
     const traces = zones.flatMap((zone) => traceOf(host, zone) ?? []);
-    if (isFirst || traces.length > 0) {
-      isThrough = false;
-      await repair(host, traces, isFirst);
+    if (isFirstBatch || traces.length > 0) {
+      isComplete = false;
+      await repairRows(host, traces, isFirstBatch);
     }
-    if (unchecked?.size === 0) [failures, isThrough] = [0, true];
+
+    if (unchecked?.size === 0) [failures, isComplete] = [0, true];
     nextAt = 0;
   };
-  const retry = (error: unknown): void => {
+
+  const scheduleRetry = (error: unknown): void => {
     const level = failures === QUIET_FAILURES ? "warn" : "debug";
     log[level](
       { reason: reasonOf(error) },
       "exports of version 0.3.0 cannot be prepared for a rollback yet",
     );
+
     unchecked = null;
     nextAt = now() + Math.min(RETRY_MS * 2 ** failures, RETRY_MAX_MS);
     failures += 1;
   };
+
   return {
     note(changes) {
       if (changes === null) unchecked = null;
@@ -96,40 +122,52 @@ export function createExportRepair(host: Repairer): ExportRepair | null {
         if (apex) unchecked?.add(apex);
       }
     },
-    lastEarlier: () => lastEarlier(host),
-    isDone: () => waitUntil(() => unchecked !== null && isThrough, { ms: WAIT_MS }),
+    lastEarlier: () => findLastEarlierRevision(host),
+    isDone: () => waitUntil(() => unchecked !== null && isComplete, { ms: WAIT_MS }),
     tick() {
       if (now() < nextAt || !canRun()) return;
       nextAt = Number.POSITIVE_INFINITY;
-      run().catch(retry);
+      checkNextBatch().catch(scheduleRetry);
     },
   };
 }
 
-/** The store has it for the voters that were stopped then, or have joined since. */
-async function lastEarlier({ earlier, store }: Repairer): Promise<number> {
+/**
+ * The store keeps this number too, for voters that were stopped at that time or have joined since.
+ */
+async function findLastEarlierRevision({ earlier, store }: Repairer): Promise<number> {
   if (store.head().version === 0) return 0;
   const seen = await earlier();
   if (seen === null) throw new Error("the versions of the servers are not known");
   return Math.max(seen.revision, readEarlierRevision(store.reader));
 }
 
-/** The files are read before the commit begins, since other changes would wait for it. */
-async function repair(host: Repairer, traces: readonly Trace[], isFirst: boolean): Promise<void> {
+/**
+ * Computes the missing rows in another thread, and commits them. The files are read before the
+ * commit begins, because other changes would have to wait for it.
+ */
+async function repairRows(
+  host: Repairer,
+  traces: readonly Trace[],
+  isFirstBatch: boolean,
+): Promise<void> {
   const { configuration, store, log } = host;
   const [{ revision = 0 }, { version }] = [configuration.state.loaded, store.head()];
-  // A server that catches up has heard of revisions whose files it has not loaded.
-  const last = Math.min(await lastEarlier(host), revision);
-  const wasMergedAgain = isFirst && traces.some(({ lacksRecords }) => lacksRecords);
+  // A server that is catching up knows of revisions whose files it has not loaded.
+  const last = Math.min(await findLastEarlierRevision(host), revision);
+  const wasMergedAgain = isFirstBatch && traces.some(({ lacksRecords }) => lacksRecords);
   const upTo = wasMergedAgain || last > readEarlierRevision(store.reader) ? last : 0;
   if (traces.length === 0 && upTo === 0) return;
+
   const history = await host.ask({ kind: "history" });
   if (history.kind !== "answer") throw new Error("the revisions are not known");
   const revisions = history.value as readonly HistoryRow[];
   const writes = await host.compare("exportedRows", { revisions, revision, traces, upTo });
   if (writes.length === 0) return;
+
   const reads = traces.map(({ apex }) => ({ scope: zoneScope(apex), key: FILE_KEY }));
-  // The other rows of a zone change only together with one of `reads`, or by an equal repair.
+  // The other rows of a zone need no guard: they change only together with one of `reads`, or by an
+  // identical repair.
   const guarded = [...reads, ...writes.filter(({ scope }) => apexOfScope(scope) === null)];
   const result = await store.commit(() => {
     const isOutdated =
@@ -139,6 +177,7 @@ async function repair(host: Repairer, traces: readonly Trace[], isFirst: boolean
       ? { declined: null }
       : { transaction: { reads, writes, revision, isIndivisible: true } };
   });
+
   if (result.kind !== "done")
     throw new Error(
       result.kind === "declined" ? "the store was changed at the same time" : result.reason,

@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Collects the rows that are to be written again. */
+/**
+ * Computes the rows of the store that version 0.3.0 deleted when an export was applied, so that
+ * control.ts can write them again and a rollback keeps the changes made by API. It runs in a
+ * compiler thread, and collects the rows for steering, records and zone settings. "Doubts" are
+ * notes on uncertain cases, which the review of a rollback shows.
+ */
 
 import { createScratch } from "../../../reconciler/compile/revision-files.ts";
 import { collectDoubts, putEarlierRevision } from "../../../state/store/doubt-rows.ts";
@@ -20,17 +25,20 @@ export async function exportedRows(stateFolder: string, job: RepairJob): Promise
   try {
     const last = ancestorAt(stateFolder, job.revisions, scratch, job.revision);
     if (last === null) return [];
+
     const doubts = collectDoubts(reader);
     const puts =
       job.upTo > 0
         ? [await exportedSteering(reader, last, job, doubts.add), [putEarlierRevision(job.upTo)]]
         : [];
+
     for (const { apex, row, lacksRecords } of job.traces) {
       const records = lacksRecords ? await recordRows(reader, last, apex, doubts.add) : [];
-      // Without its records the zone could not be served.
+      // The settings are skipped too, because the zone could not be served without its records.
       if (records !== null)
         puts.push(records, row ? await settingsRows(reader, last, apex, row, doubts.add) : []);
     }
+
     return [...puts, doubts.puts()].flat();
   } finally {
     reader.close();

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tells the exports of version 0.3.0, which have no mark, from edits. In doubt a revision is an edit. */
+/**
+ * Decides whether an old revision came from `azimuth export` of version 0.3.0, or from an edit by
+ * hand. Those exports have no mark, so they are recognized by the form of their files and by traces
+ * in the store. In doubt a revision counts as an edit.
+ */
 
 import { serialNewer } from "../../../dns/zone/serial.ts";
 import { ZONES_SCOPE } from "../../../reconciler/desired/stored-zone-rows.ts";
@@ -20,67 +24,82 @@ import { type Ancestor, firstWith } from "./ancestry.ts";
 const FIRST_LINE = /^(?:;[^\n]*\n|\r?\n)*(\S*\.) \d+ IN SOA \S*\. \S*\. (\d+)(?: \d+){4}\r?\n/;
 const FIRST_LINE_SIZE_MAX = 4096;
 
-/** Null unless a zone file begins as version 0.3.0 writes it. Comments may have been added. */
+/**
+ * Reads the SOA of a zone file that begins as version 0.3.0 exports it, perhaps after added
+ * comments. Otherwise returns null.
+ */
 export function writtenSoa(octets: Buffer): { apex: string; serial: number } | null {
-  const found = FIRST_LINE.exec(octets.toString("latin1", 0, FIRST_LINE_SIZE_MAX));
-  return found && { apex: found[1]!.toLowerCase(), serial: Number(found[2]) };
+  const match = FIRST_LINE.exec(octets.toString("latin1", 0, FIRST_LINE_SIZE_MAX));
+  return match && { apex: match[1]!.toLowerCase(), serial: Number(match[2]) };
 }
 
-/** An export rewrites the zones that the API has changed. It has a serial that was served, and is served with the next one. */
+/**
+ * Whether version 0.3.0 may have exported this zone file. An export rewrites only zones that the
+ * API has changed. Its serial is one that was served, so the store has a later one.
+ */
 export function mayBeWritten(reader: StoreReader, octets: Buffer): boolean {
   const soa = writtenSoa(octets);
   if (soa === null || zoneExportOf(octets)) return false;
+
   const scope = zoneScope(soa.apex);
   const wasChanged = reader.hasDeleted(scope, RRSET_KEYS, 0) || hasRRsetRows(reader, soa.apex);
   return wasChanged && serialNewer(readZoneHead(reader, scope).serial, soa.serial);
 }
 
-function wasOfApi(reader: StoreReader, octets: Buffer): boolean {
+function wasApiZone(reader: StoreReader, octets: Buffer): boolean {
   const soa = writtenSoa(octets);
   return soa !== null && reader.get({ scope: ZONES_SCOPE, key: soa.apex }) !== null;
 }
 
-function wasEverWritten(last: Ancestor | null, path: string): boolean {
+function everHadExportedForm(last: Ancestor | null, path: string): boolean {
   if (!last?.tree.has(path)) return false;
   return (
-    writtenSoa(last.octetsOf(path)) !== null || wasEverWritten(firstWith(last, path).parent(), path)
+    writtenSoa(last.octetsOf(path)) !== null ||
+    everHadExportedForm(firstWith(last, path).parent(), path)
   );
 }
 
 export const isExportedPath = (path: string): boolean => path.startsWith(`${EXPORTED_FOLDER}/`);
 
-/** Of a numbered export that this revision brings. */
-export function newExportPoint(one: Ancestor): string | undefined {
-  const [before, after] = [one.parent(), one].map((at) =>
-    at ? exportMarkOf(at.octetsOf(SHARED_CONFIG_NAME)) : {},
+/**
+ * If this revision brings a new numbered export, returns its export point, the position in the
+ * store at which it was made.
+ */
+export function newExportPoint(revision: Ancestor): string | undefined {
+  const [before, after] = [revision.parent(), revision].map((ancestor) =>
+    ancestor ? exportMarkOf(ancestor.octetsOf(SHARED_CONFIG_NAME)) : {},
   );
   return isSameExport(before!, after!) ? undefined : after!.exportPoint;
 }
 
-/** Each zone asks, and the answer takes a look at all files. */
+/** Caches `isEarlierExport`, which is called for each zone and examines all changed files. */
 const verdicts = new WeakMap<Ancestor, Promise<boolean>>();
 
 /** Whether a revision brings something that only an export of version 0.3.0 writes. */
-export function isEarlierExport(reader: StoreReader, one: Ancestor): Promise<boolean> {
-  if (!verdicts.has(one)) verdicts.set(one, hasExportTraits(reader, one));
-  return verdicts.get(one)!;
+export function isEarlierExport(reader: StoreReader, revision: Ancestor): Promise<boolean> {
+  if (!verdicts.has(revision)) verdicts.set(revision, hasExportTraits(reader, revision));
+  return verdicts.get(revision)!;
 }
 
-async function hasExportTraits(reader: StoreReader, one: Ancestor): Promise<boolean> {
-  if (newExportPoint(one) !== undefined) return false;
-  const parent = one.parent();
+async function hasExportTraits(reader: StoreReader, revision: Ancestor): Promise<boolean> {
+  if (newExportPoint(revision) !== undefined) return false;
+
+  const parent = revision.parent();
   const isRewritten = (path: string): boolean =>
     parent?.tree.has(path)
-      ? mayBeWritten(reader, one.octetsOf(path)) && !wasEverWritten(parent, path)
-      : isExportedPath(path) && wasOfApi(reader, one.octetsOf(path));
+      ? mayBeWritten(reader, revision.octetsOf(path)) && !everHadExportedForm(parent, path)
+      : isExportedPath(path) && wasApiZone(reader, revision.octetsOf(path));
+
   if (
-    treeChanges(parent?.tree ?? new Map(), one.tree)
+    treeChanges(parent?.tree ?? new Map(), revision.tree)
       .keys()
       .some(isRewritten)
   )
     return true;
-  if (!one.octetsOf(SHARED_CONFIG_NAME).includes(EXPORTED_REMOTES)) return false;
-  const [before, after] = [(await parent?.config())?.state, (await one.config())?.state];
+
+  // An export also adds remotes whose ids have a fixed prefix.
+  if (!revision.octetsOf(SHARED_CONFIG_NAME).includes(EXPORTED_REMOTES)) return false;
+  const [before, after] = [(await parent?.config())?.state, (await revision.config())?.state];
   if (!after) return false;
   return after.remotes.some(
     ({ id }) => id.startsWith(EXPORTED_REMOTES) && !resourceOf(before?.remotes ?? [], id),

@@ -1,5 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The rows of src/state/merge/records/past.ts for the exports among the versions of a zone's file. */
+/**
+ * Rebuilds the record history of one zone (the rows of src/state/merge/records/past.ts), which
+ * version 0.3.0 did not keep. It compares each version of the zone's file with the previous one. If
+ * an RRset that the API once changed differs and the version is an export, the change is recorded
+ * as "taken up" by that file, so that a rollback keeps it. If the version is an edit, only a doubt
+ * is noted for the review.
+ */
 
 import { rmSync } from "node:fs";
 import type { RRset } from "../../../dns/zone/records.ts";
@@ -45,100 +51,133 @@ interface FileVersion {
   readonly path: string;
 }
 
-/** Null while the rows belong to another file than that in force. */
+/**
+ * Returns the rows to write, or null while the zone's rows belong to another file than the one in
+ * force.
+ */
 export async function recordRows(
   reader: StoreReader,
   last: Ancestor,
   apex: string,
-  doubt: AddDoubt,
+  addDoubt: AddDoubt,
 ): Promise<Put[] | null> {
   const scope = zoneScope(apex);
   const head = readZoneHead(reader, scope);
-  const versions = await versionsOf(last, apex);
+  const versions = await listFileVersions(last, apex);
   const newest = versions.at(-1);
   const digest = newest && digestOfZoneFile(await fetchZone(last, newest.path));
   if (!newest || !digest || digest !== head.file?.digest) return null;
+
   const past = readZonePast(reader, scope, { digest });
   const lacks = past.known?.lacks ?? [];
   const stored = new Map(Array.from(past.taken(), ({ key, text }) => [key, text]));
   const taken = new Map<string, Taken[]>();
   const ttls = new Set<number>();
+
+  // A scan is undefined before the first version, and null if the file cannot be scanned.
   let after: ScannedFile | null | undefined;
   for (const [i, version] of versions.entries()) {
     const before = after;
-    after = await scan(version, apex);
+    after = await scanFileVersion(version, apex);
     const isExported = await isExport(reader, versions[i - 1], version);
     if (before === null || after === null || !(before || isExported)) continue;
+
     const origin = {
       serial: serialIn(after)!,
       replaced: before ? serialIn(before) : null,
       version: head.fileVersion - (versions.length - i),
     };
-    // Only of the last merge is it known which rows it has deleted.
+    // The deleted rows can be attributed exactly only to the last merge. For earlier versions all
+    // rows of the zone are candidates.
     const isExact = version === newest && version.revision.number === head.file.revision;
     const since = isExact ? head.fileVersion - 1 : deletedAt(reader, apex);
     for (const key of reader.keysBetween(scope, RRSET_KEYS, since)) {
-      const base = rrsetIn(before, key);
-      const row = { ...rrsetIn(after, key), base: baseOf(base) };
+      const base = findRRsetOrEmpty(before, key);
+      const row = { ...findRRsetOrEmpty(after, key), base: baseOf(base) };
       if (!isChange(row)) continue;
-      const known = taken.get(key) ?? decodeTaken(key, stored.get(key) ?? null, lacks);
-      const isRecorded = known.some(
+
+      const takenChanges = taken.get(key) ?? decodeTaken(key, stored.get(key) ?? null, lacks);
+      const isRecorded = takenChanges.some(
         ({ serial }) => serial === null || !serialNewer(origin.serial, serial),
       );
       if (isRecorded && (isExported || stored.has(key))) continue;
-      doubt(version.revision.digest, isExported ? "kept" : "reverted", rrsetText(row));
+
+      addDoubt(version.revision.digest, isExported ? "kept" : "reverted", rrsetText(row));
       if (!isExported) continue;
-      taken.set(key, [...known, { ...origin, row }]);
+      taken.set(key, [...takenChanges, { ...origin, row }]);
       ttls.add(base.ttl);
     }
   }
+
   return [
     putKnownFile(scope, past, digest, lacks),
     ...putApplied(reader, scope, zoneExportOf(last.octetsOf(newest.path))),
     ...putTtls(reader, scope, ttls),
-    ...Array.from(taken, ([key, all]) => putTaken(scope, key, encodeTaken(all, lacks))),
+    ...Array.from(taken, ([key, changes]) => putTaken(scope, key, encodeTaken(changes, lacks))),
   ];
 }
 
-/** The oldest first. `path`: that of the next version. An export may move a file. */
-async function versionsOf(last: Ancestor | null, apex: string, path = ""): Promise<FileVersion[]> {
-  const own = last?.tree.has(path) ? path : last && (await pathIn(last, apex));
-  if (!last || !own) return [];
-  const revision = firstWith(last, own);
-  return [...(await versionsOf(revision.parent(), apex, own)), { revision, path: own }];
+/**
+ * Lists the versions of a zone's file, the oldest first. `path` is that of the next version; an
+ * export may have moved the file.
+ */
+async function listFileVersions(
+  last: Ancestor | null,
+  apex: string,
+  path = "",
+): Promise<FileVersion[]> {
+  const zonePath = last?.tree.has(path) ? path : last && (await findZonePath(last, apex));
+  if (!last || !zonePath) return [];
+  const revision = firstWith(last, zonePath);
+  return [
+    ...(await listFileVersions(revision.parent(), apex, zonePath)),
+    { revision, path: zonePath },
+  ];
 }
 
-async function pathIn(revision: Ancestor, apex: string): Promise<string | null> {
+async function findZonePath(revision: Ancestor, apex: string): Promise<string | null> {
   const config = await revision.config();
   const zone = config && zoneAt(config.state, apex);
   return zone && hasOwnFile(zone) ? config.pathOf(zone) : null;
 }
 
-/** In doubt it is an edit, which a rollback takes back as version 0.3.0 did. */
+/**
+ * Whether a version of a file came from an export. In doubt it is an edit, which a rollback reverts
+ * as version 0.3.0 did.
+ */
 async function isExport(
   reader: StoreReader,
   earlier: FileVersion | undefined,
   { revision, path }: FileVersion,
 ): Promise<boolean> {
   if (earlier === undefined) return isExportedPath(path);
+
   const [before, after] = [earlier.revision.octetsOf(earlier.path), revision.octetsOf(path)];
   const point = zoneExportOf(after)?.point;
   if (point !== undefined) return point !== zoneExportOf(before)?.point;
-  const had = writtenSoa(before);
-  if (!mayBeWritten(reader, after) || had?.serial === writtenSoa(after)?.serial) return false;
-  return (had === null && earlier.path !== path) || isEarlierExport(reader, revision);
+
+  const earlierSoa = writtenSoa(before);
+  if (!mayBeWritten(reader, after) || earlierSoa?.serial === writtenSoa(after)?.serial)
+    return false;
+  return (earlierSoa === null && earlier.path !== path) || isEarlierExport(reader, revision);
 }
 
-/** The disk need not have room for all versions. */
-async function scan({ revision, path }: FileVersion, apex: string): Promise<ScannedFile | null> {
+/**
+ * Parses one version. Its temporary file is removed at once, so that the disk need not have room
+ * for all versions.
+ */
+async function scanFileVersion(
+  { revision, path }: FileVersion,
+  apex: string,
+): Promise<ScannedFile | null> {
   const file = await fetchZone(revision, path);
   const scanned = scanZoneFile(apex, file);
   rmSync(file, { force: true });
   return scanned;
 }
 
-function rrsetIn(file: ScannedFile | undefined, key: string): RRset {
+function findRRsetOrEmpty(file: ScannedFile | undefined, key: string): RRset {
   const { owner, type } = nameOfKey(key);
-  const found = file && rrsetsAt(file, owner).find((one) => one.type === type);
-  return { ttl: 0, rdatas: [], ...found, owner, type };
+  const rrset = file && rrsetsAt(file, owner).find((candidate) => candidate.type === type);
+  return { ttl: 0, rdatas: [], ...rrset, owner, type };
 }

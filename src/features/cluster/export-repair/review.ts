@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a review says of the revisions that version 0.3.0 has merged, or may merge. */
+/**
+ * Adds warnings about version 0.3.0 to the review of a revision. That version deleted changes made
+ * by API from the store once an export had put them into the files. So a rollback past such a
+ * revision may lose them, and so may a cluster that still has such servers.
+ */
 
 import { listText } from "../../../base/common/list-text.ts";
 import { getCluster } from "../../../cluster/access.ts";
@@ -15,7 +19,7 @@ import { isOwnTree } from "../own-files.ts";
 import { lineageOf } from "./ancestry.ts";
 import type { ExportRepair } from "./control.ts";
 
-/** Servers in a line. */
+/** The most servers that one line names. */
 const NAMED_MAX = 10;
 
 const REASONS: Readonly<Record<keyof Doubts, string>> = {
@@ -30,36 +34,47 @@ const UNRECOVERED =
 const lossText = (revision: number): string =>
   `changes by API that were exported to the files up to revision ${revision} may be dropped: a server before version 0.4.0 may have deleted them from the store. Check the differences of the files`;
 
-/** For files that the cluster has had before. The harm does not depend on what the recovery has found. */
+/**
+ * Reviews a return to files that the cluster has had before; null for other files. The risk of a
+ * loss is reported even after the repair, which can miss changes.
+ */
 export async function reviewReturn(
   { store, configuration, stateFolder }: Host,
   repair: ExportRepair,
   revisions: readonly HistoryRow[],
   tree: FileDigest,
 ): Promise<{ readonly harms: string[]; readonly warnings: string[] } | null> {
-  const alike = revisions.filter((one) => one.tree === tree);
-  const target = alike.findLast(wasInForce) ?? alike[0];
+  const withSameFiles = revisions.filter((row) => row.tree === tree);
+  const target = withSameFiles.findLast(wasInForce) ?? withSameFiles[0];
   if (!target && !isOwnTree(stateFolder, tree)) return null;
-  const [{ revision = 0 }, since] = [configuration.state.loaded, target?.number ?? 0];
-  const last = Math.min(await repair.lastEarlier(), currentRevision(revisions)?.number ?? 0);
-  const pending = since < last && !(await repair.isDone()) ? [UNRECOVERED] : [];
+
+  const [{ revision = 0 }, targetNumber] = [configuration.state.loaded, target?.number ?? 0];
+  const lastAffected = Math.min(
+    await repair.lastEarlier(),
+    currentRevision(revisions)?.number ?? 0,
+  );
+  const pending = targetNumber < lastAffected && !(await repair.isDone()) ? [UNRECOVERED] : [];
+
   store.poll();
-  const { kept, reverted } = doubtLines(store.reader, revisions, [revision, since]);
+  const { kept, reverted } = describeDoubts(store.reader, revisions, [revision, targetNumber]);
   return {
-    harms: since < last ? [lossText(last), ...reverted] : reverted,
+    harms: targetNumber < lastAffected ? [lossText(lastAffected), ...reverted] : reverted,
     warnings: [...pending, ...kept],
   };
 }
 
-/** `from`, `to`: the revision in force, and the one that a rollback returns to. */
-function doubtLines(
+/**
+ * Describes the doubts of the revisions that a rollback undoes. `from` is the revision in force,
+ * and `to` the one that it returns to.
+ */
+function describeDoubts(
   reader: StoreReader,
   revisions: readonly HistoryRow[],
   [from, to]: readonly [from: number, to: number],
 ): Doubts {
   const staying = new Set(lineageOf(revisions, to));
   const lines: Doubts = { kept: [], reverted: [] };
-  for (const row of lineageOf(revisions, from).filter((one) => !staying.has(one))) {
+  for (const row of lineageOf(revisions, from).filter((ancestor) => !staying.has(ancestor))) {
     const doubts = readDoubts(reader, row.tree);
     for (const kind of ["kept", "reverted"] as const) {
       const names = doubts[kind].slice(0, DOUBTS_MAX).join(", ");
@@ -70,7 +85,11 @@ function doubtLines(
   return lines;
 }
 
-/** The rest of the review assumes that all servers merge as this one does. `next`: if the configuration changes. */
+/**
+ * Warns of an export or a rollback while servers of an earlier version remain. The rest of the
+ * review assumes that all servers merge as this one does. `next` is given if the configuration
+ * changes.
+ */
 export async function mixedVersions(
   { store, services, configuration }: Host,
   next: DesiredState | undefined,
@@ -79,6 +98,7 @@ export async function mixedVersions(
   const { state } = configuration.state.loaded;
   const isNewExport = next?.exportNumber !== undefined && !isSameExport(state, next);
   if (!(isNewExport || isRollback) || store.head().version === 0) return [];
+
   const names = await getCluster(services).earlierServers();
   if (names.length === 0) return [];
   return [

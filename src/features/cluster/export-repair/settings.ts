@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The row of a zone that an export has brought into the files, with the settings that it had there. */
+/**
+ * Rebuilds the stored settings of a zone that was created by API and later moved into the files by
+ * an export. Version 0.3.0 deleted them from the store, so a rollback would lose the zone. They are
+ * taken from the revision that first had the zone in its configuration.
+ */
 
 import {
   putStoredZone,
@@ -19,25 +23,30 @@ import type { Zone } from "../../../steering/resource/types.ts";
 import { type Ancestor, configurations } from "./ancestry.ts";
 import { isEarlierExport, isExportedPath, newExportPoint } from "./recognition.ts";
 
+/** Returns the zone's row, or nothing if the zone was added to the files by hand. */
 export async function settingsRows(
   reader: StoreReader,
   last: Ancestor,
   apex: string,
   row: StoredZone,
-  doubt: AddDoubt,
+  addDoubt: AddDoubt,
 ): Promise<Put[]> {
-  for (const one of configurations(last)) {
-    const config = await one.config();
+  for (const ancestor of configurations(last)) {
+    const config = await ancestor.config();
     const zone = config && zoneAt(config.state, apex);
     if (!zone) break;
-    const before = await one.parent()?.config();
+
+    // Go further back until the revision that added the zone.
+    const before = await ancestor.parent()?.config();
     if (before && zoneAt(before.state, apex)) continue;
+
     const isExported = isSecondary(zone)
-      ? await isExportedSecondary(reader, one, zone)
+      ? await isExportedSecondary(reader, ancestor, zone)
       : isExportedPath(config.pathOf(zone));
     if (!isExported) break;
-    doubt(one.digest, "kept", `the settings of ${apex}`);
-    const files = { ...config.state, revision: one.number };
+
+    addDoubt(ancestor.digest, "kept", `the settings of ${apex}`);
+    const files = { ...config.state, revision: ancestor.number };
     return [
       putStoredZone(
         apex,
@@ -48,15 +57,19 @@ export async function settingsRows(
   return [];
 }
 
-/** One that was added by hand may have a row too: for its attributes, or of an earlier zone. */
+/**
+ * A secondary has no file by which to recognize an export. Its row is no proof either: a zone added
+ * by hand may have one for its attributes, or from an earlier zone of that name.
+ */
 async function isExportedSecondary(
   reader: StoreReader,
-  one: Ancestor,
+  ancestor: Ancestor,
   { apex, transfer }: Zone,
 ): Promise<boolean> {
   const row = reader.get({ scope: ZONES_SCOPE, key: apex });
   if (!row || (row.value && !transfer.primaries.some((id) => id.startsWith(EXPORTED_REMOTES))))
     return false;
-  const point = newExportPoint(one);
-  return point === undefined ? isEarlierExport(reader, one) : row.version > versionAt(point);
+
+  const point = newExportPoint(ancestor);
+  return point === undefined ? isEarlierExport(reader, ancestor) : row.version > versionAt(point);
 }

@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The steering of exports that other revisions have followed. Until then its rows remain (`rememberEnded`). */
+/**
+ * Rebuilds the rows for steering resources (pools, policies and so on) that were changed by API and
+ * then exported into the files. Version 0.3.0 deleted these rows, so a rollback would lose the
+ * changes. Only exports that a later revision has followed need this; until then their rows remain
+ * (`rememberEnded`).
+ */
 
 import { readRevisionConfig } from "../../../reconciler/compile/revision-files.ts";
 import { settleRow } from "../../../state/merge/steering/settle-row.ts";
@@ -27,67 +32,82 @@ import { isEarlierExport } from "./recognition.ts";
 
 export interface SteeringJob {
   readonly revisions: readonly HistoryRow[];
-  /** The one in force. */
+  /** The revision in force. */
   readonly revision: number;
-  /** The last one to be checked; 0 for none. */
+  /** The last revision to check; 0 for none. */
   readonly upTo: number;
 }
 
+/**
+ * Compares each revision with its parent. If an export changed a resource that has or had a row,
+ * the change is recorded in the row's `taken` list. For an edit only a doubt is noted.
+ */
 export async function exportedSteering(
   reader: StoreReader,
   last: Ancestor,
   { revisions, revision, upTo }: SteeringJob,
-  doubt: AddDoubt,
+  addDoubt: AddDoubt,
 ): Promise<Put[]> {
-  // The API may have deleted since what that rollback has given back.
+  // A revision that was once rolled back counts as an edit, because the API may since have deleted
+  // what that rollback restored.
   const wasRolledBack = ({ number }: Ancestor): boolean =>
     revisions.some(
-      (one) => one.number > number && (firstWithFiles(revisions, one.tree) ?? number) < number,
+      (row) => row.number > number && (firstWithFiles(revisions, row.tree) ?? number) < number,
     );
-  const files = reader.hasDeleted(STEERING_SCOPE, "", 0) && (await viewOf(last, revision));
+
+  const files = reader.hasDeleted(STEERING_SCOPE, "", 0) && (await loadView(last, revision));
   if (!files) return [];
+
   const overrides = readOverrides(reader);
-  const texts = reader.keysBetween(STEERING_SCOPE, "", 0);
+  const keyTexts = reader.keysBetween(STEERING_SCOPE, "", 0);
   const rows = new Map<string, Override>();
-  for (const one of configurations(last)) {
-    if (one.number >= revision || one.number > upTo || !one.parent()) continue;
-    const isExported = !wasRolledBack(one) && (await isEarlierExport(reader, one));
-    const [before, after] = [await viewOf(one.parent()!), await viewOf(one)];
+
+  for (const ancestor of configurations(last)) {
+    if (ancestor.number >= revision || ancestor.number > upTo || !ancestor.parent()) continue;
+    const isExported = !wasRolledBack(ancestor) && (await isEarlierExport(reader, ancestor));
+    const [before, after] = [await loadView(ancestor.parent()!), await loadView(ancestor)];
     if (!before || !after) continue;
-    const origin = { exportNumber: after.state.exportNumber ?? 0, revision: one.number };
-    for (const text of texts) {
-      const key = keyOf(text);
+
+    const origin = { exportNumber: after.state.exportNumber ?? 0, revision: ancestor.number };
+    for (const keyText of keyTexts) {
+      const key = keyOf(keyText);
       if (!resourceKinds.includes(key.kind)) continue;
       const value = rowValueIn(after, key);
       if (isSame(value, rowValueIn(before, key))) continue;
+
       const { taken = [], ...row } =
-        rows.get(text) ?? rowBeside(files, text, overrides.rows.get(text));
-      if (taken.some((later) => (later.revision ?? 0) <= one.number)) continue;
-      doubt(one.digest, isExported ? "kept" : "reverted", resourceText(key));
+        rows.get(keyText) ?? findOrCreateRow(files, keyText, overrides.rows.get(keyText));
+      if (taken.some((later) => (later.revision ?? 0) <= ancestor.number)) continue;
+
+      addDoubt(ancestor.digest, isExported ? "kept" : "reverted", resourceText(key));
       if (!isExported) continue;
-      rows.set(text, {
+      rows.set(keyText, {
         ...row,
         taken: [{ ...origin, base: baseOf(before, key, value), value }, ...taken],
       });
     }
   }
+
   return steeringWrites(overrides, rows, overrides.copies);
 }
 
-async function viewOf(one: Ancestor, revision = one.number): Promise<View | null> {
-  // `one.config` would keep those of all revisions in memory.
-  const config = await readRevisionConfig(one);
-  const restores = revision === one.number ? undefined : one.number;
+async function loadView(ancestor: Ancestor, revision = ancestor.number): Promise<View | null> {
+  // `ancestor.config` would keep the configurations of all revisions in memory.
+  const config = await readRevisionConfig(ancestor);
+  const restores = revision === ancestor.number ? undefined : ancestor.number;
   return (
     config &&
     viewOfFiles({ ...config.state, written: writtenRows(config.raw), revision, restores }, [])
   );
 }
 
-/** For a row that has ended, one that says what the files say. */
-function rowBeside(files: View, text: string, stored: Override | undefined): Override {
+/**
+ * Returns the row to extend. If the stored one is missing or has ended, this is a row that agrees
+ * with the files.
+ */
+function findOrCreateRow(files: View, keyText: string, stored: Override | undefined): Override {
   if (stored && stored.base !== null) return stored;
-  const [key, revision] = [keyOf(text), files.state.revision!];
+  const [key, revision] = [keyOf(keyText), files.state.revision!];
   const value = rowValueIn(files, key);
   const remembered = stored && settleRow({ files, key, revision, fits: true }, stored).row;
   return remembered ?? { value, base: baseOf(files, key, value), revision };

@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the store alone says. Without deleted rows, the files may be an export of another cluster. */
+/**
+ * Finds the zones that may need the repair of exports, from the store alone, without reading files.
+ * A trace is evidence that version 0.3.0 deleted a zone's settings or changed records when it
+ * merged an export. Without deleted rows there is no trace: the files may then be an export of
+ * another cluster.
+ */
 
 import { type StoredZone, ZONES_SCOPE } from "../../../reconciler/desired/stored-zone-rows.ts";
 import type { Host } from "../../../reconciler/service-host/service.ts";
@@ -18,13 +23,16 @@ import type { Zone } from "../../../steering/resource/types.ts";
 
 export interface Trace {
   readonly apex: string;
-  /** Its row, if that may have lost the settings. */
+  /** The zone's row, if it may have lost its settings; otherwise null. */
   readonly row: StoredZone | null;
-  /** Version 0.3.0 has merged its records with the last file. */
+  /** Version 0.3.0 merged the zone's records with its last file, so their history is missing. */
   readonly lacksRecords: boolean;
 }
 
-/** The version that has deleted the zone. Rows up to it are those of an earlier zone of this name. */
+/**
+ * The version of the store that deleted the zone, or 0. Rows up to it belong to an earlier zone of
+ * this name.
+ */
 export const deletedAt = (reader: StoreReader, apex: string): number =>
   reader.get({ scope: LAST_SERIALS_SCOPE, key: apex })?.version ?? 0;
 
@@ -32,19 +40,22 @@ export function traceOf({ storedZones, store: { reader } }: Host, zone: Zone): T
   const { apex } = zone;
   const scope = zoneScope(apex);
   const head = readZoneHead(reader, scope);
-  const since = deletedAt(reader, apex);
-  const isMerged = (): boolean =>
+  const deletionVersion = deletedAt(reader, apex);
+
+  const hasMergeDeletedRows = (): boolean =>
     hasOwnFile(zone) &&
     head.file?.revision !== undefined &&
     head.file.digest !== NO_FILE &&
-    reader.hasDeleted(scope, RRSET_KEYS, since, head.fileVersion);
+    reader.hasDeleted(scope, RRSET_KEYS, deletionVersion, head.fileVersion);
+
   const row = storedZones.rowOf(apex) ?? { settings: null, attributes: {} };
   const lacksSettings =
     row.settings === null &&
     !hasFilePast(row) &&
-    (reader.get({ scope: ZONES_SCOPE, key: apex })?.version ?? 0) > since &&
-    (isSecondary(zone) ? zone.transfer.catalog === null : isMerged());
-  const lacksRecords = !hasKnownFile(reader, scope, head) && isMerged();
+    (reader.get({ scope: ZONES_SCOPE, key: apex })?.version ?? 0) > deletionVersion &&
+    (isSecondary(zone) ? zone.transfer.catalog === null : hasMergeDeletedRows());
+  const lacksRecords = !hasKnownFile(reader, scope, head) && hasMergeDeletedRows();
+
   return lacksSettings || lacksRecords
     ? { apex, row: lacksSettings ? row : null, lacksRecords }
     : null;
