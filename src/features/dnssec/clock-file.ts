@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The signing clock of this machine, and `signing.json` in the state folder, which keeps it over a restart. */
+/**
+ * Connects the signing clock (clock.ts) to this machine's clocks, and saves its state in
+ * `signing.json` in the state folder, so that it survives a restart.
+ */
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
 import { reasonOf } from "../../base/common/reason.ts";
@@ -8,7 +11,7 @@ import { logProblem, stateFile } from "../../state/files/state-file.ts";
 import { createSigningClock, type SavedClock, type SigningClock } from "./clock.ts";
 
 const NAME = "signing.json";
-/** Seconds. */
+/** The interval between saves. Seconds. */
 const SAVE_SECS = 600;
 
 interface Saved extends SavedClock {
@@ -19,32 +22,40 @@ const file = stateFile<Saved>(NAME, {
   sizeMax: 65_536,
   parse(document) {
     const saved = document as Saved;
-    const isSound = [saved.timeSecs, saved.uptimeSecs, saved.lastExpirySecs].every(Number.isFinite);
-    return isSound
+    const hasValidTimes = [saved.timeSecs, saved.uptimeSecs, saved.lastExpirySecs].every(
+      Number.isFinite,
+    );
+    return hasValidTimes
       ? { value: saved, problem: null }
       : { value: null, problem: "it contains no valid times" };
   },
 });
 
 export interface KeptClock extends SigningClock {
-  /** Until then signatures last that were prolonged during a doubt; 0 if there were none. */
+  /**
+   * When the signatures expire that were extended while the clock was in doubt; 0 if there were
+   * none.
+   */
   lastExpirySecs: number;
-  /** Saves it if that is due, or `atOnce`. */
+  /** Saves the clock if the interval has passed, or if `atOnce` is set. */
   save(atOnce?: boolean): Promise<void>;
 }
 
 export function openClock({ stateFolder, log, data }: Host): KeptClock {
   const { value: saved, ...status } = file.read(stateFolder);
   logProblem(log, NAME, status);
+
   const wallSecs = (): number => Date.now() / 1000;
   const hasCluster = Boolean(data.node.cluster);
   let writing = Promise.resolve();
   let savedAt = -Infinity;
+
   const clock: KeptClock = {
-    ...createSigningClock({ wallSecs, uptimeSecs: uptime, boot: bootId(), saved, hasCluster }),
+    ...createSigningClock({ wallSecs, uptimeSecs: uptime, boot: readBootId(), saved, hasCluster }),
     lastExpirySecs: saved?.lastExpirySecs ?? 0,
     save(atOnce = false) {
       if (!atOnce && Math.abs(clock.nowSecs() - savedAt) < SAVE_SECS) return writing;
+
       savedAt = clock.nowSecs();
       const document: Saved = { ...clock.toSave(), lastExpirySecs: clock.lastExpirySecs };
       writing = writing
@@ -56,7 +67,7 @@ export function openClock({ stateFolder, log, data }: Host): KeptClock {
   return clock;
 }
 
-function bootId(): string {
+function readBootId(): string {
   try {
     return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
   } catch {

@@ -1,43 +1,49 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The time by which zones are signed. Signatures made by a wrong clock are bogus everywhere, so the wall
- * clock is compared with the uptime, with the last run and with the cluster.
+ * Provides the time that DNSSEC signatures are made with. Signatures made by a wrong clock fail
+ * validation everywhere, so the wall clock is checked against three witnesses: the uptime, the time
+ * saved by the last run, and the cluster's clock. A disagreement with one of them is called a
+ * doubt.
  *
  * Invariants
- *   C1  While they differ by more than an hour, the time goes on from the last one that was trusted.
+ *   C1  While they differ by more than an hour, the time continues from the last trusted one.
  *   C2  Time that passes while the server is stopped or the machine sleeps is no jump. Nor is a step
  *       soon after a boot, when the clock is first set.
- *   C3  The doubt may be wrong, as after the pause of a virtual machine, or when a wrong clock is corrected.
- *       So signatures are made to hold by the other time too (orders.ts).
+ *   C3  A doubt may itself be wrong, as after the pause of a virtual machine, or when a wrong clock
+ *       is corrected. So signatures are made valid for the other time too (orders.ts).
  *   C4  A restart does not end a doubt. A boot does, unless the clock is behind the last run.
  */
 
-/** Seconds. Signatures begin two hours early, so less does no harm. */
+/**
+ * The difference that causes a doubt. A smaller one does no harm, because signatures are valid from
+ * two hours before they are made. Seconds.
+ */
 export const JUMP_SECS = 3600;
-/** C2. Seconds of uptime. */
+/** Up to this uptime the wall clock may be set without causing a doubt (C2). Seconds. */
 const BOOT_SECS = 600;
-/** A server of a cluster waits so long for the time of the others, after a long stop. Seconds. */
+/** After a long stop, a server of a cluster waits this long for the cluster's time. Seconds. */
 const CLUSTER_WAIT_SECS = 30;
 
 export interface Doubt {
   readonly witness: "uptime" | "last run" | "cluster";
-  /** What the wall clock is ahead of the witness; negative if it is behind. */
+  /** How far the wall clock is ahead of the witness; negative if it is behind. */
   readonly offsetSecs: number;
 }
 
-/** What the next run needs. */
+/** The state that is saved for the next run. */
 export interface SavedClock {
-  /** The time, at `uptimeSecs` of the boot `boot`. */
+  /** The signing time when the boot `boot` had the uptime `uptimeSecs`. */
   readonly timeSecs: number;
   readonly uptimeSecs: number;
   readonly boot: string;
+  /** The wall clock disagreed with the uptime. */
   readonly hasJumped: boolean;
 }
 
 export interface ClockSources {
   /** UNIX time. */
   readonly wallSecs: () => number;
-  /** It goes on while the machine sleeps. */
+  /** Keeps counting while the machine sleeps. */
   readonly uptimeSecs: () => number;
   /** Differs for each boot; empty if the system has none. */
   readonly boot: string;
@@ -47,27 +53,33 @@ export interface ClockSources {
 
 export interface SigningClock {
   nowSecs(): number;
-  /** If not, keys make no steps. */
+  /** Keys advance in their rollovers only while the time is trusted. */
   isTrusted(): boolean;
   doubt(): Doubt | null;
-  /** C3: how much later, and how much earlier, it may be. */
+  /**
+   * During a doubt, how much later and how much earlier than `nowSecs` the true time may be (C3).
+   */
   aheadSecs(): number;
   behindSecs(): number;
-  /** What the clock of the cluster is ahead of the wall clock. */
+  /** Sets how far the cluster's clock is ahead of the wall clock. */
   setCluster(offsetSecs: number): void;
-  /** The wall clock is right. */
+  /** Declares the wall clock right, which ends any doubt. */
   confirm(): void;
   toSave(): SavedClock;
 }
 
-/** Times are kept as the UNIX time of the boot that they imply. */
+/**
+ * Each clock is kept as the boot time that it implies: its UNIX time minus the uptime. That value
+ * stays constant unless the clock jumps.
+ */
 interface State {
+  /** The boot time by which zones are signed. */
   time: number;
   /** If false, `time` may follow a step of the wall clock. */
   isSettled: boolean;
-  /** It cannot be earlier than this. */
+  /** The earliest possible value of `time`. */
   floor: number;
-  /** Null while the cluster agrees. */
+  /** The boot time by the cluster's clock; null while the cluster agrees. */
   cluster: number | null;
   /** The uptime until which the first report of the cluster is awaited. */
   awaitsCluster: number;
@@ -75,54 +87,61 @@ interface State {
   isTrusted: boolean;
 }
 
-/** The uptime is read from a file, so not for each zone. Seconds. */
+/** Reading the uptime means reading a file, so a reading is reused for this long. Seconds. */
 const FRESH_SECS = 0.2;
 
 export function createSigningClock(sources: ClockSources): SigningClock {
-  const s = firstState(sources);
+  const state = createInitialState(sources);
   let [wall, uptime] = [Number.NaN, 0];
+
   const poll = (isForced = false): State => {
     const now = sources.wallSecs();
-    if (!isForced && Math.abs(now - wall) < FRESH_SECS) return s;
+    if (!isForced && Math.abs(now - wall) < FRESH_SECS) return state;
+
     [wall, uptime] = [now, sources.uptimeSecs()];
-    compare(s, wall - uptime, uptime);
-    return s;
+    checkWallClock(state, wall - uptime, uptime);
+    return state;
   };
+
   return {
-    nowSecs: () => Math.floor(poll().time === wall - uptime ? sources.wallSecs() : s.time + uptime),
+    nowSecs: () =>
+      Math.floor(poll().time === wall - uptime ? sources.wallSecs() : state.time + uptime),
     isTrusted: () => poll().isTrusted,
     doubt: () => poll().doubt,
     aheadSecs: () =>
-      poll().doubt === null ? 0 : Math.max(s.time, wall - uptime, s.cluster ?? 0) - s.time,
-    behindSecs: () =>
-      poll().doubt === null || uptime < s.awaitsCluster
+      poll().doubt === null
         ? 0
-        : Math.max(0, s.time - (s.cluster ?? wall - uptime)),
+        : Math.max(state.time, wall - uptime, state.cluster ?? 0) - state.time,
+    behindSecs: () =>
+      poll().doubt === null || uptime < state.awaitsCluster
+        ? 0
+        : Math.max(0, state.time - (state.cluster ?? wall - uptime)),
     setCluster(offsetSecs) {
-      const own = sources.wallSecs() - sources.uptimeSecs();
-      s.cluster = Math.abs(offsetSecs) > JUMP_SECS ? own + offsetSecs : null;
-      s.awaitsCluster = 0;
+      const bootTime = sources.wallSecs() - sources.uptimeSecs();
+      state.cluster = Math.abs(offsetSecs) > JUMP_SECS ? bootTime + offsetSecs : null;
+      state.awaitsCluster = 0;
       poll(true);
     },
     confirm() {
       const time = sources.wallSecs() - sources.uptimeSecs();
-      Object.assign(s, { time, floor: time, cluster: null, awaitsCluster: 0 });
+      Object.assign(state, { time, floor: time, cluster: null, awaitsCluster: 0 });
       poll(true);
     },
     toSave() {
       const hasJumped = poll().doubt?.witness === "uptime";
-      return { timeSecs: s.time + uptime, uptimeSecs: uptime, boot: sources.boot, hasJumped };
+      return { timeSecs: state.time + uptime, uptimeSecs: uptime, boot: sources.boot, hasJumped };
     },
   };
 }
 
-function firstState({ saved, boot, hasCluster, uptimeSecs }: ClockSources): State {
+function createInitialState({ saved, boot, hasCluster, uptimeSecs }: ClockSources): State {
   const uptime = uptimeSecs();
-  // C4
+  // A jump that was seen in this same boot stays in doubt after a restart (C4).
   const isSettled = saved?.hasJumped === true && boot !== "" && saved.boot === boot;
   const floor =
     saved === null ? -Infinity : saved.timeSecs - (isSettled ? saved.uptimeSecs : uptime);
   const awaitsCluster = hasCluster ? uptime + CLUSTER_WAIT_SECS : 0;
+
   return {
     time: floor,
     isSettled,
@@ -134,24 +153,35 @@ function firstState({ saved, boot, hasCluster, uptimeSecs }: ClockSources): Stat
   };
 }
 
-function compare(s: State, wall: number, uptime: number): void {
-  const doubt = (witness: Doubt["witness"], other: number): void => {
-    s.doubt = { witness, offsetSecs: Math.round(wall - other) };
+/**
+ * Compares the wall clock with each witness, and updates the time, the doubt and the trust in
+ * `state`.
+ */
+function checkWallClock(state: State, wallBootTime: number, uptime: number): void {
+  const raiseDoubt = (witness: Doubt["witness"], other: number): void => {
+    state.doubt = { witness, offsetSecs: Math.round(wallBootTime - other) };
   };
-  s.doubt = null;
-  s.isTrusted = false;
-  if (s.isSettled && Math.abs(wall - s.time) > JUMP_SECS) doubt("uptime", s.time);
-  else if (wall < s.floor - JUMP_SECS) doubt("last run", s.floor);
-  else if (s.cluster !== null && Math.abs(wall - s.cluster) > JUMP_SECS) {
+
+  state.doubt = null;
+  state.isTrusted = false;
+  if (state.isSettled && Math.abs(wallBootTime - state.time) > JUMP_SECS)
+    raiseDoubt("uptime", state.time);
+  else if (wallBootTime < state.floor - JUMP_SECS) raiseDoubt("last run", state.floor);
+  else if (state.cluster !== null && Math.abs(wallBootTime - state.cluster) > JUMP_SECS) {
     // Of two servers either may be wrong. The earlier time can be made safe for both (C3).
-    s.time = Math.max(s.floor, Math.min(wall, s.cluster));
-    s.isSettled = false;
-    doubt("cluster", s.cluster);
-  } else if (uptime >= s.awaitsCluster || s.floor === -Infinity || wall <= s.floor + JUMP_SECS) {
-    s.time = wall;
-    s.isTrusted = true;
-    s.isSettled = uptime > BOOT_SECS;
-    // Until the cluster has agreed, it may still say that this clock is ahead.
-    if (s.isSettled && uptime >= s.awaitsCluster) s.floor = wall;
+    state.time = Math.max(state.floor, Math.min(wallBootTime, state.cluster));
+    state.isSettled = false;
+    raiseDoubt("cluster", state.cluster);
+  } else if (
+    uptime >= state.awaitsCluster ||
+    state.floor === -Infinity ||
+    wallBootTime <= state.floor + JUMP_SECS
+  ) {
+    state.time = wallBootTime;
+    state.isTrusted = true;
+    state.isSettled = uptime > BOOT_SECS;
+    // The floor rises only after the wait for the cluster, which may still report that this clock
+    // is ahead.
+    if (state.isSettled && uptime >= state.awaitsCluster) state.floor = wallBootTime;
   }
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The commands `azimuth dnssec`. Their handlers are in run.ts. */
+/**
+ * Declares the commands `azimuth dnssec ...`: their arguments, options and help. Their handlers are
+ * in run.ts and import/run.ts.
+ */
 import { must, nameCheck } from "../../runtime/terminal/checks.ts";
 import { type Commands, lazy, type Verb } from "../../runtime/terminal/command.ts";
 import { type ArgumentRow, ofServer } from "../../runtime/terminal/verb-rows.ts";
@@ -11,7 +14,7 @@ const zone: ArgumentRow = {
   doc: "Name of the zone; the final dot may be left out.",
 };
 
-const handlers = () => import("./run.ts");
+const importHandlers = () => import("./run.ts");
 
 const verbs: readonly Verb[] = [
   {
@@ -25,7 +28,7 @@ const verbs: readonly Verb[] = [
       { line: "azimuth dnssec status", doc: "all signed zones" },
       { line: "azimuth dnssec status example.org", doc: "details and next step of one zone" },
     ],
-    run: lazy(async () => (await handlers()).runStatus),
+    run: lazy(async () => (await importHandlers()).runStatus),
   },
   {
     name: "dnssec ds",
@@ -35,7 +38,7 @@ const verbs: readonly Verb[] = [
     options: ofServer,
     negative: "the zone is not signed by Azimuth, or the parent must not have a DS now",
     examples: [{ line: "azimuth dnssec ds example.org", doc: "what to give to the registrar" }],
-    run: lazy(async () => (await handlers()).runDs),
+    run: lazy(async () => (await importHandlers()).runDs),
   },
   {
     name: "dnssec roll",
@@ -53,7 +56,7 @@ const verbs: readonly Verb[] = [
     options: ofServer,
     negative: "the zone is not signed by Azimuth, or the rollover cannot begin now",
     examples: [{ line: "azimuth dnssec roll example.org ksk", doc: "a new key, with a new DS" }],
-    run: lazy(async () => (await handlers()).runRoll),
+    run: lazy(async () => (await importHandlers()).runRoll),
   },
   {
     name: "dnssec abort",
@@ -63,7 +66,7 @@ const verbs: readonly Verb[] = [
     options: ofServer,
     negative: "no rollover is under way, or it is in its last phase",
     examples: [{ line: "azimuth dnssec abort example.org", doc: "keep the former key" }],
-    run: lazy(async () => (await handlers()).runAbort),
+    run: lazy(async () => (await importHandlers()).runAbort),
   },
   {
     name: "dnssec forget",
@@ -79,7 +82,7 @@ const verbs: readonly Verb[] = [
     ],
     negative: "the zone never had keys, or still needs them",
     examples: [{ line: "azimuth dnssec forget example.org", doc: "serve it for another signer" }],
-    run: lazy(async () => (await handlers()).runForget),
+    run: lazy(async () => (await importHandlers()).runForget),
   },
   {
     name: "dnssec confirm",
@@ -107,7 +110,7 @@ const verbs: readonly Verb[] = [
       { line: "azimuth dnssec confirm ds example.org --ttl 86400", doc: "the parent has the DS" },
       { line: "azimuth dnssec confirm clock", doc: "accept the clock after a jump" },
     ],
-    run: lazy(async () => (await handlers()).runConfirm),
+    run: lazy(async () => (await importHandlers()).runConfirm),
   },
   {
     name: "dnssec import",
@@ -169,7 +172,7 @@ const verbs: readonly Verb[] = [
       { line: "azimuth dnssec export example.org", doc: "records for another provider" },
       { line: "azimuth dnssec export example.org --private keys", doc: "move to another signer" },
     ],
-    run: lazy(async () => (await handlers()).runExport),
+    run: lazy(async () => (await importHandlers()).runExport),
   },
 ];
 

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Writes the keys of a zone as the files of BIND, which Knot, PowerDNS and ldns read too. */
+/**
+ * Writes the DNSSEC keys of a zone as BIND key files, for `azimuth dnssec export --private`. Knot,
+ * PowerDNS and ldns read that format too. It reads the state folder directly, so the server need
+ * not run.
+ */
 import { accessSync, constants, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
@@ -15,30 +19,34 @@ import { decodeKeyState, readKeyRow } from "../../state/store/key-rows.ts";
 import { openStoreReader } from "../../state/store/reader.ts";
 import { RSA_FIELDS } from "./import/private-text.ts";
 
-/** Writes nothing unless all keys that sign can be read. Replaces no file. */
+/** Writes nothing unless all keys that sign can be read. Never replaces an existing file. */
 export function exportKeys(
   config: string,
   apex: string,
   folder: string,
 ): { readonly files: readonly string[] } | Refusal {
   try {
-    // For the reason, which stateFolderOf does not give.
+    // Throws with the reason if the file is unreadable; `stateFolderOf` would only return null.
     accessSync(config, constants.R_OK);
     const stateFolder = stateFolderOf(config);
     if (stateFolder === null) return { error: `${config} cannot be read` };
-    const state = stateIn(stateFolder, apex);
+
+    const state = readKeyState(stateFolder, apex);
     if (state !== null && !isKeyState(state)) return { error: state.detail };
     if (!state?.keys.length) return { error: `${stateFolder} has no keys of ${apex}` };
+
     const texts = new Map<string, string>();
     for (const key of state.keys) {
       const pkcs8 = readKey(stateFolder, apex, key.id);
       if ("detail" in pkcs8 && signs(key)) return { error: pkcs8.detail };
-      const stem = join(folder, fileStem(apex, key));
+      const stem = join(folder, formatFileStem(apex, key));
       texts.set(`${stem}.key`, `${apex} IN DNSKEY ${dnskeyText(dnskeyOf(key))}\n`);
       if (!("detail" in pkcs8)) texts.set(`${stem}.private`, privateText(key, pkcs8));
     }
-    const taken = texts.keys().find((file) => existsSync(file));
-    if (taken !== undefined) return { error: `${taken} exists already` };
+
+    const existingFile = texts.keys().find((file) => existsSync(file));
+    if (existingFile !== undefined) return { error: `${existingFile} exists already` };
+
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     for (const [file, text] of texts) writeFileSync(file, text, { flag: "wx", mode: 0o600 });
     return { files: [...texts.keys()] };
@@ -48,8 +56,8 @@ export function exportKeys(
   }
 }
 
-/** Without a row, the copy that lies beside the keys. */
-function stateIn(stateFolder: string, apex: string) {
+/** Reads the zone's key state from the store, or else from the copy in the folder of its keys. */
+function readKeyState(stateFolder: string, apex: string) {
   const reader = openStoreReader(stateFolder);
   try {
     const row = readKeyRow(reader, apex);
@@ -57,11 +65,12 @@ function stateIn(stateFolder: string, apex: string) {
   } finally {
     reader.close();
   }
+
   const copy = readStateCopy(stateFolder, apex);
   return copy && decodeKeyState(apex, copy);
 }
 
-function fileStem(apex: string, { algorithm, tag }: ZoneKey): string {
+function formatFileStem(apex: string, { algorithm, tag }: ZoneKey): string {
   const padded = (number: number, size: number): string => `${number}`.padStart(size, "0");
   return `K${apex === "." ? "" : zoneFileName(apex)}.+${padded(algorithm, 3)}+${padded(tag, 5)}`;
 }
@@ -70,6 +79,7 @@ export function privateText(key: ZoneKey, pkcs8: Uint8Array): string {
   const { name, kind } = algorithmOf(key.algorithm);
   const jwk = privateKeyObject(pkcs8).export({ format: "jwk" });
   const since = dateText(key.since).replaceAll(/\D/g, "");
+
   return [
     "Private-key-format: v1.3",
     `Algorithm: ${key.algorithm} (${name})`,

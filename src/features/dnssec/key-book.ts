@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The key states of all zones as the store has them, and which of them this server does not serve yet.
+ * The key book: a copy in memory of the DNSSEC key states of all zones, which the store holds. It
+ * also tracks the zones whose latest key state this server does not serve yet.
  *
- * Those are reported as lags of the store. So the signer that steps learns what all servers and followers
- * serve in the same way as a change by API does.
+ * Those zones are reported as lags of the store. So the signer that advances a rollover learns what
+ * all servers and followers serve, by the same mechanism as a change by API.
  */
 import { type Fault, fault } from "../../base/common/faults.ts";
 import { reasonOf } from "../../base/common/reason.ts";
@@ -22,21 +23,33 @@ import type { Lag } from "../../state/store/progress.ts";
 
 export interface KeyBook {
   readonly states: ReadonlyMap<string, KeyState | Fault>;
-  /** Of the store, when the row was written; 0 without one. */
+  /** The version of the store at which the zone's row was written; 0 without a row. */
   versionOf(apex: string): number;
-  /** While the store cannot be read, a zone without a state may have one. */
+  /**
+   * The fault while the store cannot be read. A zone that is missing from `states` may then have a
+   * state.
+   */
   trouble(): Fault | null;
-  /** Returns the zones whose rows have changed. */
+  /** Applies changes of the store, and returns the zones whose rows have changed. */
   take(changes: StoreChanges): string[];
-  /** The zone has come or gone, or another version of it is served. */
+  /**
+   * Checks again whether the zone's state is served, after the zone was added, removed or published
+   * anew.
+   */
   check(apex: string): void;
   lags(): readonly Lag[];
 }
 
-/** Stands for all zones beyond LAGS_MAX, since each report goes to all servers. */
+/**
+ * The scope of the one lag that represents all zones beyond LAGS_MAX. The list is short because
+ * each report goes to all servers.
+ */
 export const OTHER_ZONES_SCOPE = "dnssec";
 const LAGS_MAX = 20;
-/** A zone that takes longer is no longer waited for by changes of the store. Milliseconds. */
+/**
+ * After this time a lag gets a reason, so that changes of the store no longer wait for it.
+ * Milliseconds.
+ */
 const PATIENCE_MS = 5000;
 
 type BookHost = Pick<Host, "store" | "loop" | "now">;
@@ -44,15 +57,17 @@ type BookHost = Pick<Host, "store" | "loop" | "now">;
 export function openKeyBook(host: BookHost, hasZone: (apex: string) => boolean): KeyBook {
   const states = new Map<string, KeyState | Fault>();
   const versions = new Map<string, number>();
-  const unserved = createUnserved(host, states, hasZone);
+  const unserved = trackUnservedZones(host, states, hasZone);
   let trouble: Fault | null = null;
-  const put = (apex: string, state: KeyState | Fault | null, version: number): void => {
+
+  const setState = (apex: string, state: KeyState | Fault | null, version: number): void => {
     if (state === null) states.delete(apex);
     else states.set(apex, state);
     if (state === null) versions.delete(apex);
     else versions.set(apex, version);
     unserved.check(apex, version);
   };
+
   const readAll = (): string[] => {
     const { reader } = host.store;
     const apexes = new Set(states.keys());
@@ -61,7 +76,7 @@ export function openKeyBook(host: BookHost, hasZone: (apex: string) => boolean):
         for (const scope of reader.scopes(KEY_SCOPES)) apexes.add(scope.slice(KEY_SCOPES.length));
         for (const apex of apexes) {
           const row = readKeyRow(reader, apex);
-          put(apex, row?.state ?? null, row?.version ?? 0);
+          setState(apex, row?.state ?? null, row?.version ?? 0);
         }
       });
       trouble = null;
@@ -70,6 +85,7 @@ export function openKeyBook(host: BookHost, hasZone: (apex: string) => boolean):
     }
     return [...apexes];
   };
+
   readAll();
   return {
     states,
@@ -79,7 +95,8 @@ export function openKeyBook(host: BookHost, hasZone: (apex: string) => boolean):
       if (changes === null || trouble !== null) return readAll();
       return changes.flatMap((row) => {
         const apex = apexOfKeyRow(row);
-        if (apex !== null) put(apex, row.value && decodeKeyState(apex, row.value), row.version);
+        if (apex !== null)
+          setState(apex, row.value && decodeKeyState(apex, row.value), row.version);
         return apex ?? [];
       });
     },
@@ -91,20 +108,22 @@ export function openKeyBook(host: BookHost, hasZone: (apex: string) => boolean):
   };
 }
 
-function createUnserved(
+function trackUnservedZones(
   { loop, now }: BookHost,
   states: KeyBook["states"],
   hasZone: (apex: string) => boolean,
 ) {
   const zones = new Map<string, { readonly since: number; readonly atMs: number }>();
-  /** No zone has an earlier `since`. */
-  let first = Number.POSITIVE_INFINITY;
+  /** A lower bound for the `since` of all zones. */
+  let earliestSince = Number.POSITIVE_INFINITY;
+
   const isServed = (apex: string): boolean => {
     const state = states.get(apex);
     if (state === undefined || !hasZone(apex)) return true;
     return isKeyState(state) && (loop.signing.factsOf(apex)?.step ?? 0) >= state.step;
   };
-  const lagOf = (scope: string, since: number, atMs: number, fault: Fault | null): Lag => {
+
+  const describeLag = (scope: string, since: number, atMs: number, fault: Fault | null): Lag => {
     if (fault === null && now() - atMs < PATIENCE_MS) return { scope, since };
     return {
       scope,
@@ -112,28 +131,31 @@ function createUnserved(
       reason: fault?.detail ?? "it does not serve the latest change of the DNSSEC keys yet",
     };
   };
+
   return {
     check(apex: string, version: number): void {
       if (isServed(apex)) zones.delete(apex);
       else if (!zones.has(apex)) {
         zones.set(apex, { since: version, atMs: now() });
-        first = Math.min(first, version);
+        earliestSince = Math.min(earliestSince, version);
       }
     },
     lags(): Lag[] {
       const lags: Lag[] = [];
       for (const [apex, { since, atMs }] of zones) {
-        if (lags.length === LAGS_MAX) return [...lags, lagOf(OTHER_ZONES_SCOPE, first, atMs, null)];
+        if (lags.length === LAGS_MAX)
+          return [...lags, describeLag(OTHER_ZONES_SCOPE, earliestSince, atMs, null)];
         if (isServed(apex)) zones.delete(apex);
-        else lags.push(lagOf(keyScope(apex), since, atMs, loop.signing.faultOf(apex)));
+        else lags.push(describeLag(keyScope(apex), since, atMs, loop.signing.faultOf(apex)));
       }
-      first = Math.min(...lags.map(({ since }) => since));
+
+      earliestSince = Math.min(...lags.map(({ since }) => since));
       return lags;
     },
   };
 }
 
-/** Why a zone whose policy has `imported` has no state. */
+/** The fault of a zone that has no key state, and whose policy has `imported`. */
 export function notImported(apex: string): Fault {
   const detail = `the keys of ${apex} are not imported yet: run \`azimuth dnssec import ${apex} PATH --from SERVER\``;
   return fault("DNSSEC_NOT_IMPORTED", { file: "", line: 0, column: 0 }, detail);

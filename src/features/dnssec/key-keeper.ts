@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the key files of a signer in line with the rows of the store, in the background. It fetches
- * the keys that a row names, shares those that the cluster lacks, retires those that have left the row,
- * and saves a copy of the row.
+ * Keeps the private key files of a signer consistent with the key states in the store, in the
+ * background. For each zone it fetches missing keys from the cluster, shares those that the cluster
+ * lacks, retires those that have left the zone's row, and saves a copy of the row beside the keys.
  *
  * Invariant
- *   K1  A key is retired only if the copy names it and the row does not. So a row that is missing or
- *       damaged changes nothing, and a key whose row is on its way stays.
+ *   K1  A key is retired only if the saved copy names it and the row does not. So a missing or
+ *       damaged row changes nothing, and a key whose row has not arrived yet stays.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { sameOctets } from "../../base/common/octets.ts";
@@ -24,11 +24,11 @@ import type { StoreReader } from "../../state/store/reader.ts";
 import type { KeySharing, ZoneKey, ZoneKeyPair } from "./key-sharing.ts";
 
 export interface KeyKeeper {
-  /** These zones get a look soon. */
+  /** Queues these zones for a check. */
   visit(apexes: Iterable<string>): void;
-  /** Some of those that have failed get another one. */
+  /** Queues one batch of the failed zones again. */
   retry(): void;
-  /** The zones whose last look has failed, with the reasons. */
+  /** The zones whose last check has failed, with the reasons. */
   readonly failures: ReadonlyMap<string, string>;
   isIdle(): boolean;
   close(): void;
@@ -39,12 +39,15 @@ export interface KeyKeeperOptions {
   readonly reader: Pick<StoreReader, "get">;
   /** Null on a single server. */
   readonly sharing: KeySharing | null;
-  /** For all writes to the folder of the keys. */
+  /** Runs writes to the key folder one at a time. */
   readonly inTurn: (work: () => Promise<void>) => Promise<void>;
   readonly onVisited: (apexes: readonly string[]) => void;
 }
 
-/** A zone takes a fifth of a millisecond, and probes and plans need this thread too. */
+/**
+ * Zones are checked in batches with pauses. One takes 0.2 ms, and probes and plans need this thread
+ * too.
+ */
 const ZONES_AT_ONCE = 32;
 const PAUSE_MS = 5;
 
@@ -53,30 +56,35 @@ export function createKeyKeeper(options: KeyKeeperOptions): KeyKeeper {
   const failures = new Map<string, string>();
   let isRunning = false;
   let isClosed = false;
+
   const retry = (): void => {
-    if (!isRunning) visit(firstOf(failures.keys()));
+    if (!isRunning) visit(takeBatch(failures.keys()));
   };
-  const run = async (): Promise<void> => {
+
+  const drainQueue = async (): Promise<void> => {
     for (await pause(0); waiting.size > 0 && !isClosed; await pause(PAUSE_MS)) {
-      const apexes = firstOf(waiting);
+      const apexes = takeBatch(waiting);
       for (const apex of apexes) waiting.delete(apex);
-      const failed = await keepZones(options, apexes);
-      // Each one that fails again goes to the end, so all get their turn.
+      const failed = await syncZoneKeys(options, apexes);
+
+      // A zone that fails again moves to the end of `failures`, so that all get their turn.
       const repaired = apexes.filter((apex) => failures.delete(apex) && !failed.has(apex));
-      // What has helped these may help the others.
-      if (repaired.length > 0) for (const apex of firstOf(failures.keys())) waiting.add(apex);
+      // If some zones have recovered, the other failed ones may succeed too.
+      if (repaired.length > 0) for (const apex of takeBatch(failures.keys())) waiting.add(apex);
       for (const [apex, reason] of failed) failures.set(apex, reason);
       if (!isClosed) options.onVisited(apexes);
     }
   };
+
   const visit = (apexes: Iterable<string>): void => {
     for (const apex of apexes) waiting.add(apex);
     if (isRunning || waiting.size === 0) return;
     isRunning = true;
-    void run().finally(() => {
+    void drainQueue().finally(() => {
       isRunning = false;
     });
   };
+
   return {
     visit,
     retry,
@@ -88,49 +96,59 @@ export function createKeyKeeper(options: KeyKeeperOptions): KeyKeeper {
   };
 }
 
-function firstOf(apexes: Iterable<string>): string[] {
+function takeBatch(apexes: Iterable<string>): string[] {
   return Iterator.from(apexes).take(ZONES_AT_ONCE).toArray();
 }
 
-/** Gives the reason for each zone that is not in line yet. Never rejects. */
-async function keepZones(
+/**
+ * Brings the key files of these zones up to date. Returns the reason for each zone that has failed.
+ * Never rejects.
+ */
+async function syncZoneKeys(
   options: KeyKeeperOptions,
   apexes: readonly string[],
 ): Promise<Map<string, string>> {
   const { stateFolder, reader, sharing, inTurn } = options;
   const failed = new Map<string, string>();
+  // Runs `work`, and records its error as the failure of `zones`.
   const attempt = (zones: readonly { readonly apex: string }[], work: () => Promise<unknown>) =>
     work().catch((error) => {
       for (const { apex } of zones) if (!failed.has(apex)) failed.set(apex, reasonOf(error));
     });
+
   const missing: ZoneKey[] = [];
   const unshared: ZoneKeyPair[] = [];
   const rows: Row[] = [];
   for (const apex of apexes) {
     await attempt([{ apex }], async () => {
-      const row = rowOf(apex, readKeyOctets(reader, apex));
+      const row = decodeRow(apex, readKeyOctets(reader, apex));
       if (row !== null) rows.push(row);
       for (const key of row?.keys ?? []) {
-        const found = readKey(stateFolder, apex, key.id);
-        if (!("key" in found)) {
+        const pkcs8OrFault = readKey(stateFolder, apex, key.id);
+        if (!("key" in pkcs8OrFault)) {
           if (sharing?.isShared({ apex, key }) === false)
-            unshared.push({ apex, key, pkcs8: found });
-        } else if (found.key === "DNSSEC_KEY_MISSING" && sharing) missing.push({ apex, key });
-        else failed.set(apex, found.detail);
+            unshared.push({ apex, key, pkcs8: pkcs8OrFault });
+        } else if (pkcs8OrFault.key === "DNSSEC_KEY_MISSING" && sharing) {
+          missing.push({ apex, key });
+        } else {
+          failed.set(apex, pkcs8OrFault.detail);
+        }
       }
     });
   }
+
   if (missing.length > 0) {
     await attempt(missing, async () => {
       const pairs = await sharing!.fetch(missing);
-      for (const one of missing) {
-        const pair = pairs.find(({ key }) => key === one.key);
-        if (pair === undefined) failed.set(one.apex, NO_COPY);
-        else await attempt([one], () => inTurn(() => writeKey(stateFolder, one.apex, pair)));
+      for (const wanted of missing) {
+        const pair = pairs.find(({ key }) => key === wanted.key);
+        if (pair === undefined) failed.set(wanted.apex, NO_COPY);
+        else await attempt([wanted], () => inTurn(() => writeKey(stateFolder, wanted.apex, pair)));
       }
     });
   }
-  for (const row of rows) await attempt([row], () => keepCopy(options, row));
+
+  for (const row of rows) await attempt([row], () => updateStateCopy(options, row));
   if (unshared.length > 0) await attempt(unshared, () => sharing!.share(unshared));
   return failed;
 }
@@ -144,25 +162,29 @@ interface Row {
   readonly keys: readonly PublicKey[];
 }
 
-function rowOf(apex: string, octets: Uint8Array | null): Row | null {
+function decodeRow(apex: string, octets: Uint8Array | null): Row | null {
   const state = octets && decodeKeyState(apex, octets);
   if (state === null || !("keys" in state)) return null;
   return { apex, octets: octets!, keys: state.keys.filter((key) => !key.isPublicOnly) };
 }
 
-/** K1. The copy is written last, so that a crash repeats the rest. */
-async function keepCopy(
+/**
+ * Retires the keys that have left the row (K1), and saves the new copy. The copy is written last,
+ * so that the work is repeated after a crash.
+ */
+async function updateStateCopy(
   { stateFolder, sharing, inTurn }: KeyKeeperOptions,
   { apex, octets, keys }: Row,
 ): Promise<void> {
   const copy = readStateCopy(stateFolder, apex);
   if (copy !== null && sameOctets(copy, octets)) return;
-  const earlier = rowOf(apex, copy)?.keys ?? [];
+
+  const earlier = decodeRow(apex, copy)?.keys ?? [];
   const gone = earlier.filter(({ id }) => !keys.some((key) => key.id === id));
   await inTurn(async () => {
     for (const { id } of gone) await retireKey(stateFolder, apex, id);
     await writeStateCopy(stateFolder, apex, octets);
   });
-  // A copy that stays does no harm.
+  // A failure is ignored, because a key that remains in the cluster's vault does no harm.
   if (gone.length > 0) await sharing?.remove(gone.map((key) => ({ apex, key }))).catch(() => {});
 }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The private keys of a signer on their way to and from the vault of its cluster (../cluster/keys).
+ * Exchanges private DNSSEC keys with the other signers of a cluster, through its vault
+ * (src/cluster/keys). Keys are sealed (encrypted) with a secret that all signers have in
+ * `node.signing.secretFile`. The vault has one "shelf" of keys for each fingerprint of a secret.
  *
  * Invariants
  *   S1  Keys leave this thread only sealed.
@@ -26,17 +28,23 @@ export type ZoneKeyPair = ZoneKey & KeyPair;
 
 /** Methods that return a promise reject with a reason for the operator. */
 export interface KeySharing {
-  /** Reads the secret again. True if the vault may lack keys that it had: all zones need a look then. */
+  /**
+   * Reads the secret again. True if the vault may have lost keys, so that all zones must be
+   * checked.
+   */
   refresh(): Promise<boolean>;
   /** Rejects unless this server has the secret of the cluster. */
   check(): Promise<void>;
-  /** As far as this server knows. */
+  /** Whether the vault has the key, as far as this server knows. */
   isShared(key: ZoneKeyId): boolean;
   share(pairs: readonly ZoneKeyPair[]): Promise<void>;
-  /** Those that the vault has. */
+  /** Returns those of the keys that the vault has. */
   fetch(keys: readonly ZoneKey[]): Promise<ZoneKeyPair[]>;
   remove(keys: readonly ZoneKeyId[]): Promise<void>;
-  /** All keys are sealed with the present secret: removes the copies that earlier ones can open. */
+  /**
+   * Removes the copies that were sealed with earlier secrets. Call it once all keys are shared with
+   * the present one.
+   */
   dropEarlier(): Promise<void>;
   /** What is wrong with the secret; "" if nothing is. */
   trouble(): string;
@@ -48,16 +56,22 @@ export interface KeySharingOptions {
   readonly secretFile: () => string;
 }
 
-/** A server that was away for a moment may have missed a key. Milliseconds. */
+/**
+ * How often the vault's list of keys is read again, since a server that was briefly away may have
+ * missed a key. Milliseconds.
+ */
 const COMPARE_MS = 3_600_000;
 
 export function createKeySharing(options: KeySharingOptions): KeySharing {
   const { vault } = options;
   const secrets = watchSecret(options);
+  // The cached list of the keys in the vault. It is valid for this shelf and stamp of the vault,
+  // until `until`.
   let held = { shelf: "", stamp: "", until: 0, names: new Set<string>() };
-  const note = (shelf: string, names: readonly string[]): void => {
+  const markAsHeld = (shelf: string, names: readonly string[]): void => {
     if (held.shelf === shelf) for (const name of names) held.names.add(name);
   };
+
   return {
     async refresh() {
       secrets.read();
@@ -65,38 +79,44 @@ export function createKeySharing(options: KeySharingOptions): KeySharing {
       const stamp = await vault.stamp();
       const now = performance.now();
       if (shelf === held.shelf && stamp === held.stamp && now < held.until) return false;
+
       held = { shelf, stamp, until: now + COMPARE_MS, names: new Set(await vault.held(shelf)) };
       return true;
     },
     check: async () => void (await secrets.agreed()),
-    isShared: (key) => held.names.has(nameOf(key)),
+    isShared: (key) => held.names.has(toVaultName(key)),
     async share(pairs) {
       const secret = await secrets.agreed();
-      const keys = pairs.map((one) => {
-        return { name: nameOf(one), sealed: seal(secret, one.apex, one.key.id, one.pkcs8) };
+      const keys = pairs.map((pair) => {
+        return {
+          name: toVaultName(pair),
+          sealed: seal(secret, pair.apex, pair.key.id, pair.pkcs8),
+        };
       });
       await vault.put(secret.fingerprint, keys);
-      note(secret.fingerprint, pairs.map(nameOf));
+      markAsHeld(secret.fingerprint, pairs.map(toVaultName));
     },
     async fetch(keys) {
       const secret = await secrets.agreed();
-      const found = new Map<string, ZoneKeyPair>();
-      // The first copy may be damaged.
+      const fetched = new Map<string, ZoneKeyPair>();
+      // The first copy may be damaged, so keys that are still missing are requested again,
+      // thoroughly.
       for (const isThorough of [false, true]) {
-        const wanted = new Map(keys.map((one) => [nameOf(one), one]));
-        const names = [...wanted.keys()].filter((name) => !found.has(name));
+        const wanted = new Map(keys.map((zoneKey) => [toVaultName(zoneKey), zoneKey]));
+        const names = [...wanted.keys()].filter((name) => !fetched.has(name));
         if (names.length === 0) break;
         for (const { name, sealed } of await vault.get(secret.fingerprint, names, isThorough)) {
-          const pair = open(secret, wanted.get(name)!, sealed);
-          if (pair !== null) found.set(name, pair);
+          const pair = unsealKeyPair(secret, wanted.get(name)!, sealed);
+          if (pair !== null) fetched.set(name, pair);
         }
       }
-      note(secret.fingerprint, [...found.keys()]);
-      return [...found.values()];
+
+      markAsHeld(secret.fingerprint, [...fetched.keys()]);
+      return [...fetched.values()];
     },
     async remove(keys) {
-      for (const key of keys) held.names.delete(nameOf(key));
-      await vault.remove((await secrets.agreed()).fingerprint, keys.map(nameOf));
+      for (const key of keys) held.names.delete(toVaultName(key));
+      await vault.remove((await secrets.agreed()).fingerprint, keys.map(toVaultName));
     },
     async dropEarlier() {
       const { fingerprint, replaces } = await secrets.agreed();
@@ -106,13 +126,18 @@ export function createKeySharing(options: KeySharingOptions): KeySharing {
   };
 }
 
-function nameOf({ apex, key }: ZoneKeyId): string {
+function toVaultName({ apex, key }: ZoneKeyId): string {
   return hash("sha256", apex).slice(0, 16) + key.id;
 }
 
-function open(secret: Secret, { apex, key }: ZoneKey, sealed: Uint8Array): ZoneKeyPair | null {
+function unsealKeyPair(
+  secret: Secret,
+  { apex, key }: ZoneKey,
+  sealed: Uint8Array,
+): ZoneKeyPair | null {
   const pkcs8 = unseal(secret, apex, key.id, sealed);
-  // Its file gets a checksum, and is not compared with the id again.
+  // Check here that the key matches its id. Its file gets a checksum, and is not compared with the
+  // id again.
   const isRight = pkcs8 !== null && publicKeyOf(pkcs8, key.algorithm, 0).id === key.id;
   return isRight ? { apex, key, pkcs8 } : null;
 }
@@ -122,31 +147,42 @@ export function clusterFingerprint({ reader }: Pick<ControlStore, "reader">): st
   return textOf(reader.get(SECRET_ROW)?.value ?? new Uint8Array(0));
 }
 
-/** S2. A file that cannot be read leaves the previous secret in use. */
+/**
+ * Reads this server's secret, and compares it with the cluster's (S2). The first signer claims the
+ * cluster by writing its fingerprint; so does a secret that names the present one in `replaces`. An
+ * unreadable file leaves the previous secret in use.
+ */
 function watchSecret({ store, secretFile }: KeySharingOptions) {
   let secret: Secret | null = null;
   let unreadable = "";
   let mismatch = "";
   let claiming: Promise<void> | null = null;
-  /** Two files that name each other would replace each other without end. */
+  /**
+   * The fingerprint that this secret has already replaced. Without it, two files that name each
+   * other would replace each other endlessly.
+   */
   let replaced = "";
+
   const read = (): void => {
-    const found = readSecret(secretFile());
-    unreadable = typeof found === "string" ? `${secretFile()} has no secret: ${found}` : "";
-    if (typeof found === "string") return;
-    if (found.fingerprint !== secret?.fingerprint) replaced = "";
-    secret = found;
+    const secretOrError = readSecret(secretFile());
+    unreadable =
+      typeof secretOrError === "string" ? `${secretFile()} has no secret: ${secretOrError}` : "";
+    if (typeof secretOrError === "string") return;
+    if (secretOrError.fingerprint !== secret?.fingerprint) replaced = "";
+    secret = secretOrError;
   };
+
   const mayClaim = ({ replaces }: Secret, present: string): boolean =>
     present === "" || (present === replaces && present !== replaced);
-  const claim = async (own: Secret): Promise<void> => {
-    const value = new TextEncoder().encode(own.fingerprint);
+  const claim = async (ownSecret: Secret): Promise<void> => {
+    const value = new TextEncoder().encode(ownSecret.fingerprint);
     const transaction = { reads: [], writes: [{ kind: "put", ...SECRET_ROW, value }] } as const;
     const result = await store.commit(() =>
-      mayClaim(own, clusterFingerprint(store)) ? { transaction } : { declined: null },
+      mayClaim(ownSecret, clusterFingerprint(store)) ? { transaction } : { declined: null },
     );
     if (result.kind === "unavailable") throw new Error(result.reason);
   };
+
   read();
   return {
     read,
@@ -154,23 +190,25 @@ function watchSecret({ store, secretFile }: KeySharingOptions) {
     /** The secret of this server, if it is or becomes that of the cluster. */
     async agreed(): Promise<Secret> {
       if (secret === null) read();
-      const own = secret;
-      if (own === null) throw new Error(unreadable);
-      if (mayClaim(own, clusterFingerprint(store))) {
-        claiming ??= claim(own).finally(() => {
+      const ownSecret = secret;
+      if (ownSecret === null) throw new Error(unreadable);
+
+      if (mayClaim(ownSecret, clusterFingerprint(store))) {
+        claiming ??= claim(ownSecret).finally(() => {
           claiming = null;
         });
         await claiming;
       }
+
       const present = clusterFingerprint(store);
-      mismatch = present === own.fingerprint ? "" : mismatchText(secretFile(), present);
+      mismatch = present === ownSecret.fingerprint ? "" : describeMismatch(secretFile(), present);
       if (mismatch !== "") throw new Error(mismatch);
-      replaced = own.replaces;
-      return own;
+      replaced = ownSecret.replaces;
+      return ownSecret;
     },
   };
 }
 
-function mismatchText(file: string, present: string): string {
+function describeMismatch(file: string, present: string): string {
   return `${file} does not have the secret of the cluster, so this server cannot exchange keys. Copy the file from another signer; or, to change the secret, add the line \`replaces ${present}\` to it`;
 }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The private keys of this server, for the control thread.
+ * The keyring gives the control thread access to this server's private DNSSEC keys: it reads, adds
+ * and retires them. In a cluster it also shares them with the other signers (key-keeper.ts,
+ * key-sharing.ts).
  *
  * Keys are read from their files each time they are needed. So none stays in memory, and a file
  * that is lost is noticed while the server runs, not at its next start.
@@ -35,29 +37,38 @@ import { isSigner, secretFileOf } from "./signer-role.ts";
 export interface Keyring {
   /** False on followers, and on servers of a cluster without `node.signing.secretFile`. */
   isSigner(): boolean;
-  /** After a fault the zone is watched, and `onChange` reports its repair. */
+  /**
+   * Reads the keys with these ids. After a fault the zone is watched, and `onChange` reports when
+   * the fault has changed or ended.
+   */
   privateKeysOf(apex: string, ids: Iterable<string>): PrivateKeys | Fault;
-  /** When it resolves, a row may name the keys. Rejects with a `KeyError`. */
+  /**
+   * Saves and shares new keys. Only after it resolves may a key state name them. Rejects with a
+   * `KeyError`.
+   */
   add(apex: string, keys: readonly KeyPair[]): Promise<void>;
-  /** Moves keys aside that no row has named. Never rejects. */
+  /** Moves keys that no key state names to the folder of retired keys. Never rejects. */
   retire(apex: string, ids: Iterable<string>): Promise<void>;
-  /** For a zone without a row: what an earlier row has left. */
+  /**
+   * Finds the key files of a zone that has no row in the store, such as those left by an earlier
+   * row.
+   */
   find(apex: string): FoundKeys;
-  /** `privateKeysOf` or `isSigner` may give something else now for these zones. */
+  /** Calls the listener with the zones for which `privateKeysOf` or `isSigner` may have changed. */
   onChange(listener: (apexes: readonly string[]) => void): void;
   onStore(changes: StoreChanges): void;
   warnings(): readonly string[];
   close(): void;
 }
 
-/** What the functions of one keyring share. */
+/** The state that the functions of one keyring share. */
 interface Ring {
   readonly host: Host;
   /** Null on a single server. */
   readonly sharing: KeySharing | null;
   readonly keeper: KeyKeeper;
   readonly inTurn: (work: () => Promise<void>) => Promise<void>;
-  /** By zone: the fault that was given out last, and the keys that were asked for. */
+  /** By zone: the fault that was last returned, and the ids of the requested keys. */
   readonly faulted: Map<string, { readonly fault: Fault; readonly ids: readonly string[] }>;
   readonly listeners: ((apexes: readonly string[]) => void)[];
 }
@@ -65,25 +76,30 @@ interface Ring {
 export function openKeyring(host: Host, pollMs = TRANSIENT_RETRY_MS): Keyring {
   const { stateFolder, store } = host;
   const sharing = host.data.node.cluster ? openSharing(host) : null;
+
   // One write at a time: the threads that wait for the disk also look up names for probes.
   const turns = createTurns();
   const inTurn: Ring["inTurn"] = (work) => turns("", work);
   const onVisited = (apexes: readonly string[]): void => reportRepairs(ring, apexes);
   const keeper = createKeyKeeper({ stateFolder, reader: store.reader, sharing, inTurn, onVisited });
   const ring: Ring = { host, sharing, keeper, inTurn, faulted: new Map(), listeners: [] };
+
   const poller = createPoller(ring);
   const timer = setInterval(poller.poll, pollMs).unref();
+
   return {
     isSigner: () => isSigner(host),
     privateKeysOf(apex, wanted) {
       const ids = [...wanted];
-      const found = readKeys(ring, apex, ids);
-      if (!("key" in found)) ring.faulted.delete(apex);
-      else {
+      const keysOrFault = readKeys(ring, apex, ids);
+
+      if ("key" in keysOrFault) {
         if (!keeper.failures.has(apex)) keeper.visit([apex]);
-        ring.faulted.set(apex, { fault: found, ids });
+        ring.faulted.set(apex, { fault: keysOrFault, ids });
+      } else {
+        ring.faulted.delete(apex);
       }
-      return found;
+      return keysOrFault;
     },
     add: createAdder(ring),
     retire: (apex, ids) => retireKeys(ring, apex, [...ids]).catch(() => {}),
@@ -93,7 +109,7 @@ export function openKeyring(host: Host, pollMs = TRANSIENT_RETRY_MS): Keyring {
       if (changes === null) poller.beginAgain();
       else if (isSigner(host)) keeper.visit(changes.flatMap((row) => apexOfKeyRow(row) ?? []));
     },
-    warnings: () => warningsOf(ring),
+    warnings: () => listWarnings(ring),
     close() {
       clearInterval(timer);
       keeper.close();
@@ -113,25 +129,30 @@ function openSharing(host: Host): KeySharing {
 function readKeys(ring: Ring, apex: string, ids: readonly string[]): PrivateKeys | Fault {
   const keys = new Map<string, Uint8Array>();
   for (const id of ids) {
-    const found = readKey(ring.host.stateFolder, apex, id);
-    if (!("key" in found)) keys.set(id, found);
-    else if (ring.sharing === null || found.key !== "DNSSEC_KEY_MISSING") return found;
-    else {
-      const failure = ring.keeper.failures.get(apex);
-      return failure === undefined
-        ? keyFault("DNSSEC_KEY_AWAITED", found.place.file, `a key of ${apex} is being fetched`)
-        : { ...found, detail: `${found.detail}. It cannot be fetched: ${failure}` };
+    const result = readKey(ring.host.stateFolder, apex, id);
+    if (!("key" in result)) {
+      keys.set(id, result);
+      continue;
     }
+
+    // Only a missing key can be fetched from the cluster.
+    if (ring.sharing === null || result.key !== "DNSSEC_KEY_MISSING") return result;
+
+    const failure = ring.keeper.failures.get(apex);
+    return failure === undefined
+      ? keyFault("DNSSEC_KEY_AWAITED", result.place.file, `a key of ${apex} is being fetched`)
+      : { ...result, detail: `${result.detail}. It cannot be fetched: ${failure}` };
   }
   return keys;
 }
 
+/** Notifies the listeners of the zones whose fault has changed or ended. */
 function reportRepairs(ring: Ring, apexes: readonly string[]): void {
   const changed = apexes.filter((apex) => {
     const before = ring.faulted.get(apex);
     if (before === undefined) return false;
-    const found = readKeys(ring, apex, before.ids);
-    const isSame = "key" in found && found.detail === before.fault.detail;
+    const keysOrFault = readKeys(ring, apex, before.ids);
+    const isSame = "key" in keysOrFault && keysOrFault.detail === before.fault.detail;
     if (!isSame) ring.faulted.delete(apex);
     return !isSame;
   });
@@ -143,13 +164,16 @@ interface Addition extends PromiseWithResolvers<void> {
   readonly keys: readonly KeyPair[];
 }
 
-/** Zones whose keys are saved and shared together. They then share transactions and publications too. */
+/**
+ * The most zones whose keys are saved and shared together. They then share transactions and
+ * publications too.
+ */
 const BATCH_MAX = 128;
 
 function createAdder(ring: Ring): Keyring["add"] {
   const waiting: Addition[] = [];
   let isRunning = false;
-  const run = async (): Promise<void> => {
+  const drainQueue = async (): Promise<void> => {
     isRunning = true;
     while (waiting.length > 0) await addKeys(ring, waiting.splice(0, BATCH_MAX));
     isRunning = false;
@@ -157,7 +181,7 @@ function createAdder(ring: Ring): Keyring["add"] {
   return (apex, keys) => {
     const addition = { apex, keys, ...Promise.withResolvers<void>() };
     waiting.push(addition);
-    if (!isRunning) void run();
+    if (!isRunning) void drainQueue();
     return addition.promise;
   };
 }
@@ -166,16 +190,18 @@ function createAdder(ring: Ring): Keyring["add"] {
 async function addKeys({ host, sharing, inTurn }: Ring, batch: readonly Addition[]): Promise<void> {
   const { stateFolder } = host;
   const saved: Addition[] = [];
-  const save = async (one: Addition): Promise<void> => {
-    for (const pair of one.keys) await placeKey(stateFolder, one.apex, pair);
-    if (one.keys.length > 0) saved.push(one);
-    else one.resolve();
+  const save = async (addition: Addition): Promise<void> => {
+    for (const pair of addition.keys) await placeKey(stateFolder, addition.apex, pair);
+    if (addition.keys.length > 0) saved.push(addition);
+    else addition.resolve();
   };
+
   try {
-    // A server with the wrong secret must not collect keys that nothing will name.
+    // Check the secret first. A server with the wrong one must not pile up key files that no key
+    // state will name.
     await sharing?.check();
     await inTurn(async () => {
-      for (const one of batch) await save(one).catch(one.reject);
+      for (const addition of batch) await save(addition).catch(addition.reject);
       if (saved.length === 0) return;
       await syncKeysFolder(stateFolder).catch((error) => {
         for (const { apex, reject } of saved.splice(0)) {
@@ -183,6 +209,7 @@ async function addKeys({ host, sharing, inTurn }: Ring, batch: readonly Addition
         }
       });
     });
+
     const pairs = saved.flatMap(({ apex, keys }) => keys.map((pair) => ({ apex, ...pair })));
     if (pairs.length > 0) await sharing?.share(pairs);
     for (const { resolve } of saved) resolve();
@@ -199,6 +226,7 @@ async function retireKeys(ring: Ring, apex: string, ids: readonly string[]): Pro
   // Another signer may have adopted the same keys.
   const state = readKeyRow(host.store.reader, apex)?.state ?? { keys: [] };
   if (!("keys" in state)) return;
+
   const unused = ids.filter((id) => !state.keys.some((key) => key.id === id));
   await inTurn(async () => {
     for (const id of unused) await retireKey(host.stateFolder, apex, id);
@@ -206,32 +234,40 @@ async function retireKeys(ring: Ring, apex: string, ids: readonly string[]): Pro
   await sharing?.remove(unused.map((id) => ({ apex, key: { id } })));
 }
 
-/** Looks at all zones after the start, and again when the cluster may lack keys. */
+/**
+ * Has the keeper check all zones after the start, and again when the cluster may lack keys. After a
+ * complete pass, copies sealed with an earlier secret are dropped.
+ */
 function createPoller(ring: Ring) {
   const { host, sharing, keeper } = ring;
   let wasSigner = isSigner(host);
   let phase: "due" | "visiting" | "done" = "due";
   let isPolling = false;
-  const zonesWithRows = (): string[] =>
+
+  const listZonesWithRows = (): string[] =>
     host.store.reader.scopes(KEY_SCOPES).map((scope) => scope.slice(KEY_SCOPES.length));
+
   const poll = async (): Promise<void> => {
     if (isSigner(host) !== wasSigner) {
       const zones = [...host.loop.core.zones.values()].filter(({ zone }) => zone.dnssec);
-      const apexes = [...new Set([...zonesWithRows(), ...zones.map(({ zone }) => zone.apex)])];
+      const apexes = [...new Set([...listZonesWithRows(), ...zones.map(({ zone }) => zone.apex)])];
       [wasSigner, phase] = [!wasSigner, "due"];
       for (const listener of ring.listeners) listener(apexes);
     }
+
     if (!wasSigner) return;
     keeper.retry();
     if ((await sharing?.refresh()) === true) phase = "due";
+
     if (phase === "due") {
-      keeper.visit(zonesWithRows());
+      keeper.visit(listZonesWithRows());
       phase = "visiting";
     } else if (phase === "visiting" && keeper.isIdle() && keeper.failures.size === 0) {
       await sharing?.dropEarlier();
       phase = "done";
     }
   };
+
   return {
     beginAgain() {
       phase = "due";
@@ -239,7 +275,8 @@ function createPoller(ring: Ring) {
     poll(): void {
       if (isPolling) return;
       isPolling = true;
-      // The store, the cluster and the secret each report their own trouble.
+      // Errors are ignored here, because the store, the cluster and the secret each report their
+      // own.
       void poll()
         .catch(() => {})
         .finally(() => {
@@ -249,8 +286,9 @@ function createPoller(ring: Ring) {
   };
 }
 
-function warningsOf({ host, sharing, keeper, faulted }: Ring): string[] {
+function listWarnings({ host, sharing, keeper, faulted }: Ring): string[] {
   if (!isSigner(host)) return hasHadSigner(host) ? [] : [NO_SIGNER];
+
   const trouble = sharing?.trouble() ?? "";
   const warnings = trouble === "" ? [] : [trouble];
   for (const [apex, reason] of keeper.failures) {

@@ -6,9 +6,7 @@
  * Invariants
  *   O1  A zone that has a key state in the store is signed by that state, whatever the configuration says.
  *   O2  A zone that is served with our signatures is never served unsigned for lack of its state or keys.
- *   O3  A zone that was never signed waits for its first keys for FIRST_KEYS_MS at most, and is then
- *       served unsigned until it has them. A zone that moves here from another signer is blocked instead.
- *       Servers without keys do as their signer does.
+ *   O3  Servers without keys follow the decision of their signer.
  *   O4  A zone whose keys are being fetched waits equally long, and is then blocked. A waiting zone delays
  *       the change that it came with.
  *   O5  A zone whose signing is off needs no signer. Each server adds the offset of its serial.
@@ -29,9 +27,12 @@ import { notImported } from "./key-book.ts";
 import type { Keyring } from "./keyring.ts";
 import type { Stepper } from "./stepper.ts";
 
-/** O3, O4: how long a zone waits for keys. */
+/** How long a zone waits for keys (O3, O4). */
 export const FIRST_KEYS_MS = 5000;
-/** O6. The time is limited, because another signer may have failed to make the keys. A reload waits a little longer. */
+/**
+ * How long late keys count as work in progress (O6). It is limited, because another signer may have
+ * failed to make them. A reload waits a little longer.
+ */
 export const KEYS_PATIENCE_MS = 25_000;
 /** A clock that is further ahead is wrong. Signatures that last longer could also be replayed longer. Seconds. */
 const PROLONG_SECS_MAX = 90 * DAY_SECS;
@@ -59,9 +60,12 @@ export interface Orders {
   overdue(): string[];
   /** Whether the zone has waited for FIRST_KEYS_MS in vain. */
   isLate(apex: string): boolean;
-  /** O6: whether the keys of this zone, or of any zone, still count as work in progress. */
+  /** Whether the keys of this zone, or of any zone, still count as work in progress (O6). */
   awaitsKeys(apex?: string): boolean;
-  /** O6: the zones whose keys have not come in time. The caller clears the set when it has reported them. */
+  /**
+   * The zones whose keys have not arrived in time (O6). The caller clears the set when it has
+   * reported them.
+   */
   readonly missed: Set<string>;
   /** Ends the wait of a zone that is removed, or is no longer to be signed. */
   forget(apex: string): void;
@@ -108,7 +112,7 @@ function decideOrder(sources: OrderSources, waits: KeyWaits, zone: Zone): Signin
     return sources.isMember(apex) && waits.waitOr(zone, PLAIN) === WAIT ? RECEIVE : PLAIN;
   }
 
-  // O1, O4
+  // A zone with a key state is signed by it (O1), and waits if its keys are being fetched (O4).
   if (isKeyState(state)) {
     const order = makeSignOrder(sources, apex, state);
     const isFetchingKeys = order.kind === "blocked" && order.fault.key === "DNSSEC_KEY_AWAITED";
@@ -117,16 +121,19 @@ function decideOrder(sources: OrderSources, waits: KeyWaits, zone: Zone): Signin
     return order;
   }
 
-  // O2
+  // A zone with our signatures or an unreadable state is never served unsigned (O2).
   if (isOurs) {
-    return { kind: "blocked", fault: state ?? stepper.obstacleOf(apex) ?? lostState(apex) };
+    return {
+      kind: "blocked",
+      fault: state ?? stepper.obstacleOf(apex) ?? createLostStateFault(apex),
+    };
   }
 
-  // O3
+  // A zone that was never signed waits for its first keys (O3).
   const obstacle = stepper.obstacleOf(apex);
   let withoutKeys = PLAIN;
   if (comesFromOtherSigner) {
-    const reason = obstacle ?? (policy?.awaitsImport ? notImported(apex) : noKeysYet(apex));
+    const reason = obstacle ?? (policy?.awaitsImport ? notImported(apex) : createNoKeysFault(apex));
     withoutKeys = { kind: "blocked", fault: reason };
   }
   const order = obstacle === null ? waits.waitOr(zone, withoutKeys) : withoutKeys;
@@ -195,12 +202,12 @@ class KeyWaits {
   }
 }
 
-function noKeysYet(apex: string): Fault {
+function createNoKeysFault(apex: string): Fault {
   const detail = `${apex} has no keys yet, and is not served without signatures`;
   return fault("DNSSEC_KEY_AWAITED", { file: "", line: 0, column: 0 }, detail);
 }
 
-function lostState(apex: string): Fault {
+function createLostStateFault(apex: string): Fault {
   const detail = `${apex} is signed, but the store has no state of its keys: restore it from a backup. If the keys are lost, have the DS removed and run \`azimuth dnssec confirm no-ds ${apex}\``;
   return fault("DNSSEC_STATE_UNREADABLE", { file: "", line: 0, column: 0 }, detail);
 }
@@ -224,15 +231,15 @@ function prolong(spec: SigningSpec, aheadSecs: number): SigningSpec {
   const isImplausible = aheadSecs > Math.max(PROLONG_SECS_MAX, validitySecs);
   if (isHarmless || isImplausible) return spec;
 
-  const prolongedSecs = validitySecs + wholeDaysAbove(aheadSecs);
+  const prolongedSecs = validitySecs + roundUpToDays(aheadSecs);
   return { ...spec, schedule: { ...schedule, validitySecs: prolongedSecs } };
 }
 
 /** Moves the inception back, so that the signatures also hold if the real time is `behindSecs` earlier. */
 function backdate(spec: SigningSpec, behindSecs: number): SigningSpec {
   if (behindSecs <= JUMP_SECS || behindSecs > BACKDATE_SECS_MAX) return spec;
-  return { ...spec, backdatedSecs: wholeDaysAbove(behindSecs) };
+  return { ...spec, backdatedSecs: roundUpToDays(behindSecs) };
 }
 
 /** A jump of 3 days is measured as a little more or less. Rounding first makes both give 4 days. Seconds. */
-const wholeDaysAbove = (secs: number): number => (Math.round(secs / DAY_SECS) + 1) * DAY_SECS;
+const roundUpToDays = (secs: number): number => (Math.round(secs / DAY_SECS) + 1) * DAY_SECS;

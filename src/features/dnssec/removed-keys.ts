@@ -18,10 +18,11 @@ import { OWN_DS_SCOPE } from "../../state/store/own-ds-rows.ts";
 import { putText } from "../../state/store/transaction.ts";
 import { baseOf, type Outcome, type Shared, submit } from "./stepping/context.ts";
 
+/** Records since when a zone that has keys is no longer configured. */
 interface Absence {
   readonly apex: string;
   readonly sinceSecs: number;
-  /** Of the row of its keys. */
+  /** The version of the store at which the row of its keys was written. */
   readonly version: number;
 }
 
@@ -42,7 +43,7 @@ export class RemovedKeys {
   readonly #retire: (apex: string) => Promise<Outcome>;
   readonly #absences: Map<string, Absence>;
   #isUnsaved = false;
-  /** By `host.now`; infinite during a sweep. */
+  /** When the last sweep ended, by `host.now`. Infinite during a sweep. */
   #sweptAt: number;
 
   constructor(shared: Shared, retire: (apex: string) => Promise<Outcome>) {
@@ -90,10 +91,12 @@ export class RemovedKeys {
     const { book, clock, zoneOf } = this.#shared;
     if (!this.#canSweep()) return;
 
+    // Start counting for zones that are newly missing, or whose row has changed. Retiring the keys
+    // changes the row too, but does not restart the count.
     for (const [apex, state] of book.states) {
       if (zoneOf(apex) !== undefined || !isKeyState(state)) continue;
-      const [known, version] = [this.#absences.get(apex), book.versionOf(apex)];
-      if (known !== undefined && (known.version === version || state.phase === "off")) continue;
+      const [absence, version] = [this.#absences.get(apex), book.versionOf(apex)];
+      if (absence !== undefined && (absence.version === version || state.phase === "off")) continue;
       this.#absences.set(apex, { apex, version, sinceSecs: clock.nowSecs() });
       this.#isUnsaved = true;
     }
@@ -106,7 +109,7 @@ export class RemovedKeys {
 
   async #expire(apex: string): Promise<void> {
     const { host, book } = this.#shared;
-    // There is none if another signer was first.
+    // The state is gone if another signer has deleted it first.
     const state = book.states.get(apex);
     if (state !== undefined && !isKeyState(state)) return;
     if (state !== undefined && state.phase !== "off") return void (await this.#retire(apex));

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The warnings and metrics of signing. Their number does not grow with that of the zones. */
+/**
+ * Builds the warnings, symptoms and metrics of DNSSEC signing from the standing of each zone
+ * (standing.ts). The number of warnings and metrics does not grow with the number of zones.
+ */
 
 import { type Family, family, single } from "../../runtime/telemetry/metrics.ts";
 import { dateText } from "../../serving/sign/key-status.ts";
@@ -18,24 +21,33 @@ const HEADINGS = {
   unsigned: "zones that lack their first keys",
 } as const;
 
-/** One for each condition, with the zone that has the least time. */
+/**
+ * Returns one warning for each condition. Its example is the zone whose signatures expire first.
+ */
 export function zoneWarnings(troubled: Watch["troubled"]): string[] {
   const all = [...troubled];
-  const warning = (heading: string, isMeant: (one: Standing) => boolean, advice?: string) => {
-    const meant = all.filter(([, one]) => isMeant(one));
-    if (meant.length === 0) return [];
-    const [apex, { problem }] = meant.reduce((a, b) => (b[1].expiresAt < a[1].expiresAt ? b : a));
-    return [`${heading}: ${meant.length}, such as ${apex} (${advice ?? problem})`];
+  const summarize = (heading: string, matches: (one: Standing) => boolean, advice?: string) => {
+    const matching = all.filter(([, standing]) => matches(standing));
+    if (matching.length === 0) return [];
+    const [apex, { problem }] = matching.reduce((a, b) =>
+      b[1].expiresAt < a[1].expiresAt ? b : a,
+    );
+    return [`${heading}: ${matching.length}, such as ${apex} (${advice ?? problem})`];
   };
+
   return [
     ...Object.entries(HEADINGS).flatMap(([condition, heading]) =>
-      warning(heading, (one) => one.condition === condition),
+      summarize(heading, (standing) => standing.condition === condition),
     ),
-    ...warning("signed zones without the option dnssec", (one) => one.lacksOption, NO_OPTION),
+    ...summarize(
+      "signed zones without the option dnssec",
+      (standing) => standing.lacksOption,
+      NO_OPTION,
+    ),
   ];
 }
 
-const KINDS = {
+const SYMPTOM_KINDS = {
   expired: "signatures-expired",
   bogus: "ds-mismatch",
   critical: "signatures-expiring",
@@ -48,7 +60,7 @@ export function* zoneSymptoms(zones: Watch["zones"]): Generator<Symptom> {
   for (const [subject, { condition, problem, lacksOption, hasAction, expiresAt }] of zones) {
     if (condition !== "ok") {
       const sinceMs = condition === "expired" ? 1000 * expiresAt : undefined;
-      yield { kind: KINDS[condition], subject, details: [problem], sinceMs };
+      yield { kind: SYMPTOM_KINDS[condition], subject, details: [problem], sinceMs };
     }
     if (lacksOption) yield { kind: "signing-unconfigured", subject, details: [] };
     if (hasAction && condition !== "bogus") yield { kind: "ds-awaited", subject, details: [] };
@@ -80,12 +92,14 @@ export function dnssecFamilies({ watch, named, signatures, doubt }: Figures): re
   const phases = new Map(ZONE_PHASES.map((phase) => [phase, 0]));
   const conditions = new Map(CONDITIONS.map((condition) => [condition, 0]));
   let [expiresAt, actions] = [Infinity, 0];
-  for (const one of watch.zones.values()) {
-    phases.set(one.phase, phases.get(one.phase)! + 1);
-    conditions.set(one.condition, conditions.get(one.condition)! + 1);
-    expiresAt = Math.min(expiresAt, one.expiresAt);
-    if (one.hasAction) actions += 1;
+
+  for (const standing of watch.zones.values()) {
+    phases.set(standing.phase, phases.get(standing.phase)! + 1);
+    conditions.set(standing.condition, conditions.get(standing.condition)! + 1);
+    expiresAt = Math.min(expiresAt, standing.expiresAt);
+    if (standing.hasAction) actions += 1;
   }
+
   const steps = named.flatMap((zone) => {
     const value = watch.zones.get(zone)?.servedStep;
     return value === undefined ? [] : [{ labels: { zone }, value }];
@@ -109,20 +123,25 @@ export function dnssecFamilies({ watch, named, signatures, doubt }: Figures): re
   ];
 }
 
-/** It visits all zones, and each change goes to all servers. Milliseconds. */
+/**
+ * How often the earliest expiry is computed. That visits all zones, and each change is sent to all
+ * servers. Milliseconds.
+ */
 const EXPIRY_REPORT_MS = 10_000;
 
-/** The result gives the earliest expiry for `azimuth fleet`. */
+/** Returns a function that gives the earliest expiry of any signature, for `azimuth fleet`. */
 export function createExpiryReport(
   { zones }: Pick<Watch, "zones">,
   now: () => number,
 ): () => Pick<ServerReport, "signedUntil"> {
-  let [first, nextAt] = [Infinity, 0];
+  let [earliest, nextAt] = [Infinity, 0];
   return () => {
     if (now() >= nextAt) {
-      first = zones.values().reduce((least, one) => Math.min(least, one.expiresAt), Infinity);
+      earliest = zones
+        .values()
+        .reduce((least, standing) => Math.min(least, standing.expiresAt), Infinity);
       nextAt = now() + EXPIRY_REPORT_MS;
     }
-    return first === Infinity ? {} : { signedUntil: dateText(first) };
+    return earliest === Infinity ? {} : { signedUntil: dateText(earliest) };
   };
 }

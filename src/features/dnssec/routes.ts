@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Routes for signed zones. They show public keys only, and one takes private keys. */
+/**
+ * The HTTP routes for signed zones: their status, rollovers, confirmations and the import of keys.
+ * Replies contain public keys only; the import is the only request that carries private keys.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import * as z from "zod";
 import { deferStrictObject } from "../../base/common/deferred-object.ts";
@@ -27,7 +30,7 @@ import type { Outcome } from "./stepper.ts";
 import type { Dnssec } from "./wiring.ts";
 
 const route = routeOf(service);
-const status = () => import("./status.ts");
+const importStatus = () => import("./status.ts");
 
 const params = { zone: "Name of the zone; the final dot may be left out." };
 const NOT_SIGNED = one("Problem", "There is no such zone, or it is not signed.", 404);
@@ -36,7 +39,7 @@ const refusals = [
   one("Problem", "Keys cannot be changed at the moment. Try again.", 503),
 ];
 
-/** RFC 2181 §8. */
+/** The largest TTL (RFC 2181 §8). */
 const TTL_SECS_MAX = 0x7fff_ffff;
 
 export const routes: readonly RouteRow[] = [
@@ -49,7 +52,7 @@ export const routes: readonly RouteRow[] = [
     doc: "The zones that Azimuth signs, by name, with their keys and next steps.",
     query: pageQuery,
     replies: [list(dnssecDocument, "The signed zones.")],
-    handle: listReply,
+    handle: replyWithSignedZones,
   }),
   route({
     id: "getDnssec",
@@ -61,7 +64,7 @@ export const routes: readonly RouteRow[] = [
     params,
     query: noQuery,
     replies: [one(dnssecDocument, "The state of its keys and signatures."), NOT_SIGNED],
-    handle: (dnssec, _, request) => zoneReply(dnssec, request),
+    handle: (dnssec, _, request) => replyWithZone(dnssec, request),
   }),
   route({
     id: "rollKey",
@@ -80,7 +83,7 @@ export const routes: readonly RouteRow[] = [
     })),
     replies: [one(dnssecDocument, "The rollover has begun."), NOT_SIGNED, ...refusals],
     handle: (dnssec, _, request, { key }) =>
-      zoneReply(dnssec, request, ({ stepper }, apex) => stepper.roll(apex, key)),
+      replyWithZone(dnssec, request, ({ stepper }, apex) => stepper.roll(apex, key)),
   }),
   route({
     id: "abortRollover",
@@ -98,7 +101,7 @@ export const routes: readonly RouteRow[] = [
       ...refusals,
     ],
     handle: (dnssec, _, request) =>
-      zoneReply(dnssec, request, ({ stepper }, apex) => stepper.abort(apex)),
+      replyWithZone(dnssec, request, ({ stepper }, apex) => stepper.abort(apex)),
   }),
   route({
     id: "forgetKeys",
@@ -117,12 +120,14 @@ export const routes: readonly RouteRow[] = [
     })),
     replies: [one("Condition", "The zone has no keys."), ...refusals],
     async handle(dnssec, { force }, request) {
-      const apex = apexOf(request);
+      const apex = parseZoneParam(request);
       if (typeof apex !== "string") return apex;
-      const used = await dnssec.ifUsed();
-      if (used === null) return problemReply(422, "No zone is signed.");
-      const refusal = refusalOf(await used.stepper.forget(apex, force === "true"));
-      if (refusal === null) await awaitStep(used, apex);
+
+      const signing = await dnssec.ifUsed();
+      if (signing === null) return problemReply(422, "No zone is signed.");
+
+      const refusal = outcomeToRefusal(await signing.stepper.forget(apex, force === "true"));
+      if (refusal === null) await waitUntilStepServed(signing, apex);
       return refusal ?? jsonReply(DONE);
     },
   }),
@@ -144,7 +149,7 @@ export const routes: readonly RouteRow[] = [
     })),
     replies: [one(dnssecDocument, "The confirmation is accepted."), NOT_SIGNED, ...refusals],
     handle: (dnssec, _, request, { ds, ttlSecs }) =>
-      zoneReply(dnssec, request, ({ stepper }, apex) =>
+      replyWithZone(dnssec, request, ({ stepper }, apex) =>
         stepper.confirm(apex, { kind: `ds-${ds}`, ...(ttlSecs !== undefined && { ttlSecs }) }),
       ),
   }),
@@ -181,8 +186,9 @@ export const routes: readonly RouteRow[] = [
     })),
     replies: [one(importDocument, "The keys and their roles."), ...refusals],
     async handle(dnssec, { dryRun }, request, body) {
-      const apex = apexOf(request);
+      const apex = parseZoneParam(request);
       if (typeof apex !== "string") return apex;
+
       let document: ImportDocument | null = null;
       const onPlan = (planned: ImportDocument) => void (document = planned);
       const { stepper } = await dnssec.open();
@@ -191,7 +197,7 @@ export const routes: readonly RouteRow[] = [
         isDryRun: dryRun === "true",
         onPlan,
       });
-      return refusalOf(outcome) ?? jsonReply(document);
+      return outcomeToRefusal(outcome) ?? jsonReply(document);
     },
   }),
   route({
@@ -224,65 +230,72 @@ export const routes: readonly RouteRow[] = [
     })),
     replies: [one("Condition", "The confirmation is accepted."), ...refusals],
     async handle(dnssec, _, __, { server }) {
-      const used = await dnssec.ifUsed();
-      if (used === null) return problemReply(422, "No zone is signed.");
-      const outcome = await used.stepper.confirm("", { kind: "dismiss", server });
-      return refusalOf(outcome) ?? jsonReply(DONE);
+      const signing = await dnssec.ifUsed();
+      if (signing === null) return problemReply(422, "No zone is signed.");
+      const outcome = await signing.stepper.confirm("", { kind: "dismiss", server });
+      return outcomeToRefusal(outcome) ?? jsonReply(DONE);
     },
   }),
 ];
 
 const DONE = { ok: true, reasons: [] };
 
-function refusalOf(outcome: Outcome): Reply | null {
+function outcomeToRefusal(outcome: Outcome): Reply | null {
   if (outcome.kind === "done") return null;
   return problemReply(outcome.kind === "refused" ? 422 : 503, outcome.reason);
 }
 
-async function listReply(
+async function replyWithSignedZones(
   dnssec: DnssecService,
   page: PageQuery,
   request: RouteRequest,
 ): Promise<Reply> {
-  const used = await dnssec.ifUsed();
-  if (used === null) return jsonReply([]);
-  const { statusOf } = await status();
-  const apexes = [...used.watch.apexes()].filter((apex) => apex > page.cursor).sort();
-  const all = apexes.values().flatMap((apex) => [statusOf(used, apex) ?? []].flat());
+  const signing = await dnssec.ifUsed();
+  if (signing === null) return jsonReply([]);
+
+  const { statusOf } = await importStatus();
+  const apexes = [...signing.watch.apexes()].filter((apex) => apex > page.cursor).sort();
+  const all = apexes.values().flatMap((apex) => [statusOf(signing, apex) ?? []].flat());
   const keyOf = ({ zone }: DnssecDocument): string => zone;
   const isShown = ({ zone }: DnssecDocument): boolean => mayRead(request, zone);
   return longPageReply({ all, keyOf, isShown }, page, "/api/v1/dnssec");
 }
 
-function apexOf(request: RouteRequest): string | Reply {
+function parseZoneParam(request: RouteRequest): string | Reply {
   const text = request.params["zone"] ?? "";
   const name = nameFromText(text);
   if (name === null) return fieldReply("zone", `${JSON.stringify(text)} is not a domain name.`);
   return nameToText(lowerName(name));
 }
 
-/** The document of the zone in the path, after `change`. */
-async function zoneReply(
+/** Replies with the status of the zone in the path, after making `change`, if one is given. */
+async function replyWithZone(
   dnssec: DnssecService,
   request: RouteRequest,
   change?: (used: Dnssec, apex: string) => Promise<Outcome>,
 ): Promise<Reply> {
-  const apex = apexOf(request);
+  const apex = parseZoneParam(request);
   if (typeof apex !== "string") return apex;
+
   const missing = problemReply(404, `There is no zone ${apex} that this server signs.`);
-  const used = await dnssec.ifUsed();
-  if (used === null || used.factsOf(apex) === null) return missing;
-  const refusal = change && refusalOf(await change(used, apex));
+  const signing = await dnssec.ifUsed();
+  if (signing === null || signing.factsOf(apex) === null) return missing;
+
+  const refusal = change && outcomeToRefusal(await change(signing, apex));
   if (refusal) return refusal;
-  if (change) await awaitStep(used, apex);
-  const document = (await status()).statusOf(used, apex);
+  if (change) await waitUntilStepServed(signing, apex);
+
+  const document = (await importStatus()).statusOf(signing, apex);
   return document === null ? missing : jsonReply(document);
 }
 
-/** If it takes longer, the document shows that the step is not served yet. Milliseconds. */
+/**
+ * How long a reply waits until the new key state is served. After that the document shows that it
+ * is not served yet. Milliseconds.
+ */
 const SERVED_WAIT_MS = 2000;
 
-async function awaitStep({ factsOf, host }: Dnssec, apex: string): Promise<void> {
+async function waitUntilStepServed({ factsOf, host }: Dnssec, apex: string): Promise<void> {
   for (const until = host.now() + SERVED_WAIT_MS; host.now() < until; await pause(20)) {
     const { state, facts } = factsOf(apex) ?? {};
     if (!isKeyState(state) || (facts?.step ?? 0) >= state.step) return;

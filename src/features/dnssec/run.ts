@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The handlers of `azimuth dnssec`. */
+/**
+ * The handlers of the commands `azimuth dnssec ...`, except `import`. Each sends a request to the
+ * server's API and prints the reply; only `export --private` reads the state folder.
+ */
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import {
   type Call,
@@ -23,23 +26,24 @@ import { dsRecords, publicRecords, whyNoDs, zonesText, zoneText } from "./text.t
 const { shape } = dnssecDocument;
 const read = () => (value: unknown) => shape.safeParse(value).data ?? null;
 const zonePath = (zone: string): string => `/api/v1/zones/${encodeURIComponent(zone)}/dnssec`;
-const linesOf = (lines: readonly string[]): string =>
+const joinLines = (lines: readonly string[]): string =>
   lines.map((line) => `${printable(line)}\n`).join("");
 
-const codeOf = (...zones: readonly DnssecDocument[]): number =>
+const chooseExitCode = (...zones: readonly DnssecDocument[]): number =>
   zones.some(({ problems }) => problems.length > 0) ? exitCodes.NEGATIVE : exitCodes.GOOD;
 
 export function runStatus(call: Call): Promise<Outcome> {
   const [zone] = call.args;
   return withServer(call, (server) => {
     if (zone !== undefined) {
-      return ask(server, { path: zonePath(zone), read, print: zoneText, code: codeOf });
+      return ask(server, { path: zonePath(zone), read, print: zoneText, code: chooseExitCode });
     }
     return ask(server, {
       path: "/api/v1/dnssec",
       read: () => (value) => shape.array().safeParse(value).data ?? null,
       print: zonesText,
-      code: (zones) => zones.reduce((code, one) => Math.max(code, codeOf(one)), 0),
+      code: (zones) =>
+        zones.reduce((code, document) => Math.max(code, chooseExitCode(document)), 0),
     });
   });
 }
@@ -50,11 +54,11 @@ export function runDs(call: Call): Promise<Outcome> {
 
 export function runRoll(call: Call): Promise<Outcome> {
   const [zone, key] = call.args;
-  return change(call, { path: `${zonePath(zone!)}/roll`, body: { key } });
+  return postZoneChange(call, { path: `${zonePath(zone!)}/roll`, body: { key } });
 }
 
 export function runAbort(call: Call): Promise<Outcome> {
-  return change(call, { path: `${zonePath(call.args[0]!)}/abort` });
+  return postZoneChange(call, { path: `${zonePath(call.args[0]!)}/abort` });
 }
 
 export function runForget(call: Call<{ readonly force?: boolean }>): Promise<Outcome> {
@@ -64,39 +68,41 @@ export function runForget(call: Call<{ readonly force?: boolean }>): Promise<Out
       method: "POST",
       path: `${zonePath(zone)}/forget${call.options.force ? "?force=true" : ""}`,
       read: (readers) => readers.condition,
-      print: () => linesOf([`The keys of ${zone} are retired. Its DS is left as it is.`]),
+      print: () => joinLines([`The keys of ${zone} are retired. Its DS is left as it is.`]),
     }),
   );
 }
 
 export function runConfirm(call: Call<{ readonly ttl?: string }>): Outcome | Promise<Outcome> {
-  const [what, name] = call.args;
+  const [statement, name] = call.args;
   const { ttl } = call.options;
-  if (what === "ds" || what === "no-ds") {
+  if (statement === "ds" || statement === "no-ds") {
     if (name === undefined || nameFromText(name) === null)
-      return { misuse: `\`confirm ${what}\` needs the name of a zone` };
-    const body = { ds: what === "ds" ? "seen" : "gone", ...(ttl && { ttlSecs: Number(ttl) }) };
-    return change(call, { path: `${zonePath(name)}/confirm`, body });
+      return { misuse: `\`confirm ${statement}\` needs the name of a zone` };
+    const body = { ds: statement === "ds" ? "seen" : "gone", ...(ttl && { ttlSecs: Number(ttl) }) };
+    return postZoneChange(call, { path: `${zonePath(name)}/confirm`, body });
   }
+
   if (ttl !== undefined) return { misuse: "--ttl is allowed only with ds and no-ds" };
-  if ((what === "clock") !== (name === undefined)) {
+  if ((statement === "clock") !== (name === undefined)) {
     return {
       misuse:
-        what === "clock"
+        statement === "clock"
           ? "`confirm clock` takes no name"
           : "`confirm absent` needs the name of a server",
     };
   }
-  const done = name
+
+  const message = name
     ? `Key rollovers no longer wait for ${name}.`
     : "The clock is trusted for signing.";
   return withServer(call, (server) =>
     ask(server, {
       method: "POST",
-      path: `/api/v1/dnssec/${what}`,
+      path: `/api/v1/dnssec/${statement}`,
       ...(name !== undefined && { body: { server: name } }),
       read: (readers) => readers.condition,
-      print: () => linesOf([done]),
+      print: () => joinLines([message]),
     }),
   );
 }
@@ -106,42 +112,52 @@ export function runExport(call: Call<{ readonly private?: string }>): Outcome | 
   if (folder === undefined) {
     return printRecords(call, publicRecords, ({ zone }) => `${zone} has no keys`);
   }
+
   if (server !== undefined || socket !== undefined) {
     return {
       misuse:
         "--private reads the state folder, so run it on a server that has the keys, without --server or --socket",
     };
   }
+
   const apex = nameToText(lowerName(nameFromText(call.args[0]!)!));
   return withConfig(call, undefined, async (config) => {
     const { exportKeys } = await import("./export-keys.ts");
     const written = exportKeys(config, apex, pathOf(call, folder));
     if ("error" in written) return refuse(call, written);
-    printDocument(call, written, ({ files }) => linesOf(files));
+    printDocument(call, written, ({ files }) => joinLines(files));
     return exitCodes.GOOD;
   });
 }
 
-function change(call: Call, request: Pick<Question<unknown>, "path" | "body">): Promise<Outcome> {
+function postZoneChange(
+  call: Call,
+  request: Pick<Question<unknown>, "path" | "body">,
+): Promise<Outcome> {
   return withServer(call, (server) =>
     ask(server, { ...request, method: "POST", read, print: zoneText }),
   );
 }
 
-/** Only records go to the standard output, so that it can be passed on. */
+/**
+ * Only records go to the standard output, so that it can be piped to another program. Warnings go
+ * to the standard error.
+ */
 function printRecords(
   call: Call,
-  recordsOf: (zone: DnssecDocument) => readonly string[],
+  selectRecords: (zone: DnssecDocument) => readonly string[],
   whyNone: (zone: DnssecDocument) => string,
 ): Promise<Outcome> {
   return withServer(call, async (server) => {
     const reply = await fetchDocument(server, zonePath(call.args[0]!));
     if ("code" in reply) return reply.code;
+
     const zone = read()(reply.document);
     if (zone === null) return printUnreadable(server);
-    const records = recordsOf(zone);
-    printDocument(call, { zone: zone.zone, records }, () => linesOf(records));
-    call.terminal.err(linesOf(zone.problems.map((text) => `warning: ${text}`)));
+
+    const records = selectRecords(zone);
+    printDocument(call, { zone: zone.zone, records }, () => joinLines(records));
+    call.terminal.err(joinLines(zone.problems.map((text) => `warning: ${text}`)));
     return records.length > 0 ? exitCodes.GOOD : refuse(call, { error: whyNone(zone) });
   });
 }

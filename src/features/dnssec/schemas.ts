@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The documents of the routes. */
+/**
+ * The schemas of the JSON documents that the DNSSEC routes return: the status of a signed zone, and
+ * the result of a key import. The command line reads replies with them.
+ */
 import * as z from "zod";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
 import { ROLES } from "../../serving/sign/key-state.ts";

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The service for DNSSEC. It is a thin shell around wiring.ts, so that a server without signed zones never
- * loads the code for signing. The first zone with `dnssec`, a key state, key files or our signatures loads it.
- * While it loads, all zones wait: a zone that has keys might otherwise be served unsigned.
+ * The control thread's service for DNSSEC. It is a thin shell around wiring.ts, so that a server
+ * without signed zones never loads the code for signing. That code is loaded as soon as there is a
+ * zone with `dnssec`, a key state, key files, or a zone with our signatures. While it loads, all
+ * zones wait, because a zone that has keys might otherwise be served unsigned.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";

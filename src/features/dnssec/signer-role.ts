@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Whether this server signs. Every server reports that, also one that loads nothing else for signing. */
+/**
+ * Decides whether this server is a signer, one that holds private keys and signs zones itself. A
+ * single server always is; a voter of a cluster is if it has `node.signing.secretFile`; a follower
+ * never is. This is a file of its own because every server reports its role, even one that loads no
+ * other code for signing.
+ */
 
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { signingOf } from "../../state/config/node/section.ts";

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** How one zone stands on this server: its phase, and what is wrong with it. */
+/**
+ * Computes the "standing" of a signed zone on this server: a summary of its rollover phase, its
+ * condition (from `ok` to `expired`), and a text that explains what is wrong. Warnings, metrics and
+ * `azimuth dnssec status` are built from it.
+ */
 import type { Fault } from "../../base/common/faults.ts";
 import type { ZoneTrouble } from "../../reconciler/service-host/service.ts";
 import { isKeyState, type KeyState, mismatchIn } from "../../serving/sign/key-state.ts";
@@ -22,28 +26,32 @@ export const CONDITIONS = [
 ] as const;
 export type ZoneCondition = (typeof CONDITIONS)[number];
 
-/** Parts of the time that signatures have left at their renewal: nine and five days of ten. */
+/**
+ * Signatures count as `expiring` and `critical` when less than these fractions remain of the time
+ * that they normally have left at their renewal. With ten days left at renewal, that is nine and
+ * five days.
+ */
 const EXPIRING_RATIO = 0.9;
 const CRITICAL_RATIO = 0.5;
 
 /** Why a zone has no first keys. */
 export interface KeysObstacle {
-  /** `late`: it only has to wait, as when many zones get their keys at once. */
+  /** `late`: the zone only has to wait, as when many zones get their keys at once. */
   readonly kind: "late" | "failed";
   readonly text: string;
 }
 
-/** All that is known of a zone. */
+/** The inputs from which the standing of a zone is computed. */
 export interface ZoneFacts {
   readonly zone: Zone;
   readonly state: KeyState | Fault | null;
-  /** Of the version in force. */
+  /** Facts about the signed version that is served; null if there is none. */
   readonly facts: SignedFacts | null;
-  /** Why it is not signed as it is wanted. */
+  /** Why the zone is not signed as configured. */
   readonly fault: Fault | null;
-  /** Why it has no first keys; null while they are on their way. */
+  /** Why the zone has no first keys; null while they are being made. */
   readonly obstacle: KeysObstacle | null;
-  /** It is served with the signatures of another signer, which the DS may fit. */
+  /** The zone is served with the signatures of another signer, which the DS may match. */
   readonly isSignedElsewhere?: boolean;
 }
 
@@ -52,59 +60,75 @@ export interface Standing {
   readonly condition: ZoneCondition;
   /** Empty if the condition is good. */
   readonly problem: string;
-  /** Its fault or obstacle; empty for none. */
+  /** The text of its fault or obstacle; empty for none. */
   readonly cause: string;
-  /** It has keys, and no option `dnssec`. */
+  /** The zone has keys, but no option `dnssec`. */
   readonly lacksOption: boolean;
+  /** The operator has to change the DS, unless the parent follows CDS records. */
   readonly hasAction: boolean;
-  /** Of the first signature; infinite without any. */
+  /** When the first signature expires; infinite without any. */
   readonly expiresAt: number;
   /** When the condition gets worse without a renewal. */
   readonly worseAt: number;
   readonly servedStep: number;
 }
 
-export function standingOf(known: ZoneFacts, nowSecs: number): Standing {
-  const { zone, state, facts, fault, obstacle } = known;
+export function standingOf(zoneFacts: ZoneFacts, nowSecs: number): Standing {
+  const { zone, state, facts, fault, obstacle } = zoneFacts;
   const keys = isKeyState(state) ? state : null;
   const status = keys && describe(keys, nowSecs);
   const policy = typeof zone.dnssec === "object" ? zone.dnssec : DEFAULT_SIGNING;
   const { validitySecs, renewSecs } = keys?.schedule ?? policy;
+
   const expiresAt = Math.min(...(facts?.windows ?? []).map(({ expiration }) => expiration));
+  // The times at which the zone becomes expiring, critical and expired.
   const limits = [EXPIRING_RATIO, CRITICAL_RATIO, 0].map(
     (ratio) => expiresAt - ratio * (validitySecs - renewSecs),
   );
-  const passed = limits.filter((limit) => nowSecs > limit).length;
+  const limitsPassed = limits.filter((limit) => nowSecs > limit).length;
+
   const cause = fault?.detail ?? obstacle?.text ?? "";
-  const lesser = fault !== null ? "failing" : obstacle !== null ? "unsigned" : "ok";
-  const own = ([lesser, "expiring", "critical", "expired"] as const)[passed]!;
-  const mismatch = own === "expired" ? "" : mismatchOf(known);
+  const conditions = [classifyCause(zoneFacts), "expiring", "critical", "expired"] as const;
+  const localCondition = conditions[limitsPassed]!;
+
+  // A DS that matches no key is worse than all of these, except expiry.
+  const mismatch = localCondition === "expired" ? "" : findDsMismatch(zoneFacts);
+  const needsNoText = localCondition === "ok" || (localCondition === "unsigned" && mismatch !== "");
   const problems = [
     mismatch && `validators reject the zone: ${mismatch}`,
-    own === "ok" || (own === "unsigned" && mismatch) ? "" : problemOf(own, cause, expiresAt),
+    needsNoText ? "" : describeProblem(localCondition, cause, expiresAt),
   ];
+
   return {
     phase: status?.phase ?? "pending",
-    condition: mismatch === "" ? own : "bogus",
+    condition: mismatch === "" ? localCondition : "bogus",
     problem: problems.filter((text) => text !== "").join(". Also, "),
     cause,
     lacksOption:
       zone.dnssec === undefined && keys !== null && keys.phase !== "off" && !keys.isLeaving,
     hasAction: (status?.action ?? null) !== null,
     expiresAt,
-    worseAt: limits[passed] ?? Infinity,
+    worseAt: limits[limitsPassed] ?? Infinity,
     servedStep: facts?.step ?? 0,
   };
 }
 
-/** Why no DS at the parent fits the zone as it is served; "" if that is not known. */
-function mismatchOf({ state, obstacle, isSignedElsewhere }: ZoneFacts): string {
+/** The condition of a zone whose signatures are not about to expire. */
+function classifyCause({ fault, obstacle }: ZoneFacts): ZoneCondition {
+  if (fault !== null) return "failing";
+  return obstacle !== null ? "unsigned" : "ok";
+}
+
+/**
+ * Explains why no DS at the parent matches the zone as it is served; "" if no mismatch is known.
+ */
+function findDsMismatch({ state, obstacle, isSignedElsewhere }: ZoneFacts): string {
   if (isSignedElsewhere) return "";
   if (!isKeyState(state)) return mismatchIn(obstacle?.text ?? "");
   return mismatchIn(state.phase === "off" ? state.obstacles.keys : state.obstacles.parent);
 }
 
-/** Of a zone that the watch lists as troubled. */
+/** Converts the standing of a zone that watch.ts lists as troubled into a warning or an error. */
 export function troubleOf(standing: Standing | undefined): ZoneTrouble | null {
   if (standing === undefined) return null;
   const isGrave = CONDITIONS.indexOf(standing.condition) >= CONDITIONS.indexOf("critical");
@@ -114,7 +138,7 @@ export function troubleOf(standing: Standing | undefined): ZoneTrouble | null {
 const NOT_RENEWED =
   "its signatures are not renewed: check the log, and on a server without keys also `azimuth fleet`";
 
-function problemOf(condition: ZoneCondition, cause: string, expiresAt: number): string {
+function describeProblem(condition: ZoneCondition, cause: string, expiresAt: number): string {
   if (condition === "unsigned") return `it is served unsigned: ${cause}`;
   if (expiresAt === Infinity) return cause;
   const [why, date] = [cause || NOT_RENEWED, dateText(expiresAt)];

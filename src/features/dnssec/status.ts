@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** All that `azimuth dnssec status` shows of a zone. */
+/**
+ * Builds the status document of one signed zone, which the API returns and `azimuth dnssec status`
+ * prints: its keys, the next step of a rollover, problems, and the lifetime of its signatures.
+ */
 import { nameFromText } from "../../dns/protocol/names.ts";
 import { ALGORITHMS } from "../../runtime/keys/algorithms.ts";
 import { lastBackupAt } from "../../runtime/keys/backup-mark.ts";
@@ -20,60 +23,73 @@ import type { DnssecDocument } from "./schemas.ts";
 import { NO_OPTION, standingOf } from "./standing.ts";
 import type { Parts } from "./wiring.ts";
 
-const timeOf = (secs: number | null | undefined): string | null =>
+const formatOptionalTime = (secs: number | null | undefined): string | null =>
   Number.isFinite(secs) ? dateText(secs!) : null;
 
-/** Null for a zone that has nothing to do with signing. */
+/** Returns null for a zone that is neither signed nor meant to be. */
 export function statusOf(parts: Parts, apex: string): DnssecDocument | null {
   const { host, clock, keyring } = parts;
-  const known = parts.factsOf(apex);
-  if (known === null) return null;
-  const { zone, facts } = known;
+  const zoneFacts = parts.factsOf(apex);
+  if (zoneFacts === null) return null;
+
+  const { zone, facts } = zoneFacts;
   const [now, doubt] = [clock.nowSecs(), clock.doubt()];
-  const { phase, condition, problem, lacksOption, expiresAt, servedStep } = standingOf(known, now);
-  const state = isKeyState(known.state) ? known.state : null;
+  const { phase, condition, problem, lacksOption, expiresAt, servedStep } = standingOf(
+    zoneFacts,
+    now,
+  );
+  const state = isKeyState(zoneFacts.state) ? zoneFacts.state : null;
   const status = state && describe(state, now);
-  const ends = facts?.windows.map(({ expiration }) => expiration) ?? [];
+  const expirations = facts?.windows.map(({ expiration }) => expiration) ?? [];
   const owners = host.loop.core.zones.get(apex)?.owners ?? 0;
-  const isRenewed = state !== null && ends.length > 0 && known.fault === null;
+  const isRenewed = state !== null && expirations.length > 0 && zoneFacts.fault === null;
+
   return {
     zone: apex,
     policy: typeof zone.dnssec === "object" ? zone.dnssec.id : (zone.dnssec ?? null),
     phase,
     condition,
-    since: timeOf(status?.since),
+    since: formatOptionalTime(status?.since),
     next: status?.next ?? "the zone is signed when it has keys",
     ...(status?.nextStep !== undefined && { nextStep: status.nextStep }),
-    nextAt: timeOf(status?.until),
+    nextAt: formatOptionalTime(status?.until),
     waitsFor: [...(status?.waitsFor ?? [])],
     action: status?.action ?? null,
     problems: [
       ...(problem === "" ? [] : [problem]),
       ...(lacksOption ? [`the zone has no option dnssec: ${NO_OPTION}`] : []),
-      // Such as a cluster in which no server signs.
+      // The keyring's warnings explain why nothing is signed, for example that no server of the
+      // cluster is a signer.
       ...(facts === null && !keyring.isSigner() ? keyring.warnings() : []),
       ...(doubt === null ? [] : [doubtText(doubt)]),
     ],
-    notes: isRenewed ? [...backupNotes(parts, state), ...signatureNotes(parts, state)] : [],
-    keys: state === null ? [] : keysOf(apex, state, status!),
+    notes: isRenewed
+      ? [...noteKeysWithoutBackup(parts, state), ...noteDifferingSignatures(parts, state)]
+      : [],
+    keys: state === null ? [] : describeKeys(apex, state, status!),
     dnskeyTtlSecs: state?.policy.dnskeyTtlSecs ?? 0,
     denial: state && specOf(state).denial,
     step: state?.step ?? 0,
     servedStep,
-    expiresAt: timeOf(expiresAt),
+    expiresAt: formatOptionalTime(expiresAt),
     renewsAt: isRenewed
-      ? timeOf(nextRenewal(specOf(state), nameFromText(apex)!, owners, now))
+      ? formatOptionalTime(nextRenewal(specOf(state), nameFromText(apex)!, owners, now))
       : null,
-    signedUntil: ends.length === 0 ? null : dateText(Math.max(...ends, clock.lastExpirySecs)),
+    signedUntil:
+      expirations.length === 0 ? null : dateText(Math.max(...expirations, clock.lastExpirySecs)),
     variants: facts?.variants ?? 0,
   };
 }
 
-function keysOf(apex: string, { keys }: KeyState, { dsKeys }: KeyStatus): DnssecDocument["keys"] {
+function describeKeys(
+  apex: string,
+  { keys }: KeyState,
+  { dsKeys }: KeyStatus,
+): DnssecDocument["keys"] {
   return keys.map((key) => {
     const { id, tag, algorithm, role, signsKeys, signsZone } = key;
     const dnskey = dnskeyOf(key);
-    const hasDs = dsKeys.some((one) => one.id === id);
+    const hasDs = dsKeys.some((dsKey) => dsKey.id === id);
     return {
       id,
       tag,
@@ -89,8 +105,11 @@ function keysOf(apex: string, { keys }: KeyState, { dsKeys }: KeyStatus): Dnssec
   });
 }
 
-/** Without any backup by Azimuth, the operator may have another way. */
-function backupNotes({ host, keyring }: Parts, { keys }: KeyState): string[] {
+/**
+ * Notes the keys that are newer than the last backup. If Azimuth never made one there is no note,
+ * since the operator may use another tool.
+ */
+function noteKeysWithoutBackup({ host, keyring }: Parts, { keys }: KeyState): string[] {
   const savedAt = keyring.isSigner() ? lastBackupAt(host.stateFolder) : null;
   if (savedAt === null) return [];
   return keys
@@ -101,7 +120,7 @@ function backupNotes({ host, keyring }: Parts, { keys }: KeyState): string[] {
     );
 }
 
-function signatureNotes({ host, keyring }: Parts, { keys }: KeyState): string[] {
+function noteDifferingSignatures({ host, keyring }: Parts, { keys }: KeyState): string[] {
   const hasEcdsa = keys.some(({ algorithm }) => ALGORITHMS.get(algorithm)?.kind === "ec");
   const why = hasEcdsa && host.data.node.cluster && keyring.isSigner() ? whyNotDeterministic() : "";
   return why === ""

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Moves the keys of each zone through their life cycle, one step at a time. This file keeps the key states,
- * and marks the zones that are due for a step. The steps are made in stepping/, which only a signer loads.
+ * The stepper moves the DNSSEC keys of each zone through their life cycle, one step at a time. A
+ * step is a change of the zone's key state, such as the next phase of a rollover. This file keeps
+ * the key states, and marks the zones that are due for a check. The steps are made in stepping/,
+ * which only a signer loads.
  *
  * Invariants
  *   S1  A step is a transaction on the state that it was computed from. One signer is chosen to make the
@@ -113,10 +115,12 @@ export function createStepper(host: Host, keyring: Keyring, clock: Clock): Stepp
       if (shared.zones.length === 0) for (const apex of book.states.keys()) due.add(apex);
       shared.zones = zones;
 
-      const isKnown = (apex: string): boolean =>
+      const hasStateOrObstacle = (apex: string): boolean =>
         shared.stateOf(apex) !== null || shared.obstacles.has(apex);
-      const edited = put.filter(({ apex, dnssec }) => dnssec !== undefined || isKnown(apex));
-      const apexes = [...removed.filter(isKnown), ...edited.map(apexOf)];
+      const edited = put.filter(
+        ({ apex, dnssec }) => dnssec !== undefined || hasStateOrObstacle(apex),
+      );
+      const apexes = [...removed.filter(hasStateOrObstacle), ...edited.map(apexOf)];
       for (const apex of apexes) book.check(apex);
       for (const { apex } of edited) removedKeys.endAbsence(apex);
       markDue(apexes);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the standing of all signed zones for warnings and metrics, and records its changes as transitions.
- * A zone is looked at when something of it has changed, or when its signatures pass a limit.
+ * Keeps the standing (phase and condition, see standing.ts) of all signed zones up to date, for
+ * warnings and metrics, and records each change in the list of transitions. A zone is assessed
+ * again when it has changed, or when its signatures pass an expiry limit.
  */
 
 import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
@@ -10,27 +11,27 @@ import { describe } from "../../serving/sign/key-status.ts";
 import { type Standing, standingOf, type ZoneFacts } from "./standing.ts";
 
 export interface Watch {
-  /** Zones that are signed, or are to be. */
+  /** The zones that are signed, or are meant to be. */
   readonly zones: ReadonlyMap<string, Standing>;
-  /** Those of them with a bad condition, or without their option. */
+  /** Those with a bad condition, or with keys but no option `dnssec`. */
   readonly troubled: ReadonlyMap<string, Standing>;
-  /** Those of `zones`, and those that are not looked at yet. */
+  /** The apexes in `zones`, and those that are not assessed yet. */
   apexes(): ReadonlySet<string>;
-  /** How often a zone has begun to fail, or fails for another cause. */
+  /** How often a zone has begun to fail, or has failed for a new cause. */
   failures(): number;
   changed(apexes: Iterable<string>): void;
-  /** Looks at changed zones, for a few milliseconds at most. */
+  /** Assesses a limited number of the changed zones, which takes a few milliseconds at most. */
   update(): void;
 }
 
 export interface WatchOptions {
-  /** Null for a zone that has nothing to do with signing. */
+  /** Null for a zone that is neither signed nor meant to be. */
   readonly factsOf: (apex: string) => ZoneFacts | null;
   readonly nowSecs: () => number;
   readonly transitions: Pick<TransitionRing, "record">;
 }
 
-/** Zones of one update. */
+/** The most zones in one update. */
 const UPDATE_MAX = 1000;
 
 export function createWatch({ factsOf, nowSecs, transitions }: WatchOptions): Watch {
@@ -40,23 +41,33 @@ export function createWatch({ factsOf, nowSecs, transitions }: WatchOptions): Wa
   let worseAt = Infinity;
   let failures = 0;
   const startedAt = Math.floor(nowSecs());
-  /** Keys are made before the first look, and may need the operator by then. */
-  const isNews = ({ state }: ZoneFacts, { condition, hasAction }: Standing): boolean =>
+
+  /**
+   * Whether the first standing of a zone is worth a transition. Keys are made before it is first
+   * assessed, and may need the operator by then.
+   */
+  const isNoteworthy = ({ state }: ZoneFacts, { condition, hasAction }: Standing): boolean =>
     condition !== "ok" || (hasAction && isKeyState(state) && state.since >= startedAt);
 
-  const look = (apex: string, now: number): void => {
-    const [known, before] = [factsOf(apex), zones.get(apex)];
+  const assessZone = (apex: string, now: number): void => {
+    const [facts, before] = [factsOf(apex), zones.get(apex)];
     troubled.delete(apex);
-    if (known === null) return void zones.delete(apex);
-    const standing = standingOf(known, now);
+    if (facts === null) return void zones.delete(apex);
+
+    const standing = standingOf(facts, now);
     zones.set(apex, standing);
     if (standing.condition !== "ok" || standing.lacksOption) troubled.set(apex, standing);
-    const isFailing = known.fault !== null || known.obstacle?.kind === "failed";
+
+    const isFailing = facts.fault !== null || facts.obstacle?.kind === "failed";
     if (isFailing && standing.cause !== before?.cause) failures += 1;
     worseAt = Math.min(worseAt, standing.worseAt);
-    const [from, to] = [before === undefined ? "unknown" : wordOf(before), wordOf(standing)];
-    if (from === to || (before === undefined && !isNews(known, standing))) return;
-    const reason = standing.problem || stepText(known, now);
+
+    const [from, to] = [
+      before === undefined ? "unknown" : standingToWord(before),
+      standingToWord(standing),
+    ];
+    if (from === to || (before === undefined && !isNoteworthy(facts, standing))) return;
+    const reason = standing.problem || describeNextStep(facts, now);
     transitions.record({ atMs: Date.now(), kind: "dnssec", subject: apex, from, to, reason });
   };
 
@@ -72,22 +83,24 @@ export function createWatch({ factsOf, nowSecs, transitions }: WatchOptions): Wa
       const now = nowSecs();
       if (now > worseAt) {
         worseAt = Infinity;
-        for (const [apex, one] of zones) {
-          if (now > one.worseAt) dirty.add(apex);
-          else worseAt = Math.min(worseAt, one.worseAt);
+        for (const [apex, standing] of zones) {
+          if (now > standing.worseAt) dirty.add(apex);
+          else worseAt = Math.min(worseAt, standing.worseAt);
         }
       }
+
       for (const apex of dirty.values().take(UPDATE_MAX)) {
         dirty.delete(apex);
-        look(apex, now);
+        assessZone(apex, now);
       }
     },
   };
 }
 
-const wordOf = ({ phase, condition }: Standing): string => (condition === "ok" ? phase : condition);
+const standingToWord = ({ phase, condition }: Standing): string =>
+  condition === "ok" ? phase : condition;
 
-function stepText({ state }: ZoneFacts, nowSecs: number): string {
+function describeNextStep({ state }: ZoneFacts, nowSecs: number): string {
   if (!isKeyState(state)) return "";
   const { action, next } = describe(state, nowSecs);
   return action ?? next;

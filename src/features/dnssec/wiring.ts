@@ -62,9 +62,11 @@ export interface Parts {
   readonly stepper: Stepper;
   readonly orders: Orders;
   readonly watch: Watch;
-  /** Null for a zone that has nothing to do with signing. */
+  /** Null for a zone that is neither signed nor meant to be. */
   readonly factsOf: (apex: string) => ZoneFacts | null;
-  /** Makes the job loop and the watch look at these zones again, because their orders may differ now. */
+  /**
+   * Makes the job loop and the watch reconsider these zones, because their orders may have changed.
+   */
   readonly changed: (apexes: readonly string[]) => void;
 }
 
@@ -113,10 +115,10 @@ export function openDnssec(host: Host, selectSigned: SelectSigned): Dnssec {
     storeLags: stepper.storeLags,
     reportPart() {
       // Servers without keys would only repeat the warnings of their signer.
-      const own = keyring.isSigner() && {
+      const signerPart = keyring.isSigner() && {
         warnings: [...zoneWarnings(watch.troubled), ...keyring.warnings()],
       };
-      return { ...stepper.reportPart(), ...reportExpiry(), ...own };
+      return { ...stepper.reportPart(), ...reportExpiry(), ...signerPart };
     },
     rowsOfDeletion: stepper.rowsOfDeletion,
     warnings: () => [...zoneWarnings(watch.troubled), ...listServerWarnings(parts)],

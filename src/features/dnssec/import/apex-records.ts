@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The records at the apex that show how a zone is signed, from a server or from the text of a zone. */
+/**
+ * Reads the records at a zone's apex that show how it is signed (`TYPES` and their RRSIGs), for
+ * `azimuth dnssec import`. They come from the former signer by DNS, or from the text of a signed
+ * zone.
+ */
 import { randomInt } from "node:crypto";
 import { errorsOf, mainFault } from "../../../base/common/faults.ts";
 import { composeQuery } from "../../../dns/protocol/compose.ts";
@@ -25,15 +29,15 @@ export interface ApexRecord {
 
 const TYPES: readonly number[] = [Type.SOA, Type.DNSKEY, Type.CDS, Type.CDNSKEY, Type.NSEC3PARAM];
 const LIMITS = { ...CLIENT_LIMITS, idleMs: 5000, wholeMs: 5000 };
-/** The SOA stands at the beginning of a file. Octets. */
+/** How much of a zone file is read to find its SOA, which comes first. Bytes. */
 const HEAD_SIZE = 16 * 1024;
 
 function isWanted({ owner, type, rdata }: ApexRecord, apex: Uint8Array): boolean {
-  const subject = type === Type.RRSIG ? get16(rdata, 0) : type;
-  return TYPES.includes(subject) && equalName(lowerName(owner), apex);
+  const coveredType = type === Type.RRSIG ? get16(rdata, 0) : type;
+  return TYPES.includes(coveredType) && equalName(lowerName(owner), apex);
 }
 
-function wantedIn(zone: ZoneValue): ApexRecord[] {
+function listApexRecords(zone: ZoneValue): ApexRecord[] {
   const records: ApexRecord[] = [];
   for (let i = 0; i < zone.recordCount; i += 1) {
     const [owner, type] = [recordOwner(zone, i), recordType(zone, i)];
@@ -43,25 +47,33 @@ function wantedIn(zone: ZoneValue): ApexRecord[] {
   return records;
 }
 
-/** A text says what is wrong. It quotes nothing, since a key may have been given by mistake. */
+/**
+ * Parses the text of a zone. A string result is the error. It quotes nothing, because a private key
+ * may have been given by mistake.
+ */
 export function recordsInText(apex: Uint8Array, text: Uint8Array): ApexRecord[] | string {
   if (text[0] === 0 && text[1] === 0) {
     return "it is in the raw format of BIND: name the server, or convert it with named-compilezone";
   }
+
   const { value, faults } = scanZone(text, { apex, file: "" });
   const error = mainFault(errorsOf(faults));
   return error
     ? `line ${error.place.line} is not valid in a zone file (${error.key})`
-    : wantedIn(value);
+    : listApexRecords(value);
 }
 
-/** Over TCP, so that no answer is truncated. A text says why there are none. */
+/**
+ * Queries a server, over TCP so that no answer is truncated. A string result is the reason for a
+ * failure.
+ */
 export async function recordsOfServer(
   apex: Uint8Array,
   address: ServerAddress,
 ): Promise<ApexRecord[] | string> {
   const remote = { id: "", addresses: [address], key: null, source: null, tls: null };
   const records: ApexRecord[] = [];
+
   for (const type of TYPES) {
     const id = randomInt(0x1_0000);
     const query = composeQuery({ name: apex, type, id, edns: { dnssecOk: true } });
@@ -71,20 +83,24 @@ export async function recordsOfServer(
       if (isMessage(message) && message.id === id) reply = message;
       return true;
     });
+
     if (reply === null) return failure?.reason ?? "its answer is malformed";
     if (reply.rcode !== Rcode.NOERROR) return `it returns ${rcodeText(reply.rcode)} for the zone`;
     if (!reply.aa) return "it is not authoritative for the zone";
-    records.push(...reply.answers.filter((one) => isWanted(one, apex)));
+    records.push(...reply.answers.filter((record) => isWanted(record, apex)));
   }
   return records;
 }
 
-/** Null if it cannot be found, or if the file is signed, and so is not the one that will be used. */
+/**
+ * Reads the serial of an unsigned zone file. Null if it cannot be found, or if the file is signed,
+ * because that file will not be the one that is used.
+ */
 export function serialOfSource(apex: Uint8Array, file: string): number | null {
   try {
     const head = headOf(file, HEAD_SIZE);
     const lines = head.length < HEAD_SIZE ? head : head.subarray(0, head.lastIndexOf("\n") + 1);
-    const records = wantedIn(scanZone(lines, { apex, file }).value);
+    const records = listApexRecords(scanZone(lines, { apex, file }).value);
     const soa = records.find(({ type }) => type === Type.SOA);
     return soa && records.every(({ type }) => type !== Type.RRSIG) ? soaSerial(soa.rdata) : null;
   } catch {

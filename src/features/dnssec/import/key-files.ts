@@ -14,13 +14,13 @@ export interface FoundKey extends PrivateKey {
 
 export interface Found {
   readonly keys: FoundKey[];
-  /** Of each file that cannot be used. */
+  /** One line for each file or key that cannot be used. */
   readonly problems: string[];
 }
 
-/** A dump of all keys of a large provider. Octets. */
+/** Large enough for a dump of all keys of a large provider. Bytes. */
 const FILE_SIZE_MAX = 256 * 1024 * 1024;
-/** A backup of Knot has them in keys/keys. */
+/** How deep folders are searched. A backup of Knot has its keys in keys/keys. */
 const DEPTH_MAX = 3;
 const BIND_NAME = /^K(.*)\+\d{3}\+\d{5}\.private$/;
 const SQLITE_MARK = "SQLite format 3\0";
@@ -28,12 +28,13 @@ const SQLITE_MARK = "SQLite format 3\0";
 export function findPrivateKeys(apex: string, paths: readonly string[]): Found {
   const found: Found = { keys: [], problems: [] };
   const seen = new Set<string>();
+
   const visit = (path: string, depth: number): void => {
     if (seen.has(path)) return;
     seen.add(path);
     try {
       const isFolder = statSync(path).isDirectory();
-      if (!isFolder) readFile(found, apex, path);
+      if (!isFolder) collectKeysFromFile(found, apex, path);
       for (const entry of isFolder ? readdirSync(path, { withFileTypes: true }) : []) {
         const isWanted = entry.isDirectory() ? depth < DEPTH_MAX : mayHaveKey(entry.name, apex);
         if (isWanted) visit(join(path, entry.name), depth + 1);
@@ -42,7 +43,9 @@ export function findPrivateKeys(apex: string, paths: readonly string[]): Found {
       found.problems.push(`${path}: ${reasonOf(error)}`);
     }
   };
-  // The other files of a key of BIND stand for the private one.
+
+  // If a BIND key is named by its .key or .state file, or without an extension, its .private file
+  // is read.
   for (const path of paths)
     visit(path.replace(/(\+\d{3}\+\d{5})(?:\.key|\.state)?$/, "$1.private"), 0);
   return found;
@@ -54,19 +57,22 @@ function mayHaveKey(name: string, apex: string): boolean {
   return zone === apex || zone.includes("%");
 }
 
-function readFile({ keys, problems }: Found, apex: string, file: string): void {
+function collectKeysFromFile({ keys, problems }: Found, apex: string, file: string): void {
   const isDatabase = headOf(file, SQLITE_MARK.length).toString("latin1") === SQLITE_MARK;
-  const entries = (isDatabase ? rowsOf(file, apex) : [wholeText(file)]).flatMap(privateKeysIn);
+  const entries = (isDatabase ? readPowerDnsKeys(file, apex) : [readWholeText(file)]).flatMap(
+    privateKeysIn,
+  );
   if (entries.length === 0) {
     problems.push(`${file}: it has no private key${isDatabase ? ` of ${apex}` : ""}`);
   }
-  for (const one of entries) {
-    if (typeof one === "string") problems.push(`${file}: ${one}`);
-    else keys.push({ ...one, file });
+
+  for (const entry of entries) {
+    if (typeof entry === "string") problems.push(`${file}: ${entry}`);
+    else keys.push({ ...entry, file });
   }
 }
 
-/** The first octets of a file. Throws. */
+/** Reads the first `size` bytes of a file. Throws if it cannot. */
 export function headOf(file: string, size: number): Buffer {
   const descriptor = openRegular(file);
   try {
@@ -77,19 +83,23 @@ export function headOf(file: string, size: number): Buffer {
   }
 }
 
-function wholeText(file: string): string {
+function readWholeText(file: string): string {
   const octets = readRegular(file, FILE_SIZE_MAX);
   if (typeof octets === "string") throw new Error(octets);
   return textOf(octets);
 }
 
-/** The backend gsqlite3 of PowerDNS refers to a table of zones; its backend bind has their names. */
-function rowsOf(file: string, apex: string): string[] {
+/**
+ * Reads the key texts of a zone from a PowerDNS database. Its backend gsqlite3 refers to a table of
+ * zones; its backend bind stores the zone's name with each key.
+ */
+function readPowerDnsKeys(file: string, apex: string): string[] {
   const { DatabaseSync } = loadSqlite();
   const database = new DatabaseSync(file, { readOnly: true, timeout: 5000 });
   try {
     const columns = database.prepare("SELECT name FROM pragma_table_info('cryptokeys')").all();
     if (columns.length === 0) throw new Error("it is not a PowerDNS database with keys");
+
     const query = columns.some(({ name }) => name === "domain")
       ? "SELECT content FROM cryptokeys WHERE lower(domain) IN (?, ?)"
       : "SELECT content FROM cryptokeys JOIN domains ON domains.id = domain_id WHERE lower(name) IN (?, ?)";

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Imports keys while the server does not run. They are written with a copy of their state, from which
- * the server makes the row at its start (stepping/new-keys.ts).
+ * Imports the DNSSEC keys of another signer while the server is not running (`azimuth dnssec import
+ * --offline`). The keys are written to the state folder with a copy of their key state. At its
+ * start the server creates the row in the store from that copy (stepping/new-keys.ts).
  */
 import { lchownSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -28,6 +29,7 @@ import { createParents } from "../stepping/parent.ts";
 import { createParentServers } from "../stepping/parent-servers.ts";
 import { type ImportRequest, type Plan, planImport } from "./plan.ts";
 
+/** Offline there are no served zones, so the parent is never one of this server. */
 const NO_ZONES = { has: () => false, rrset: () => null, behind: async () => [] };
 
 export async function importOffline(
@@ -41,28 +43,34 @@ export async function importOffline(
     served: true,
   });
   if (loaded === null) return { error: "the configuration has errors", faults };
+
   const servers = createParentServers();
   const parents = createParents(
     createAsker(() => performance.now()),
     servers,
     NO_ZONES,
   );
+
   const now = Math.floor(Date.now() / 1000);
-  const to = { apex, zone: zoneAt(loaded.state, apex), servedSerial: null, parents, now };
-  const plan = await planImport(request, to).finally(servers.close);
+  const destination = { apex, zone: zoneAt(loaded.state, apex), servedSerial: null, parents, now };
+  const plan = await planImport(request, destination).finally(servers.close);
   if (typeof plan === "string") return { error: plan };
+
   const { stateFolder } = loaded.node;
   try {
-    refuseKnown(stateFolder, apex, plan);
-    if (!isDryRun) await save(stateFolder, apex, plan);
+    throwIfZoneHasKeys(stateFolder, apex, plan);
+    if (!isDryRun) await saveImportedKeys(stateFolder, apex, plan);
     return plan.document;
   } catch (error) {
     return { error: reasonOf(error) };
   }
 }
 
-/** The same keys may be imported again until the server has taken them. */
-function refuseKnown(stateFolder: string, apex: string, { pairs }: Plan): void {
+/**
+ * Throws if the state folder already has keys of the zone. The same keys may be imported again,
+ * until the server has adopted them.
+ */
+function throwIfZoneHasKeys(stateFolder: string, apex: string, { pairs }: Plan): void {
   const reader = openStoreReader(stateFolder);
   try {
     if (readKeyOctets(reader, apex) !== null) {
@@ -73,6 +81,7 @@ function refuseKnown(stateFolder: string, apex: string, { pairs }: Plan): void {
   } finally {
     reader.close();
   }
+
   const { keys, faults } = findKeys(stateFolder, apex);
   if (faults[0] !== undefined) throw new Error(faults[0].detail);
   if (keys.some(({ key }) => pairs.every((pair) => pair.key.id !== key.id))) {
@@ -80,23 +89,31 @@ function refuseKnown(stateFolder: string, apex: string, { pairs }: Plan): void {
   }
 }
 
-async function save(stateFolder: string, apex: string, { state, pairs }: Plan): Promise<void> {
+async function saveImportedKeys(
+  stateFolder: string,
+  apex: string,
+  { state, pairs }: Plan,
+): Promise<void> {
   makeFolder(stateFolder, 0o700);
   const release = await claimFolder(stateFolder, CONTROL_SOCKET_NAME);
   try {
-    // First, since keys without it would all be taken to sign.
+    // The state is written first. Without it, the server would assume that all keys sign.
     await writeStateCopy(stateFolder, apex, new TextEncoder().encode(JSON.stringify(state)));
     for (const pair of pairs) await writeKey(stateFolder, apex, pair);
-    handOver(stateFolder, apex);
+    giveFilesToOwner(stateFolder, apex);
   } finally {
     release();
   }
 }
 
-/** Often only root can read the keys of the former signer. The server's user owns the state folder. */
-function handOver(stateFolder: string, apex: string): void {
+/**
+ * Gives the new files to the owner of the state folder, who is the server's user. The import often
+ * runs as root, because only root can read the keys of the former signer.
+ */
+function giveFilesToOwner(stateFolder: string, apex: string): void {
   const { uid, gid } = statSync(stateFolder);
   if (process.getuid?.() !== 0 || uid === 0) return;
+
   const inFolder = (folder: string) => readdirSync(folder).map((name) => join(folder, name));
   const folder = zoneFolder(stateFolder, apex);
   for (const path of [...inFolder(folder), folder, join(stateFolder, KEYS_FOLDER)]) {

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The state with which Azimuth goes on where another signer stands.
+ * Plans the import of DNSSEC keys: it checks the request, and computes the key state with which
+ * Azimuth continues exactly where the former signer is. Nothing is changed here.
  *
  * Invariants
  *   M1  The DNSKEY set stays the same, and each key keeps its jobs. No rollover is due.
- *   M2  CDS records ask the parent for nothing that the former signer has not asked for.
+ *   M2  The CDS records ask the parent for nothing that the former signer has not asked for.
  *   M3  The serial is above that of the former signer.
  */
 import { sameOctets } from "../../../base/common/octets.ts";
@@ -26,7 +27,7 @@ import { recordsInText, serialOfSource } from "./apex-records.ts";
 import { privateKeysIn } from "./private-text.ts";
 import { pairsOf, type Served, type ServedKey, servedOf, whyIncomplete } from "./served-keys.ts";
 
-/** The body of the route. */
+/** The body of the request to the API. */
 export interface ImportRequest {
   readonly records: readonly string[];
   readonly privateKeys: readonly string[];
@@ -35,9 +36,9 @@ export interface ImportRequest {
 
 export interface Destination {
   readonly apex: string;
-  /** Undefined if it is added later. */
+  /** Undefined if the zone is added later. */
   readonly zone: Zone | undefined;
-  /** Of the unsigned zone, if that is served. */
+  /** The serial of the unsigned zone, if that is served. */
   readonly servedSerial: number | null;
   readonly parents: Pick<Parents, "ask">;
   readonly now: number;
@@ -52,123 +53,157 @@ export interface Plan {
 
 const FLAG_REVOKED = 0x80;
 
-/** A text says why the keys cannot be imported. */
-export async function planImport(request: ImportRequest, to: Destination): Promise<Plan | string> {
-  const { apex, zone, now } = to;
-  const read = readRequest(request, nameFromText(apex)!);
-  if (typeof read === "string") return read;
-  const { served, pairs } = read;
-  const conflict = conflictOf(served, zone);
+/** A string result is the reason why the keys cannot be imported. */
+export async function planImport(
+  request: ImportRequest,
+  destination: Destination,
+): Promise<Plan | string> {
+  const { apex, zone, now } = destination;
+  const parsed = parseImportRequest(request, nameFromText(apex)!);
+  if (typeof parsed === "string") return parsed;
+  const { served, pairs } = parsed;
+
+  const conflict = findConflict(served, zone);
   if (conflict !== "") return conflict;
-  const sourceSerial = request.sourceSerial ?? sourceSerialOf(to);
+
+  const sourceSerial = request.sourceSerial ?? findSourceSerial(destination);
   const serialOffset = offsetAbove(served.serial, sourceSerial);
   if (serialOffset === null)
     return "the serial of the unsigned zone is needed: use --source-serial";
+
+  // Compare the keys with the DS records at the parent.
   const policy = typeof zone?.dnssec === "object" ? zone.dnssec : DEFAULT_SIGNING;
-  const answers = await to.parents.ask(apex, policy);
-  const entries = served.keys.filter(({ signsKeys }) => signsKeys).map(({ key }) => key);
-  if (foreignDsText(answers, apex, entries) !== "") {
-    return `no DS at the parent matches a key that signs the DNSKEY records (${entries.map(({ tag }) => tag).join(", ")}), so these are not the keys that validators trust`;
+  const answers = await destination.parents.ask(apex, policy);
+  const dnskeySigners = served.keys.filter(({ signsKeys }) => signsKeys).map(({ key }) => key);
+  if (foreignDsText(answers, apex, dnskeySigners) !== "") {
+    return `no DS at the parent matches a key that signs the DNSKEY records (${dnskeySigners.map(({ tag }) => tag).join(", ")}), so these are not the keys that validators trust`;
   }
+
   const view = viewOf(
     answers,
     apex,
     served.keys.map(({ key }) => key),
   );
-  const forParent = keysForParent(apex, served, view);
-  const keys = served.keys.map((one) => {
-    const isPublicOnly = pairs.every(({ key }) => key.id !== one.key.id);
-    return { ...one, isForParent: forParent.includes(one), isPublicOnly };
+  const forParent = chooseKeysForParent(apex, served, view);
+  const keys = served.keys.map((servedKey) => {
+    const isPublicOnly = pairs.every(({ key }) => key.id !== servedKey.key.id);
+    return { ...servedKey, isForParent: forParent.includes(servedKey), isPublicOnly };
   });
   const denial = served.rdatasOf(Type.NSEC3PARAM).length > 0 ? "nsec3" : "nsec";
-  const first = importedState(policy, { ...served, keys, serialOffset, denial }, now);
-  const state = withParent(first, view, now);
+  const initialState = importedState(policy, { ...served, keys, serialOffset, denial }, now);
+  const state = withParent(initialState, view, now);
+
   const document = {
     zone: apex,
     keys: keys.map(({ key: { id, tag, algorithm }, role, signsKeys, signsZone, isPublicOnly }) => {
-      const has = { hasPrivateKey: !isPublicOnly, hasDs: view.atAny.includes(id) };
-      return { tag, algorithm, role, signsKeys, signsZone, ...has };
+      const facts = { hasPrivateKey: !isPublicOnly, hasDs: view.atAny.includes(id) };
+      return { tag, algorithm, role, signsKeys, signsZone, ...facts };
     }),
     denial: specOf(state).denial,
     formerSerial: served.serial,
     serial: sourceSerial === null ? null : serialAdd(sourceSerial, serialOffset),
-    notes: [...keyNotes(state), ...parentNotes(answers, view), ...zoneNotes(served, state, now)],
+    notes: [
+      ...describeIdleKeys(state),
+      ...describeParent(answers, view),
+      ...describeZoneChanges(served, state, now),
+    ],
   };
   return { state, pairs, answers, document };
 }
 
-function readRequest({ records, privateKeys }: ImportRequest, apex: Uint8Array) {
-  const read = recordsInText(apex, new TextEncoder().encode(`${records.join("\n")}\n`));
-  if (typeof read === "string") return `records: ${read}`;
-  const served = servedOf(apex, read);
+function parseImportRequest({ records, privateKeys }: ImportRequest, apex: Uint8Array) {
+  const apexRecords = recordsInText(apex, new TextEncoder().encode(`${records.join("\n")}\n`));
+  if (typeof apexRecords === "string") return `records: ${apexRecords}`;
+  const served = servedOf(apex, apexRecords);
   if (typeof served === "string") return served;
+
   const pairs = new Map<string, KeyPair>();
   for (const [i, text] of privateKeys.entries()) {
-    const [found = "it has no private key", ...more] = privateKeysIn(text);
-    if (typeof found === "string") return `privateKeys.${i}: ${found}`;
+    const [privateKey = "it has no private key", ...more] = privateKeysIn(text);
+    if (typeof privateKey === "string") return `privateKeys.${i}: ${privateKey}`;
     if (more.length > 0) return `privateKeys.${i}: it has more than one key`;
-    const own = pairsOf(served, found.pkcs8);
-    if (own.length === 0) return `privateKeys.${i}: it belongs to no DNSKEY record of the zone`;
-    for (const pair of own) pairs.set(pair.key.id, pair);
+    const matching = pairsOf(served, privateKey.pkcs8);
+    if (matching.length === 0)
+      return `privateKeys.${i}: it belongs to no DNSKEY record of the zone`;
+    for (const pair of matching) pairs.set(pair.key.id, pair);
   }
+
   return whyIncomplete(served, [...pairs.values()]) || { served, pairs: [...pairs.values()] };
 }
 
-/** M1 */
-function conflictOf({ keys, rdatasOf }: Served, zone: Zone | undefined): string {
+/** Returns why the zone could not stay signed as it is (M1), or "". */
+function findConflict({ keys, rdatasOf }: Served, zone: Zone | undefined): string {
   if (zone?.forward !== undefined) return "the zone is forwarded, so this server does not sign it";
   if (zone?.dnssec === "off")
     return "the zone has `dnssec: off`, which would ask the parent to remove the DS";
+
+  // Algorithm 0 in a CDS or CDNSKEY record asks for the removal of the DS (RFC 8078 §4).
   const isLeaving =
     rdatasOf(Type.CDS).some((cds) => cds[2] === 0) ||
     rdatasOf(Type.CDNSKEY).some((key) => key[3] === 0);
   if (isLeaving)
     return "the former signer asks the parent to remove the DS (by CDS or CDNSKEY): withdraw that request there, or let the zone become unsigned";
-  const wanted = zone?.dnssec?.algorithm;
-  const other = keys.find(
-    ({ key, signsZone }) => signsZone && key.algorithm !== (wanted ?? key.algorithm),
+
+  const wantedAlgorithm = zone?.dnssec?.algorithm;
+  const mismatched = keys.find(
+    ({ key, signsZone }) => signsZone && key.algorithm !== (wantedAlgorithm ?? key.algorithm),
   );
-  if (other === undefined) return "";
-  return `key ${other.key.tag} has algorithm ${other.key.algorithm}, so a rollover to ${wanted} would begin: remove \`algorithm\` from the signing policy until the move is over`;
+  if (mismatched === undefined) return "";
+  return `key ${mismatched.key.tag} has algorithm ${mismatched.key.algorithm}, so a rollover to ${wantedAlgorithm} would begin: remove \`algorithm\` from the signing policy until the move is over`;
 }
 
-function sourceSerialOf({ apex, zone, servedSerial }: Destination): number | null {
+function findSourceSerial({ apex, zone, servedSerial }: Destination): number | null {
   return servedSerial ?? (zone?.file ? serialOfSource(nameFromText(apex)!, zone.file) : null);
 }
 
-/** M3, with room for what the former signer adds until it stops. Null if no offset is sure to do. */
+/**
+ * Chooses the offset to add to the serial `source` of the unsigned zone, so that the result is
+ * above the former signer's serial (M3). It leaves room for what that signer adds until it stops.
+ * Null if `source` is unknown and no offset is safe.
+ */
 export function offsetAbove(former: number, source: number | null): number | null {
   const wanted = serialAdd(former, SERIAL_STEP);
   if (source !== null) {
-    const isAhead = [former, wanted].every((one) => serialNewer(serialAdd(source, 1), one));
+    const isAhead = [former, wanted].every((serial) => serialNewer(serialAdd(source, 1), serial));
     return isAhead ? 1 : (wanted - source) >>> 0;
   }
   // The sum is newer for any source in the lower half of all serials, where dates and times are.
   return former + 2 * SERIAL_STEP < SERIAL_STEP_MAX ? wanted : null;
 }
 
-/** M2 */
-function keysForParent(apex: string, { keys, rdatasOf }: Served, view: ParentView): ServedKey[] {
+/**
+ * Chooses the keys that CDS records will name (M2). It takes the first of these sets that has a key
+ * that signs the DNSKEY records: the keys in the former signer's CDS or CDNSKEY records, the keys
+ * with a DS, or the KSKs and CSKs that are not revoked.
+ */
+function chooseKeysForParent(
+  apex: string,
+  { keys, rdatasOf }: Served,
+  view: ParentView,
+): ServedKey[] {
   const cds = { sets: [{ rdatas: rdatasOf(Type.CDS), ttlSecs: 0 }], trouble: "" };
-  const asked = viewOf(
+  const idsInCds = viewOf(
     cds,
     apex,
     keys.map(({ key }) => key),
   ).atAny;
+
   const choices = [
     ({ key }: ServedKey) =>
-      asked.includes(key.id) ||
-      rdatasOf(Type.CDNSKEY).some((one) => sameOctets(one, dnskeyOf(key))),
+      idsInCds.includes(key.id) ||
+      rdatasOf(Type.CDNSKEY).some((cdnskey) => sameOctets(cdnskey, dnskeyOf(key))),
     ({ key }: ServedKey) => view.atAny.includes(key.id),
     ({ key, role, signsKeys }: ServedKey) =>
       signsKeys && role !== "zsk" && (flagsOf(dnskeyOf(key)) & FLAG_REVOKED) === 0,
   ];
   return (
-    choices.map((fits) => keys.filter(fits)).find((some) => some.some((one) => one.signsKeys)) ?? []
+    choices
+      .map((fits) => keys.filter(fits))
+      .find((candidates) => candidates.some((candidate) => candidate.signsKeys)) ?? []
   );
 }
 
-function keyNotes({ keys }: KeyState): string[] {
+function describeIdleKeys({ keys }: KeyState): string[] {
   return keys
     .filter(({ signsKeys, signsZone }) => !signsKeys && !signsZone)
     .map(({ tag, isPublicOnly }) => {
@@ -179,12 +214,16 @@ function keyNotes({ keys }: KeyState): string[] {
     });
 }
 
-function parentNotes({ trouble }: ParentAnswers, { algorithms }: ParentView): string[] {
+function describeParent({ trouble }: ParentAnswers, { algorithms }: ParentView): string[] {
   if (trouble !== "") return [`the DS was not compared at all servers of the parent: ${trouble}`];
   return algorithms.length > 0 ? [] : ["the parent has no DS; CDS records will ask for one"];
 }
 
-function zoneNotes({ rdatasOf, expiresAt }: Served, state: KeyState, now: number): string[] {
+function describeZoneChanges(
+  { rdatasOf, expiresAt }: Served,
+  state: KeyState,
+  now: number,
+): string[] {
   const [parameters] = rdatasOf(Type.NSEC3PARAM);
   const { denial } = specOf(state);
   const notes: string[] = [];

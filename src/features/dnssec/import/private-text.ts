@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads private keys as other signers write them: the `Private-key-format` of BIND and PowerDNS, also
- * in a dump of a database, and PEM. No reason has a part of the text.
+ * Parses private keys as other signers write them: the `Private-key-format` of BIND and PowerDNS,
+ * also inside a database dump, and PEM. Error messages never quote the text, because it is secret.
  */
 import { createECDH, createPrivateKey, type KeyObject } from "node:crypto";
 import { ALGORITHMS, type Algorithm } from "../../../runtime/keys/algorithms.ts";
@@ -9,7 +9,7 @@ import { ALGORITHMS, type Algorithm } from "../../../runtime/keys/algorithms.ts"
 export interface PrivateKey {
   /** DER. */
   readonly pkcs8: Uint8Array;
-  /** The times of BIND, by their field. Seconds of UNIX time. */
+  /** The timing fields of a BIND key file, by name. Seconds of UNIX time. */
   readonly times: ReadonlyMap<string, number>;
 }
 
@@ -28,19 +28,25 @@ export const RSA_FIELDS = {
 const TIME_FIELDS = ["Publish", "Activate", "Revoke", "Inactive", "Delete"];
 const BEGINNING = /(?=Private-key-format:|-----BEGIN [A-Z ]*PRIVATE KEY-----)/i;
 const CURVES: Readonly<Record<string, string>> = { "P-256": "prime256v1", "P-384": "secp384r1" };
-/** PKCS #8 in front of the key itself (RFC 8410 §7), and the octets of that. */
+/**
+ * `head`: the PKCS #8 bytes in front of the raw key (RFC 8410 §7). `size`: the length of the raw
+ * key.
+ */
 const EDDSA = {
   ed25519: { head: "302e020100300506032b657004220420", size: 32 },
   ed448: { head: "3047020100300506032b6571043b0439", size: 57 },
 };
 
-/** One entry for each key in the text. A text says why one cannot be used. */
+/**
+ * Returns one entry for each key in the text. A string entry is the reason why a key cannot be
+ * used.
+ */
 export function privateKeysIn(text: string): (PrivateKey | string)[] {
   // Dumps of databases escape the line ends.
   const parts = text.replaceAll(/\\[nr]|\r/g, "\n").split(BEGINNING);
   return parts.flatMap((part) => {
-    if (/^Private-key-format:/i.test(part)) return [fromFields(part)];
-    return part.search(BEGINNING) === 0 ? [fromPem(part)] : [];
+    if (/^Private-key-format:/i.test(part)) return [parseBindKey(part)];
+    return part.search(BEGINNING) === 0 ? [parsePemKey(part)] : [];
   });
 }
 
@@ -51,30 +57,35 @@ export function pemOf({ pkcs8 }: Pick<PrivateKey, "pkcs8">): string {
   return `-----BEGIN PRIVATE KEY-----\n${lines}-----END PRIVATE KEY-----\n`;
 }
 
-const derOf = (key: KeyObject): Uint8Array =>
+const keyToDer = (key: KeyObject): Uint8Array =>
   new Uint8Array(key.export({ type: "pkcs8", format: "der" }));
 
-function fromPem(text: string): PrivateKey | string {
+function parsePemKey(text: string): PrivateKey | string {
   if (/^-----BEGIN ENCRYPTED|^Proc-Type:.*ENCRYPTED/m.test(text)) {
     return "the key is encrypted: remove its password with `openssl pkey`";
   }
   try {
     const lines = text.split("\n").map((line) => line.trim());
-    return { pkcs8: derOf(createPrivateKey(lines.filter(Boolean).join("\n"))), times: new Map() };
+    return {
+      pkcs8: keyToDer(createPrivateKey(lines.filter(Boolean).join("\n"))),
+      times: new Map(),
+    };
   } catch {
     return "the key is damaged or truncated";
   }
 }
 
-function fromFields(text: string): PrivateKey | string {
+function parseBindKey(text: string): PrivateKey | string {
   const fields = new Map<string, string>();
   for (const [, name, value] of text.matchAll(/^[ \t]*(\w+):[ \t]*([\w+/=]*)/gm)) {
     if (!fields.has(name!.toLowerCase())) fields.set(name!.toLowerCase(), value!);
   }
+
   const number = Number.parseInt(fields.get("algorithm") ?? "", 10);
   if (Number.isNaN(number)) return "the key is damaged: it has no line Algorithm";
   const algorithm = ALGORITHMS.get(number);
   if (algorithm === undefined) return `the key has algorithm ${number}, which is not supported`;
+
   const needed = algorithm.kind === "rsa" ? Object.values(RSA_FIELDS) : ["PrivateKey"];
   const missing = needed.find((name) => !fields.get(name.toLowerCase()));
   if (missing !== undefined) {
@@ -82,33 +93,43 @@ function fromFields(text: string): PrivateKey | string {
       ? "the key is in a hardware module, which is not supported"
       : `the key is damaged or truncated: it has no line ${missing}`;
   }
+
   try {
-    const octetsOf = (name: string) => Buffer.from(fields.get(name.toLowerCase())!, "base64");
-    return { pkcs8: derOf(keyOf(algorithm, octetsOf)), times: timesIn(fields) };
+    const decodeField = (name: string) => Buffer.from(fields.get(name.toLowerCase())!, "base64");
+    return {
+      pkcs8: keyToDer(buildKeyObject(algorithm, decodeField)),
+      times: parseTimeFields(fields),
+    };
   } catch {
     return `the key is damaged or truncated: it is not a key for ${algorithm.name}`;
   }
 }
 
-function keyOf(algorithm: Algorithm, octetsOf: (field: string) => Buffer): KeyObject {
+function buildKeyObject(algorithm: Algorithm, decodeField: (field: string) => Buffer): KeyObject {
   const fromJwk = (fields: object, numbers: readonly (readonly [string, Buffer])[]): KeyObject => {
     const texts = numbers.map(([name, octets]) => [name, octets.toString("base64url")]);
     return createPrivateKey({ key: { ...fields, ...Object.fromEntries(texts) }, format: "jwk" });
   };
+
   if (algorithm.kind === "rsa") {
-    const numbers = Object.entries(RSA_FIELDS).map(([id, name]) => [id, octetsOf(name)] as const);
+    const numbers = Object.entries(RSA_FIELDS).map(
+      ([id, name]) => [id, decodeField(name)] as const,
+    );
     return fromJwk({ kty: "RSA" }, numbers);
   }
-  const secret = octetsOf("PrivateKey");
+
+  const secret = decodeField("PrivateKey");
   if (algorithm.kind !== "ec") {
     const { head, size } = EDDSA[algorithm.kind];
     if (secret.length !== size) throw new RangeError();
     const key = Buffer.concat([Buffer.from(head, "hex"), secret]);
     return createPrivateKey({ key, type: "pkcs8", format: "der" });
   }
+
   const { curve, size } = algorithm;
   // Leading zeros are left out by some signers.
   const d = Buffer.concat([Buffer.alloc(size - secret.length), secret]);
+  // A JSON Web Key needs the public point too, which the file does not have.
   const pair = createECDH(CURVES[curve]!);
   pair.setPrivateKey(d);
   const point = pair.getPublicKey();
@@ -116,7 +137,7 @@ function keyOf(algorithm: Algorithm, octetsOf: (field: string) => Buffer): KeyOb
   return fromJwk({ kty: "EC", crv: curve }, Object.entries({ d, x, y }));
 }
 
-function timesIn(fields: ReadonlyMap<string, string>): Map<string, number> {
+function parseTimeFields(fields: ReadonlyMap<string, string>): Map<string, number> {
   const times = TIME_FIELDS.map((name): [string, number] => {
     const text = fields.get(name.toLowerCase()) ?? "";
     const iso = text.replace(/^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)$/, "$1-$2-$3T$4:$5:$6Z");

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The handler of `azimuth dnssec import`. Only the private keys of published keys leave this process. */
+/**
+ * The handler of `azimuth dnssec import`. It collects the private keys and the apex records of the
+ * former signer, and sends them to the server, or writes them to the state folder with `--offline`.
+ * Only private keys that match a published DNSKEY leave this process.
+ */
 import { encodingOf, textOf } from "../../../base/common/text.ts";
 import { readRegular } from "../../../base/system/file.ts";
 import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
@@ -34,6 +38,8 @@ interface Options {
 /** A key store may have the files of thousands of zones. */
 const WARNINGS_MAX = 10;
 
+const PLAIN_HTTP_TO_OTHER_HOST = /^http:\/\/(?!(?:127\.[\d.]+|localhost|\[::1\])(?:[:/]|$))/;
+
 export async function runImport(call: Call<Options>): Promise<Outcome> {
   const { from, offline, dryRun = false, server, socket } = call.options;
   if (from === undefined)
@@ -43,30 +49,32 @@ export async function runImport(call: Call<Options>): Promise<Outcome> {
       misuse: "--offline writes to the state folder, and cannot be used with --server or --socket",
     };
   }
+
   const name = lowerName(nameFromText(call.args[0]!)!);
   const apex = nameToText(name);
   const fail = (reason: string) => ({ error: `the keys of ${apex} are not imported: ${reason}` });
-  const request = await gather(call, name, from);
+  const request = await buildImportRequest(call, name, from);
   if (typeof request === "string") return refuse(call, fail(request));
-  const print = (document: ImportDocument): string => importText(document, call.options);
+
+  const print = (document: ImportDocument): string => formatImportResult(document, call.options);
   if (offline) {
     return withConfig(call, undefined, async (config) => {
       const { importOffline } = await import("./offline.ts");
-      const done = await importOffline(config, apex, request, dryRun);
-      if (!("zone" in done)) return refuse(call, { ...done, ...fail(done.error) });
-      printDocument(call, done, print);
+      const result = await importOffline(config, apex, request, dryRun);
+      if (!("zone" in result)) return refuse(call, { ...result, ...fail(result.error) });
+      printDocument(call, result, print);
       return exitCodes.GOOD;
     });
   }
+
   return withServer(call, async (context) => {
-    if (
-      /^http:\/\/(?!(?:127\.[\d.]+|localhost|\[::1\])(?:[:/]|$))/.test(context.remote?.url ?? "")
-    ) {
+    if (PLAIN_HTTP_TO_OTHER_HOST.test(context.remote?.url ?? "")) {
       return refuse(
         call,
         fail("private keys must not be sent to another machine without TLS: use https://"),
       );
     }
+
     const path = `/api/v1/zones/${encodeURIComponent(apex)}/dnssec/import${dryRun ? "?dryRun=true" : ""}`;
     const read = () => (value: unknown) => importDocument.shape.safeParse(value).data ?? null;
     const code = await ask(context, { method: "POST", path, body: request, read, print });
@@ -77,21 +85,25 @@ export async function runImport(call: Call<Options>): Promise<Outcome> {
   });
 }
 
-async function recordsFrom(
+async function loadApexRecords(
   call: Call,
   apex: Uint8Array,
   from: string,
 ): Promise<ApexRecord[] | string> {
   const address = parseServer(from, 53);
   if (typeof address !== "string") return recordsOfServer(apex, address);
+
   const octets = readRegular(pathOf(call, from));
   if (typeof octets === "string")
     return `it is neither an IP address nor a readable file: ${octets}`;
   return recordsInText(apex, encodingOf(octets) === "utf-8" ? octets : Buffer.from(textOf(octets)));
 }
 
-/** A text says why there is no request. */
-async function gather(
+/**
+ * Builds the request from the key files and the former signer's records, and prints warnings. A
+ * string result is the reason for a failure.
+ */
+async function buildImportRequest(
   call: Call<Options>,
   apex: Uint8Array,
   from: string,
@@ -103,24 +115,28 @@ async function gather(
       problems.slice(0, WARNINGS_MAX).join("; ") || `there is no private key in ${paths.join(", ")}`
     );
   }
-  const records = await recordsFrom(call, apex, from);
+
+  const records = await loadApexRecords(call, apex, from);
   if (typeof records === "string") return `${from}: ${records}`;
   const served = servedOf(apex, records);
   if (typeof served === "string") return `${from}: ${served}`;
-  const found = keys.map((key) => ({ ...key, pairs: pairsOf(served, key.pkcs8) }));
-  const own = found.filter(({ pairs }) => pairs.length > 0);
+
+  const candidates = keys.map((key) => ({ ...key, pairs: pairsOf(served, key.pkcs8) }));
+  const published = candidates.filter(({ pairs }) => pairs.length > 0);
   const reason = whyIncomplete(
     served,
-    own.flatMap(({ pairs }) => pairs),
+    published.flatMap(({ pairs }) => pairs),
   );
-  const foreign = found.filter(({ pairs }) => pairs.length === 0 && reason !== "");
+
+  // Keys without a DNSKEY record are worth a warning only if a needed key is missing.
+  const foreign = candidates.filter(({ pairs }) => pairs.length === 0 && reason !== "");
   const warnings = [
     ...problems,
     ...foreign.map(
       ({ file }) =>
         `${file}: the key is not in the DNSKEY set: it is retired, damaged, or of another zone`,
     ),
-    ...found.flatMap(({ file, times }) =>
+    ...candidates.flatMap(({ file, times }) =>
       [...times]
         .filter(([, secs]) => secs * 1000 > Date.now())
         .map(
@@ -133,29 +149,32 @@ async function gather(
   for (const text of [...warnings.slice(0, WARNINGS_MAX), ...more]) {
     call.terminal.err(`warning: ${printable(text)}\n`);
   }
+
   if (reason !== "") return reason;
   const { sourceSerial } = call.options;
   return {
     records: records.map((record) => lineOfReceived(record).trimEnd()),
-    privateKeys: [...new Set(own.map(pemOf))],
+    privateKeys: [...new Set(published.map(pemOf))],
     ...(sourceSerial !== undefined && { sourceSerial: Number(sourceSerial) }),
   };
 }
 
-function importText(document: ImportDocument, { dryRun, offline }: Options): string {
+function formatImportResult(document: ImportDocument, { dryRun, offline }: Options): string {
   const { zone, keys, denial, formerSerial, serial, notes } = document;
   const rows = keys.map(({ tag, role, algorithm, signsKeys, signsZone, hasDs }) => {
     const jobs = [signsKeys && "the keys", signsZone && "the zone"].filter(Boolean).join(" and ");
     return `key ${tag}: ${role.toUpperCase()}, algorithm ${algorithm}, signs ${jobs || "nothing"}${hasDs ? ", has a DS" : ""}`;
   });
-  const ours = serial ?? `the serial of the unsigned zone, plus an offset above ${formerSerial}`;
-  const done = offline ? "are imported, and are used when the server starts" : "are imported";
+
+  const newSerial =
+    serial ?? `the serial of the unsigned zone, plus an offset above ${formerSerial}`;
+  const outcome = offline ? "are imported, and are used when the server starts" : "are imported";
   const lines = [
     ...rows,
     `denial: ${denial.toUpperCase()}`,
-    `serial: ${ours}${serial === null ? "" : `, after ${formerSerial}`}`,
+    `serial: ${newSerial}${serial === null ? "" : `, after ${formerSerial}`}`,
     ...notes.map((text) => `note: ${text}`),
-    `The keys of ${zone} ${dryRun ? "can be imported. Nothing was changed" : done}.`,
+    `The keys of ${zone} ${dryRun ? "can be imported. Nothing was changed" : outcome}.`,
   ];
   return lines.map((line) => `${printable(line)}\n`).join("");
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What each key of a zone does at its former signer. Only signatures that verify count: flags and the
- * times in key files often say something else.
+ * Finds out what each key of a zone does at its former signer, from the records that this signer
+ * serves, and matches private keys to them. Only signatures that verify count, because flags and
+ * the times in key files often disagree with what is served.
  */
 import { Type } from "../../../dns/protocol/iana.ts";
 import { get16, get32 } from "../../../dns/protocol/sink.ts";
@@ -32,25 +33,30 @@ export interface Served {
   readonly serial: number;
   readonly dnskeyTtlSecs: number;
   readonly largestTtlSecs: number;
-  /** Of the first signature. */
+  /** When the first signature expires. */
   readonly expiresAt: number;
   readonly rdatasOf: (type: number) => readonly Uint8Array[];
 }
 
-/** Each key is tried with each signature of its tag, on the control thread. */
+/** Limits on the work: each key is tried with each signature of its tag, on the control thread. */
 const KEYS_MAX = 16;
 const SIGNATURES_MAX = 64;
 
+/** Whether the key has the SEP flag, which marks a KSK (RFC 4034 §2.1.1). */
 export const isEntryKey = (key: PublicKey): boolean => (flagsOf(dnskeyOf(key)) & 1) === 1;
 
-/** A text says why the keys cannot be taken over. */
+/**
+ * Derives the role of each published key. A string result is the reason why the keys cannot be
+ * taken over.
+ */
 export function servedOf(apex: Uint8Array, records: readonly ApexRecord[]): Served | string {
-  const ofType = (type: number) => records.filter((one) => one.type === type);
+  const ofType = (type: number) => records.filter((record) => record.type === type);
   const rdatasOf = (type: number) =>
     canonicalSet(
       type,
       ofType(type).map(({ rdata }) => rdata),
     );
+
   const [soa] = rdatasOf(Type.SOA);
   if (soa === undefined) return "there is no SOA record of the zone";
   const dnskeys = rdatasOf(Type.DNSKEY).filter(({ length }) => length > DNSKEY_HEAD_SIZE);
@@ -59,27 +65,31 @@ export function servedOf(apex: Uint8Array, records: readonly ApexRecord[]): Serv
   if (dnskeys.length > KEYS_MAX || rrsigs.length > SIGNATURES_MAX) {
     return `the zone has more than ${KEYS_MAX} keys, or ${SIGNATURES_MAX} signatures at its apex`;
   }
-  const published = dnskeys.map((one) => keyOfDnskey(one, digest));
-  const odd = published.find(({ algorithm }) => !ALGORITHMS.has(algorithm));
-  if (odd) return `key ${odd.tag} has algorithm ${odd.algorithm}, which is not supported`;
+
+  const published = dnskeys.map((dnskey) => keyOfDnskey(dnskey, digest));
+  const unsupported = published.find(({ algorithm }) => !ALGORITHMS.has(algorithm));
+  if (unsupported)
+    return `key ${unsupported.tag} has algorithm ${unsupported.algorithm}, which is not supported`;
   const stray = rrsigs.find((rrsig) => !published.some((key) => isOfKey(rrsig, key)));
   if (stray !== undefined) {
     return `key ${get16(stray, 16)} signs without a DNSKEY record: let the rollover of the algorithm end first`;
   }
+
   const verifier = createSigner(new Map());
-  const signersOf = (type: number): PublicKey[] => {
+  const findSigners = (type: number): PublicKey[] => {
     const rrset = { owner: apex, type, ttl: 0, rdatas: rdatasOf(type) };
-    const own = rrsigs.filter((rrsig) => get16(rrsig, 0) === type);
+    const covering = rrsigs.filter((rrsig) => get16(rrsig, 0) === type);
     return published.filter((key) =>
-      own.some((rrsig) => isOfKey(rrsig, key) && verifyAtApex(verifier, key, rrset, rrsig)),
+      covering.some((rrsig) => isOfKey(rrsig, key) && verifyAtApex(verifier, key, rrset, rrsig)),
     );
   };
-  const [ofKeys, ofZone] = [signersOf(Type.DNSKEY), signersOf(Type.SOA)];
-  if (ofKeys.length === 0) return "the DNSKEY records have no valid signature";
-  if (ofZone.length === 0) return "the SOA record has no valid signature";
+  const [dnskeySigners, soaSigners] = [findSigners(Type.DNSKEY), findSigners(Type.SOA)];
+  if (dnskeySigners.length === 0) return "the DNSKEY records have no valid signature";
+  if (soaSigners.length === 0) return "the SOA record has no valid signature";
+
   const keys = published.map((key): ServedKey => {
-    const [signsKeys, signsZone] = [ofKeys.includes(key), ofZone.includes(key)];
-    return { key, role: roleOf(key, ofKeys, ofZone), signsKeys, signsZone };
+    const [signsKeys, signsZone] = [dnskeySigners.includes(key), soaSigners.includes(key)];
+    return { key, role: inferRole(key, dnskeySigners, soaSigners), signsKeys, signsZone };
   });
   return {
     keys,
@@ -91,45 +101,55 @@ export function servedOf(apex: Uint8Array, records: readonly ApexRecord[]): Serv
   };
 }
 
-function roleOf(key: PublicKey, ofKeys: readonly PublicKey[], ofZone: readonly PublicKey[]): Role {
-  const alike = (keys: readonly PublicKey[]) => keys.filter((k) => k.algorithm === key.algorithm);
-  const hasEntry = alike(ofKeys).some(isEntryKey);
+function inferRole(
+  key: PublicKey,
+  dnskeySigners: readonly PublicKey[],
+  soaSigners: readonly PublicKey[],
+): Role {
+  const withSameAlgorithm = (keys: readonly PublicKey[]) =>
+    keys.filter((other) => other.algorithm === key.algorithm);
+  const hasFlaggedSigner = withSameAlgorithm(dnskeySigners).some(isEntryKey);
   // Many signers let the ZSK sign the DNSKEY set too. A single key need not have the flag of a KSK.
-  const isEntry = (one: PublicKey): boolean =>
-    isEntryKey(one)
-      ? ofKeys.includes(one) || !ofZone.includes(one)
-      : !hasEntry && ofKeys.includes(one);
-  if (!isEntry(key)) return "zsk";
-  return ofZone.includes(key) || alike(ofZone).every(isEntry) ? "csk" : "ksk";
+  const actsAsKsk = (candidate: PublicKey): boolean =>
+    isEntryKey(candidate)
+      ? dnskeySigners.includes(candidate) || !soaSigners.includes(candidate)
+      : !hasFlaggedSigner && dnskeySigners.includes(candidate);
+  if (!actsAsKsk(key)) return "zsk";
+  return soaSigners.includes(key) || withSameAlgorithm(soaSigners).every(actsAsKsk) ? "csk" : "ksk";
 }
 
-/** The published keys that this is the private half of. One RSA key can serve several algorithms. */
+/**
+ * Pairs a private key with the published keys that it belongs to. One RSA key can serve several
+ * algorithms.
+ */
 export function pairsOf({ keys }: Served, pkcs8: Uint8Array): KeyPair[] {
   const ids = [...new Set(keys.map(({ key }) => key.algorithm))].flatMap((algorithm) => {
     try {
       return publicKeyOf(pkcs8, algorithm, 0).id;
     } catch {
-      // It is of another kind.
+      // The private key does not fit this algorithm.
       return [];
     }
   });
   return keys.filter(({ key }) => ids.includes(key.id)).map(({ key }) => ({ key, pkcs8 }));
 }
 
-/** Why these private keys are not enough; "" if they are. */
+/** Returns why these private keys are not enough to sign the zone, or "". */
 export function whyIncomplete({ keys }: Served, pairs: readonly KeyPair[]): string {
   const signer = createSigner(new Map(pairs.map(({ key, pkcs8 }) => [key.id, pkcs8])));
   const probe = { octets: Uint8Array.of(0), ends: Uint32Array.of(1) };
-  const isSound = (key: PublicKey): boolean => {
+  const canSignAndVerify = (key: PublicKey): boolean => {
     try {
       return signer.verify(key, probe.octets, signer.sign(key, probe));
     } catch {
       return false;
     }
   };
-  const damaged = pairs.find(({ key }) => !isSound(key));
+
+  const damaged = pairs.find(({ key }) => !canSignAndVerify(key));
   if (damaged)
     return `the private part of key ${damaged.key.tag} is damaged: its signatures do not verify`;
+
   const missing = keys
     .filter(({ signsKeys, signsZone }) => signsKeys || signsZone)
     .filter(({ key }) => pairs.every((pair) => pair.key.id !== key.id));

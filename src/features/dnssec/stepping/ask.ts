@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Asks authoritative servers for one RRset. Thousands of zones share a few servers, so the number of open
- * questions is limited, and a server that is silent is left alone for a while.
+ * Queries other authoritative servers for a rollover: the parent for its DS, providers for their
+ * DNSKEY, secondaries for their serial. Thousands of zones share a few servers, so the number of
+ * open queries is limited, and a server that does not answer is not queried again for a while.
  */
 import { randomInt } from "node:crypto";
 import { composeQuery } from "../../../dns/protocol/compose.ts";
@@ -15,59 +16,72 @@ import { askSoa, CLIENT_LIMITS } from "../../../runtime/net/zone-client.ts";
 import { printServer, type ServerAddress } from "../../../steering/resource/server-address.ts";
 import type { Remote } from "../../../steering/resource/types.ts";
 
-/** Empty if the server denies it. */
+/** The RRset in an answer. It has no records if the server denies its existence. */
 export interface Found {
   readonly rdatas: readonly Uint8Array[];
   readonly ttlSecs: number;
 }
 
-/** A text says why there is no answer. */
+/** A string result is the reason why there is no answer. */
 export interface Asker {
   rrset(address: ServerAddress, name: Uint8Array, type: number): Promise<Found | string>;
   serial(remote: Remote, key: TsigKey | null, apex: Uint8Array): Promise<number | string>;
 }
 
 const OPEN_MAX = 64;
-/** Milliseconds. */
+/** How long to wait for an answer. Milliseconds. */
 const WAIT_MS = 1500;
+/** How long a server that did not answer is skipped. Milliseconds. */
 const SILENT_MS = 10_000;
 const LIMITS = { ...CLIENT_LIMITS, connectMs: 2 * WAIT_MS, idleMs: WAIT_MS, wholeMs: WAIT_MS };
-const SILENT = "it does not answer";
+const NO_ANSWER = "it does not answer";
 
 export function createAsker(now: () => number): Asker {
   const waiting = new Set<() => void>();
-  let places = OPEN_MAX;
-  /** By server: when it has answered last, and until when it is left alone. */
+  let freeSlots = OPEN_MAX;
+  /** By server: when it last answered, and until when it is skipped. */
   const answeredAt = new Map<string, number>();
   const silentUntil = new Map<string, number>();
-  const inTurn = async <T>(id: string, ask: () => Promise<T | string>): Promise<T | string> => {
-    if (places > 0) places -= 1;
+
+  const runInSlot = async <T>(
+    serverId: string,
+    query: () => Promise<T | string>,
+  ): Promise<T | string> => {
+    if (freeSlots > 0) freeSlots -= 1;
     else await new Promise<void>((begin) => waiting.add(begin));
+
     try {
       const askedAt = now();
-      if (askedAt < (silentUntil.get(id) ?? 0)) return SILENT;
-      const result = await ask();
-      const isLate = typeof result === "string" && now() - askedAt > 0.9 * WAIT_MS;
-      if (!isLate) answeredAt.set(id, now());
-      else if ((answeredAt.get(id) ?? -1) < askedAt) silentUntil.set(id, now() + SILENT_MS);
-      return isLate ? SILENT : result;
+      if (askedAt < (silentUntil.get(serverId) ?? 0)) return NO_ANSWER;
+
+      const result = await query();
+      const hasTimedOut = typeof result === "string" && now() - askedAt > 0.9 * WAIT_MS;
+      // A timeout marks the server as silent only if it has answered no other query meanwhile.
+      if (!hasTimedOut) answeredAt.set(serverId, now());
+      else if ((answeredAt.get(serverId) ?? -1) < askedAt)
+        silentUntil.set(serverId, now() + SILENT_MS);
+      return hasTimedOut ? NO_ANSWER : result;
     } finally {
+      // Hand the slot to the next waiting query, or free it.
       const [next] = waiting;
-      if (next === undefined) places += 1;
+      if (next === undefined) freeSlots += 1;
       else if (waiting.delete(next)) next();
     }
   };
+
   return {
-    rrset: (address, name, type) => inTurn(printServer(address), () => ask(address, name, type)),
+    rrset: (address, name, type) =>
+      runInSlot(printServer(address), () => queryRRset(address, name, type)),
     serial: (remote, key, apex) =>
-      inTurn(`remote ${remote.id}`, async () => {
+      runInSlot(`remote ${remote.id}`, async () => {
         const answer = await askSoa({ remote, key }, apex, LIMITS);
         return answer.kind === "soa" ? answer.serial : answer.reason;
       }),
   };
 }
 
-async function ask(address: ServerAddress, name: Uint8Array, type: number) {
+/** Queries by UDP, and again by TCP if the answer is truncated. */
+async function queryRRset(address: ServerAddress, name: Uint8Array, type: number) {
   const id = randomInt(0x1_0000);
   const query = composeQuery({ name, type, id, edns: {} });
   let reply = null as Message | null;
@@ -79,23 +93,29 @@ async function ask(address: ServerAddress, name: Uint8Array, type: number) {
     if (isAsked) reply = message;
     return isAsked;
   };
+
   await askUdp(address, query, WAIT_MS, { accepts, againMs: WAIT_MS / 3 });
   if (reply?.tc) {
     const remote = { id: "", addresses: [address], key: null, source: null, tls: null };
     const failure = await exchange({ remote, key: null }, query, LIMITS, accepts);
     if (failure !== null) return failure.reason;
   }
-  return reply === null ? SILENT : foundIn(reply, name, type);
+  return reply === null ? NO_ANSWER : extractRRset(reply, name, type);
 }
 
-function foundIn(reply: Message, name: Uint8Array, type: number): Found | string {
+function extractRRset(reply: Message, name: Uint8Array, type: number): Found | string {
   const { rcode, aa, answers, authorities } = reply;
   if (rcode !== Rcode.NOERROR && rcode !== Rcode.NXDOMAIN) return `it returns ${rcodeText(rcode)}`;
   if (!aa || reply.tc) return "its answer is not authoritative";
-  const isOfChild = authorities.some((one) => one.type === Type.SOA && equalName(one.owner, name));
+
+  const isOfChild = authorities.some(
+    (record) => record.type === Type.SOA && equalName(record.owner, name),
+  );
   // A server that has only the zone itself denies every DS (RFC 4035 §3.1.4.1).
   if (type === Type.DS && isOfChild) return "it serves the zone itself, not its parent";
-  const records = answers.filter((one) => one.type === type && equalName(one.owner, name));
+
+  const records = answers.filter((record) => record.type === type && equalName(record.owner, name));
+  // A TTL with the highest bit set counts as 0 (RFC 2181 §8).
   const ttlSecs = Math.max(0, ...records.map(({ ttl }) => (ttl < 2 ** 31 ? ttl : 0)));
   return { rdatas: records.map(({ rdata }) => rdata), ttlSecs };
 }

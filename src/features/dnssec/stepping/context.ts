@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the parts of stepping share, and the one way in which they write. */
+/**
+ * The state that the stepper (../stepper.ts) shares with the files of this folder, and `submit`, by
+ * which they write key states to the store.
+ */
 import type { Fault } from "../../../base/common/faults.ts";
 import type { SortedList } from "../../../base/common/sorted-list.ts";
 import type { Alarms } from "../../../reconciler/jobs/alarms.ts";
@@ -30,26 +33,28 @@ export interface Shared {
   zones: SortedList<Zone>;
   zoneOf(apex: string): Zone | undefined;
   stateOf(apex: string): KeyState | Fault | null;
-  /** At the start the zone had a folder of keys, and no row. */
+  /** Whether the zone had a key folder at the start, but no key state in the store. */
   isOrphan(apex: string): boolean;
-  /** It has a row now, or needs none. */
+  /** Clears the zone's obstacle and orphan mark, once it has a key state or needs none. */
   settle(apex: string): void;
-  /** Of zones without a row. */
+  /** Why zones without a key state get no first keys, by apex. */
   readonly obstacles: Map<string, Fault>;
+  /** Called with the zones whose key state or obstacle has changed. */
   readonly listeners: ((apexes: readonly string[]) => void)[];
-  /** Zones to look at. They add up on a server that does not step, until it does. */
+  /** The zones to check. On a server that makes no steps they accumulate until it does. */
   readonly due: Set<string>;
+  /** When each zone is due again. */
   readonly alarms: Alarms;
-  /** TTLs that were served, and are larger than that in the row. */
+  /** By apex: the largest served TTL, if it is larger than that in the key state. */
   readonly largestTtls: Map<string, number>;
-  /** By `host.now`. */
+  /** Until this time by `host.now`, this signer reports that it cannot save new keys. */
   cannotAddUntil: number;
   isClosed: boolean;
 }
 
 /**
- * False if one of the rows has changed since version `base`, or the configuration has. Transactions that
- * wait share one write to disk. Rejects with a reason for people.
+ * Commits `writes`. Returns false if one of the rows, or the configuration, has changed since
+ * `base`. Waiting transactions share one write to disk. Rejects with a reason for the operator.
  */
 export async function submit(host: Host, base: Base, writes: readonly Write[]): Promise<boolean> {
   const transaction = { ...base, reads: [], writes };
@@ -58,12 +63,15 @@ export async function submit(host: Host, base: Base, writes: readonly Write[]): 
   return result.kind === "done";
 }
 
+/** The version of the store, and in a cluster the revision, that a change was computed from. */
 export interface Base {
   readonly base: number;
   readonly revision?: number;
 }
 
-/** To be taken together with the state and the zone that a change is made from. */
+/**
+ * Call it at the same time as reading the key state and the zone that a change is computed from.
+ */
 export function baseOf({ store, data, configuration }: Host): Base {
   const { revision = 0 } = configuration.state.loaded;
   return { base: store.head().version, ...(data.node.cluster && { revision }) };

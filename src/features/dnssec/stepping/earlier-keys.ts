@@ -1,26 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps voters that have lost their state from replacing keys that a follower still serves.
+ * Prevents a cluster whose voters have lost their state from making new DNSSEC keys, while a
+ * follower still serves zones signed with the old keys.
  *
- * A cluster that has never had a key cannot have made the signatures of its followers. New keys would split the
- * servers, and the DS at the parent fits only one side. The parent alone is no guard, because it may be unreachable.
+ * A cluster that has never had a key cannot have made the signatures of its followers. With new
+ * keys the servers would serve two different key sets, and the DS at the parent matches only one.
+ * Checking the parent is not enough, because it may be unreachable.
  */
 import { type Fault, fault } from "../../../base/common/faults.ts";
 import { refusesAsOlder } from "../../../cluster/fixed-texts.ts";
 import type { ClusterDocument } from "../../../state/revision/documents.ts";
 import type { Tools } from "./tools.ts";
 
-/** Why a zone must not get its first keys; null if it may. */
-export function checkEarlierKeys(t: Tools, apex: string): Fault | null {
-  if (t.fleet === null) return null;
+/** Returns why a zone must not get its first keys, or null if it may. */
+export function checkEarlierKeys(tools: Tools, apex: string): Fault | null {
+  if (tools.fleet === null) return null;
 
-  const { book, obstacles, clock } = t.s;
+  const { book, obstacles, clock } = tools.s;
   const hasOwnKeys = book.states.size > 0;
   // After the operator has released one zone, the others still wait for a follower of the earlier cluster.
   const isHeld = obstacles.get(apex)?.key === "DNSSEC_EARLIER_KEYS";
   if (hasOwnKeys && !isHeld) return null;
 
-  const holder = listFollowers(t, t.fleet).find(({ signedUntil = "", reasons = [] }) => {
+  const holder = listFollowers(tools, tools.fleet).find(({ signedUntil = "", reasons = [] }) => {
     const hasValidSignatures = Date.parse(signedUntil) > clock.nowSecs() * 1000;
     return hasValidSignatures && (!hasOwnKeys || reasons.some(refusesAsOlder));
   });
@@ -30,7 +32,10 @@ export function checkEarlierKeys(t: Tools, apex: string): Fault | null {
   return fault("DNSSEC_EARLIER_KEYS", { file: "", line: 0, column: 0 }, detail);
 }
 
-/** Absent ones count too: a follower that refuses a cluster calls one voter after the other. */
+/**
+ * Includes absent followers: one that refuses a cluster tries one voter after the other, and is
+ * absent in between.
+ */
 function listFollowers({ roster }: Tools, fleet: ClusterDocument) {
   const { subscribers = [], absentSubscribers = [] } = fleet;
   return [

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the DS of a zone whose parent is a primary zone of this server, as a registry does that follows CDS.
+ * Maintains the DS records of a zone whose parent is a primary zone of this server, as a registry
+ * would that follows CDS records. It records which DS records Azimuth has added, and which the
+ * operator has.
  *
  * Invariants
  *   own-keys-only    DS records of other keys stay. A set with none of ours is not touched.
@@ -36,44 +38,47 @@ import type { Tools } from "./tools.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
 const RETRY_SECS = 60;
-/** Until the next look at a removed zone whose parent is not served yet. */
+/** The delay until the next check of a removed zone whose parent is not served yet. */
 const PARENT_WAIT_SECS = 5;
 
 interface DsChange {
   readonly ds: RRset;
-  /** As they are afterwards. */
+  /** The origins of the records after the change. */
   readonly origins: DsOrigins;
 }
 
 const toHex = (rdata: Uint8Array): string => Buffer.from(rdata).toString("hex");
 
-/** `state` is the one in the store at `base`. Returns the seconds until the zone needs a look for this. */
+/**
+ * `state` is the key state in the store at `base`. Returns the seconds until the DS must be checked
+ * again.
+ */
 export async function keepOwnDs(
-  t: Tools,
+  tools: Tools,
   apex: string,
   state: KeyState,
   base: Base,
 ): Promise<number> {
-  const { host, zoneOf } = t.s;
-  const parent = t.parents.ownOf(apex, state.policy);
+  const { host, zoneOf } = tools.s;
+  const parent = tools.parents.ownOf(apex, state.policy);
   if (parent === null || state.policy.providers.length > 0) return NEVER;
   if (!isPrimary(zoneOf(parent)!)) return NEVER;
 
   const isRemoved = zoneOf(apex) === undefined;
   const owner = nameFromText(apex)!;
-  const present = t.secondaries.rrset(parent, owner, Type.DS);
+  const present = tools.secondaries.rrset(parent, owner, Type.DS);
   if (present === null) return isRemoved ? PARENT_WAIT_SECS : NEVER;
 
   const ds = { owner, type: Type.DS, ttl: present.ttlSecs, rdatas: present.rdatas };
   const delegation = { apex, parent, ds };
   const stored = readDsOrigins(host.store.reader, apex);
-  const origins = await updateOrigins(t, delegation, state, stored);
+  const origins = await updateOrigins(tools, delegation, state, stored);
   const change = isRemoved
     ? planWithdrawal(ds, state, origins)
-    : planUpdate(t, delegation, state, origins);
-  if (change !== null) return changeParent(t, delegation, change, base);
+    : planUpdate(tools, delegation, state, origins);
+  if (change !== null) return changeParent(tools, delegation, change, base);
 
-  // The history that shows the origin of a DS is overwritten in time.
+  // Store the origins now, because the history that shows them is eventually overwritten.
   if (!sameValue(origins, stored)) {
     await submit(host, base, [putDsOrigins(apex, origins)]);
     return 1;
@@ -83,12 +88,12 @@ export async function keepOwnDs(
 }
 
 async function changeParent(
-  t: Tools,
+  tools: Tools,
   { apex, parent, ds: before }: Delegation,
   { ds, origins }: DsChange,
   base: Base,
 ): Promise<number> {
-  const { transfer, log } = t.s.host;
+  const { transfer, log } = tools.s.host;
   const reads = [{ scope: keyScope(apex), prefix: "" }];
   const { outcome, reason } = await transfer.change(parent, {
     serial: null,
@@ -98,35 +103,40 @@ async function changeParent(
     by: `the keys of ${apex}`,
     also: { ...base, reads, writes: [putDsOrigins(apex, origins)] },
   });
+
   if (outcome === "conflict") return 1;
   if (outcome !== "done") {
     log.warn({ zone: apex, parent, reason }, "the DS cannot be changed in the parent zone");
     return RETRY_SECS;
   }
-  t.askedAt.set(apex, 0);
+
+  tools.askedAt.set(apex, 0);
   return 1;
 }
 
 /** Adds the records of the zone's keys that are not listed yet, and drops those that the operator has deleted. */
 async function updateOrigins(
-  t: Tools,
+  tools: Tools,
   delegation: Delegation,
   { keys, policy }: KeyState,
   stored: DsOrigins,
 ): Promise<DsOrigins> {
   const { owner, rdatas } = delegation.ds;
-  const ofKeys = rdatas.filter((ds) => keys.some((key) => isDsOf(ds, owner, key))).map(toHex);
+  const ownDs = rdatas.filter((ds) => keys.some((key) => isDsOf(ds, owner, key))).map(toHex);
   const { byAzimuth } = stored;
-  const byOperator = stored.byOperator.filter((ds) => ofKeys.includes(ds));
-  const unlisted = ofKeys.filter((ds) => !byAzimuth.includes(ds) && !byOperator.includes(ds));
+  const byOperator = stored.byOperator.filter((ds) => ownDs.includes(ds));
+  const unlisted = ownDs.filter((ds) => !byAzimuth.includes(ds) && !byOperator.includes(ds));
   if (unlisted.length === 0) return { ...stored, byOperator };
 
-  return (await wasAddedByAzimuth(t, delegation, policy.dnskeyTtlSecs))
+  return (await wasAddedByAzimuth(tools, delegation, policy.dnskeyTtlSecs))
     ? { byAzimuth: [...byAzimuth, ...unlisted], byOperator }
     : { byAzimuth, byOperator: [...byOperator, ...unlisted] };
 }
 
-/** goes-with-zone */
+/**
+ * Removes Azimuth's DS records of a removed zone, unless its keys were handed over
+ * (goes-with-zone).
+ */
 function planWithdrawal(ds: RRset, state: KeyState, origins: DsOrigins): DsChange | null {
   const rdatas = ds.rdatas.filter((rdata) => !origins.byAzimuth.includes(toHex(rdata)));
   if (state.isHandedOver || rdatas.length === ds.rdatas.length) return null;
@@ -134,25 +144,27 @@ function planWithdrawal(ds: RRset, state: KeyState, origins: DsOrigins): DsChang
 }
 
 function planUpdate(
-  t: Tools,
+  tools: Tools,
   { apex, parent, ds }: Delegation,
   state: KeyState,
   origins: DsOrigins,
 ): DsChange | null {
-  if (!isSigned(t, parent) || (!state.isLeaving && !isSigned(t, apex))) return null;
+  if (!isSigned(tools, parent) || (!state.isLeaving && !isSigned(tools, apex))) return null;
 
-  // A restore of the parent may bring back the DS of a key that has left since. Only its tag is known.
-  const isFirst = ds.rdatas.every((rdata) => isOfRemovedKey(rdata, state));
+  // A restore of the parent may bring back the DS of a key that was removed since, of which only
+  // the tag is known. Such a DS counts as none.
+  const isFirstDs = ds.rdatas.every((rdata) => isOfRemovedKey(rdata, state));
+  const mustReturn = origins.isWithdrawn && !isTrusted(ds, state);
   const isWanted =
-    isFirst || (origins.isWithdrawn && !isTrusted(ds, state))
-      ? isDelegatedHere(t, parent, ds.owner)
+    isFirstDs || mustReturn
+      ? isDelegatedHere(tools, parent, ds.owner)
       : isTrusted(ds, state) && awaitsParent(state);
-  const rdatas = isWanted ? changedDs(ds.owner, state, isFirst ? [] : ds.rdatas) : null;
+  const rdatas = isWanted ? computeNextDs(ds.owner, state, isFirstDs ? [] : ds.rdatas) : null;
   if (rdatas === null) return null;
 
   const [before, after] = [ds.rdatas.map(toHex), rdatas.map(toHex)];
   return {
-    ds: { ...ds, ttl: isFirst ? state.policy.dnskeyTtlSecs : ds.ttl, rdatas },
+    ds: { ...ds, ttl: isFirstDs ? state.policy.dnskeyTtlSecs : ds.ttl, rdatas },
     origins: {
       byAzimuth: after.filter((hex) => origins.byAzimuth.includes(hex) || !before.includes(hex)),
       byOperator: after.filter((hex) => origins.byOperator.includes(hex)),
@@ -160,6 +172,7 @@ function planUpdate(
   };
 }
 
+/** Whether a DS matches a key that signs the DNSKEY set. */
 function isTrusted({ owner, rdatas }: RRset, { keys }: KeyState): boolean {
   return keys.some((key) => key.signsKeys && rdatas.some((ds) => isDsOf(ds, owner, key)));
 }
@@ -169,21 +182,32 @@ function isOfRemovedKey(ds: Uint8Array, { keys, removed }: KeyState): boolean {
   return removed.some(hasTag) && !keys.some(hasTag);
 }
 
-function isSigned({ s }: Tools, apex: string): boolean {
-  const { factsOf, faultOf } = s.host.loop.signing;
+function isSigned({ s: shared }: Tools, apex: string): boolean {
+  const { factsOf, faultOf } = shared.host.loop.signing;
   return Boolean(factsOf(apex)?.windows.length) && faultOf(apex) === null;
 }
 
-/** delegated-here */
+/** Whether the child is delegated only to name servers of the parent itself (delegated-here). */
 function isDelegatedHere({ secondaries }: Tools, parent: string, child: Uint8Array): boolean {
-  const serversAt = (name: Uint8Array) =>
-    secondaries.rrset(parent, name, Type.NS)!.rdatas.map((one) => lowerName(one));
-  const [own, named] = [serversAt(nameFromText(parent)!), serversAt(child)];
-  return named.length > 0 && named.every((name) => own.some((one) => equalName(one, name)));
+  const listNameServers = (name: Uint8Array) =>
+    secondaries.rrset(parent, name, Type.NS)!.rdatas.map((name) => lowerName(name));
+  const [parentServers, childServers] = [
+    listNameServers(nameFromText(parent)!),
+    listNameServers(child),
+  ];
+  return (
+    childServers.length > 0 &&
+    childServers.every((name) =>
+      parentServers.some((parentServer) => equalName(parentServer, name)),
+    )
+  );
 }
 
-/** own-keys-only. The DS records that the state asks for; null if the present ones stay. */
-function changedDs(
+/**
+ * Computes the DS records that the state asks for, keeping those of other keys (own-keys-only).
+ * Null if nothing changes.
+ */
+function computeNextDs(
   apex: Uint8Array,
   state: KeyState,
   present: readonly Uint8Array[],

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Observes the DS records of a zone at its parent, and the DNSKEY records at its other providers. */
+/**
+ * Observes the DS records of a zone at its parent, and the DNSKEY records at its other providers,
+ * and compares them with the zone's keys. A parent that is a zone of this server is read from the
+ * table; any other is queried.
+ */
 import { Type } from "../../../dns/protocol/iana.ts";
 import { nameFromText, nameToText, parentName } from "../../../dns/protocol/names.ts";
 import { digest } from "../../../runtime/keys/key-pair.ts";
@@ -20,14 +24,17 @@ import type { Asker, Found } from "./ask.ts";
 import type { NamedServer, ParentServers } from "./parent-servers.ts";
 
 export interface ParentAnswers {
-  /** Of each server that has answered. */
+  /** The DS RRset of each server that has answered. */
   readonly sets: readonly Found[];
-  /** Why not all have; "" if they have. */
+  /** Why not all servers have answered; "" if they have. */
   readonly trouble: string;
 }
 
 export interface Parents {
-  /** `serversMax`: of those that are looked up. */
+  /**
+   * Gets the zone's DS. `serversMax` limits the servers that are looked up, but not those that the
+   * policy names.
+   */
   ask(apex: string, policy: SigningPolicy, serversMax?: number): Promise<ParentAnswers>;
   /** The zone of this server that is observed as the parent; null if there is none. */
   ownOf(apex: string, policy: SigningPolicy): string | null;
@@ -40,7 +47,7 @@ export interface ProviderKeys {
   readonly ttlSecs: number;
 }
 
-/** The zones of this server, as parents. */
+/** Access to the zones of this server, which may be parents. */
 export interface OwnZones {
   has(apex: string): boolean;
   /** The RRset of a name in one of them; null while the zone is not served. */
@@ -49,8 +56,8 @@ export interface OwnZones {
   behind(apex: string): Promise<readonly string[]>;
 }
 
-export function createParents(asker: Asker, servers: ParentServers, own: OwnZones): Parents {
-  const askOne = async ({ name, addresses }: NamedServer, apex: Uint8Array) => {
+export function createParents(asker: Asker, servers: ParentServers, ownZones: OwnZones): Parents {
+  const askServer = async ({ name, addresses }: NamedServer, apex: Uint8Array) => {
     let found: Found | string = "it has no address";
     for (const address of addresses) {
       found = await asker.rrset(address, apex, Type.DS);
@@ -58,30 +65,37 @@ export function createParents(asker: Asker, servers: ParentServers, own: OwnZone
     }
     return `${name}: ${found}`;
   };
+
   const ownOf: Parents["ownOf"] = (apex, { parents }) =>
-    parents.length > 0 ? null : ownParent(own, nameFromText(apex)!);
+    parents.length > 0 ? null : findLocalParent(ownZones, nameFromText(apex)!);
+
   return {
     ownOf,
     async ask(apex, policy, serversMax) {
       const name = nameFromText(apex)!;
-      const here = ownOf(apex, policy);
-      if (here !== null) return askOwn(own, here, name);
-      const given = policy.parents.map((text) => ({ name: text, addresses: [addressOf(text)] }));
-      const list = given.length > 0 ? given : await servers.find(apex);
+      const localParent = ownOf(apex, policy);
+      if (localParent !== null) return readLocalDs(ownZones, localParent, name);
+
+      const configured = policy.parents.map((text) => ({
+        name: text,
+        addresses: [parseAddress(text)],
+      }));
+      const list = configured.length > 0 ? configured : await servers.find(apex);
       if (typeof list === "string") return { sets: [], trouble: list };
-      const asked = given.length > 0 ? list : list.slice(0, serversMax);
-      const answers = await Promise.all(asked.map((one) => askOne(one, name)));
-      const trouble = answers.find((one) => typeof one === "string") ?? "";
-      return { sets: answers.filter((one) => typeof one !== "string"), trouble };
+      const asked = configured.length > 0 ? list : list.slice(0, serversMax);
+
+      const answers = await Promise.all(asked.map((server) => askServer(server, name)));
+      const trouble = answers.find((answer) => typeof answer === "string") ?? "";
+      return { sets: answers.filter((answer) => typeof answer !== "string"), trouble };
     },
     async askProviders(apex, { providers }) {
       const ask = async (text: string): Promise<[string, ProviderKeys | string]> => {
-        const found = await asker.rrset(addressOf(text), nameFromText(apex)!, Type.DNSKEY);
+        const found = await asker.rrset(parseAddress(text), nameFromText(apex)!, Type.DNSKEY);
         if (typeof found === "string") return [text, found];
-        const sound = found.rdatas.filter(({ length }) => length > DNSKEY_HEAD_SIZE);
+        const dnskeys = found.rdatas.filter(({ length }) => length > DNSKEY_HEAD_SIZE);
         return [
           text,
-          { keys: sound.map((one) => keyOfDnskey(one, digest)), ttlSecs: found.ttlSecs },
+          { keys: dnskeys.map((dnskey) => keyOfDnskey(dnskey, digest)), ttlSecs: found.ttlSecs },
         ];
       };
       return new Map(await Promise.all(providers.map(ask)));
@@ -89,26 +103,35 @@ export function createParents(asker: Asker, servers: ParentServers, own: OwnZone
   };
 }
 
-const addressOf = (text: string): ServerAddress => parseServer(text, 53) as ServerAddress;
+const parseAddress = (text: string): ServerAddress => parseServer(text, 53) as ServerAddress;
 
-/** Null if the parent is no zone of this server. */
-function ownParent(own: OwnZones, name: Uint8Array): string | null {
+/**
+ * Finds the closest zone of this server above `name`. Null if there is none, or if a delegation
+ * lies in between.
+ */
+function findLocalParent(ownZones: OwnZones, name: Uint8Array): string | null {
   const between: Uint8Array[] = [];
-  for (let at = parentName(name); at !== null; at = parentName(at)) {
-    const parent = nameToText(at);
-    if (!own.has(parent)) {
-      between.push(at);
+  for (let ancestor = parentName(name); ancestor !== null; ancestor = parentName(ancestor)) {
+    const parent = nameToText(ancestor);
+    if (!ownZones.has(parent)) {
+      between.push(ancestor);
       continue;
     }
-    return between.some((one) => own.rrset(parent, one, Type.NS)?.rdatas.length) ? null : parent;
+    return between.some((cut) => ownZones.rrset(parent, cut, Type.NS)?.rdatas.length)
+      ? null
+      : parent;
   }
   return null;
 }
 
-async function askOwn(own: OwnZones, parent: string, name: Uint8Array): Promise<ParentAnswers> {
-  const found = own.rrset(parent, name, Type.DS);
+async function readLocalDs(
+  ownZones: OwnZones,
+  parent: string,
+  name: Uint8Array,
+): Promise<ParentAnswers> {
+  const found = ownZones.rrset(parent, name, Type.DS);
   if (found === null) return { sets: [], trouble: `${parent} is not served yet` };
-  const [trouble = ""] = await own.behind(parent);
+  const [trouble = ""] = await ownZones.behind(parent);
   return { sets: [found], trouble };
 }
 
@@ -117,7 +140,10 @@ export function isDsOf(ds: Uint8Array, apex: Uint8Array, key: PublicKey): boolea
   return Buffer.compare(ds, dsRdata(apex, dnskeyOf(key), ds[3] as DigestType, digest)) === 0;
 }
 
-/** Keys are compared by their digests: a tag says nothing. */
+/**
+ * Finds which keys have a DS at any and at all of the parent's servers. Keys are compared by
+ * digest, because tags are not unique.
+ */
 export function viewOf(
   { sets, trouble }: ParentAnswers,
   apex: string,
@@ -127,17 +153,21 @@ export function viewOf(
   const isIn = (key: PublicKey) => (set: Found) => set.rdatas.some((ds) => isDsOf(ds, name, key));
   const idsOf = (list: readonly PublicKey[]): string[] => list.map(({ id }) => id);
   const atAny = keys.filter((key) => sets.some(isIn(key)));
-  const filled = sets.filter(({ rdatas }) => rdatas.length > 0);
+  const nonEmpty = sets.filter(({ rdatas }) => rdatas.length > 0);
+
   return {
     isComplete: trouble === "",
     atAll: idsOf(atAny.filter((key) => sets.every(isIn(key)))),
     atAny: idsOf(atAny),
-    algorithms: [...new Set(filled.flatMap(({ rdatas }) => rdatas.map((ds) => ds[2] ?? 0)))],
-    ttlSecs: filled.length === 0 ? null : Math.max(...filled.map(({ ttlSecs }) => ttlSecs)),
+    algorithms: [...new Set(nonEmpty.flatMap(({ rdatas }) => rdatas.map((ds) => ds[2] ?? 0)))],
+    ttlSecs: nonEmpty.length === 0 ? null : Math.max(...nonEmpty.map(({ ttlSecs }) => ttlSecs)),
   };
 }
 
-/** Words for DS records of which none matches one of `keys`; "" if one does, or if there are none. */
+/**
+ * Describes DS records of which none matches one of `keys`. Returns "" if one does, or if there are
+ * none.
+ */
 export function foreignDsText(
   answers: ParentAnswers,
   apex: string,
@@ -146,11 +176,12 @@ export function foreignDsText(
 ): string {
   const { atAny, algorithms } = viewOf(answers, apex, keys);
   if (atAny.length > 0 || algorithms.length === 0) return "";
+
   const all = answers.sets.flatMap(({ rdatas }) => rdatas);
   const tags = [...new Set(all.map((ds) => (ds[0]! << 8) | ds[1]!))].sort((a, b) => a - b);
-  const found = `${DS_MISMATCH} ${apex} has a DS for key ${tags.join(" and ")}`;
+  const finding = `${DS_MISMATCH} ${apex} has a DS for key ${tags.join(" and ")}`;
   if (keys.some(({ tag }) => tags.includes(tag))) {
-    return `${found} with a wrong digest or algorithm. Have ${replace}`;
+    return `${finding} with a wrong digest or algorithm. Have ${replace}`;
   }
-  return `${found}, which does not sign the zone's keys. Import that key with \`azimuth dnssec import\`, or have ${keys.length > 0 ? replace : "the DS removed"}`;
+  return `${finding}, which does not sign the zone's keys. Import that key with \`azimuth dnssec import\`, or have ${keys.length > 0 ? replace : "the DS removed"}`;
 }

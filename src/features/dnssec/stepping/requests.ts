@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The changes of a zone's key state that an operator asks for. Any signer makes them. */
+/**
+ * The changes of a zone's key state that an operator requests: roll, abort, forget, confirm and
+ * import. Each is a function from the present state to the next, which `changeState` applies. Any
+ * signer can make them, not only the one that makes the automatic steps.
+ */
 
 import type { Fault } from "../../../base/common/faults.ts";
 import { attempts } from "../../../base/system/attempts.ts";
@@ -30,7 +34,10 @@ import { viewOf } from "./parent.ts";
 import { askFleet, presentIn, readRoster, rosterWrite } from "./roster.ts";
 import type { Tools } from "./tools.ts";
 
-/** The next state, or why there is none. The same state changes nothing. */
+/**
+ * Returns the next state, or a fault or string as the reason for a refusal. Null or the same state
+ * changes nothing.
+ */
 export type Change = (state: KeyState | null) => Promise<KeyState | Fault | string | null>;
 
 const TRIES = 5;
@@ -40,46 +47,52 @@ const BUSY: Outcome = {
   reason: "the request conflicted with other changes: try again",
 };
 const refused = (reason: string): Outcome => ({ kind: "refused", reason });
-const unsigned = (apex: string): string => `${apex} has no keys`;
+const describeNoKeys = (apex: string): string => `${apex} has no keys`;
 
-export async function changeState(t: Tools, apex: string, change: Change): Promise<Outcome> {
-  const { host, book } = t.s;
+/** Applies a change to the latest state in the store, and tries again after a conflict. */
+export async function changeState(tools: Tools, apex: string, change: Change): Promise<Outcome> {
+  const { host, book } = tools.s;
   for await (const _ of attempts({ count: TRIES })) {
     await host.transfer.store({ method: "confirm" });
     host.store.poll();
     const [base, state] = [baseOf(host), book.states.get(apex) ?? book.trouble()];
     if (state !== null && !isKeyState(state)) return refused(state.detail);
+
     const next = await change(state);
     if (typeof next === "string") return refused(next);
     if (next === null || next === state) return DONE;
     if (!isKeyState(next)) return refused(next.detail);
+
     if (await submit(host, base, [keyRowWrite(apex, next)])) {
-      dropSpare(t, apex, next);
+      dropSpare(tools, apex, next);
       return DONE;
     }
   }
   return BUSY;
 }
 
-export function rolling(t: Tools, apex: string, kind: Rollover): Change {
+export function rolling(tools: Tools, apex: string, kind: Rollover): Change {
   return async (state) => {
-    if (state === null || t.s.zoneOf(apex) === undefined) return unsigned(apex);
-    return rolloverRefusal(state, kind) || beginRollover(t, apex, state, kind);
+    if (state === null || tools.s.zoneOf(apex) === undefined) return describeNoKeys(apex);
+    return rolloverRefusal(state, kind) || beginRollover(tools, apex, state, kind);
   };
 }
 
-export function aborting(t: Tools, apex: string): Change {
+export function aborting(tools: Tools, apex: string): Change {
   return async (state) => {
-    if (state === null) return unsigned(apex);
-    const answers = await t.parents.ask(apex, state.policy);
-    const at = momentOf(t, apex);
+    if (state === null) return describeNoKeys(apex);
+
+    const answers = await tools.parents.ask(apex, state.policy);
+    const moment = momentOf(tools, apex);
     // This may be the last chance to see the TTL of the new DS.
     const view = { ...viewOf(answers, apex, state.keys), isComplete: false };
-    const next = withAbort(withParent(state, view, at.now), at);
+    const next = withAbort(withParent(state, view, moment.now), moment);
     if (typeof next === "string") return next;
-    const signsOn = (id: string) => next.keys.some((key) => key.id === id && key.signsKeys);
+
+    const keepsSigningKeys = (id: string) =>
+      next.keys.some((key) => key.id === id && key.signsKeys);
     const needed = state.keys.find(
-      ({ id, side }) => side === "new" && view.atAny.includes(id) && !signsOn(id),
+      ({ id, side }) => side === "new" && view.atAny.includes(id) && !keepsSigningKeys(id),
     );
     return needed
       ? `the rollover cannot be aborted, because the parent has the DS of the new key ${needed.tag} already: let it finish, or have the parent return to the former DS first`
@@ -87,32 +100,35 @@ export function aborting(t: Tools, apex: string): Change {
   };
 }
 
-export function forgetting(t: Tools, apex: string, isForced: boolean): Change {
+export function forgetting(tools: Tools, apex: string, isForced: boolean): Change {
   return async (state) => {
-    if (state === null) return unsigned(apex);
+    if (state === null) return describeNoKeys(apex);
     if (state.phase === "off") return state;
-    const exists = t.s.zoneOf(apex) !== undefined;
-    const isReplaced = t.s.host.loop.signing.faultOf(apex)?.key === "DNSSEC_SOURCE_SIGNED";
+
+    const exists = tools.s.zoneOf(apex) !== undefined;
+    const isReplaced = tools.s.host.loop.signing.faultOf(apex)?.key === "DNSSEC_SOURCE_SIGNED";
     if (exists && !isReplaced && !isForced) {
       return `the keys of ${apex} are still in use: first load the zone as signed by the other signer. Or use --force (API: force=true); the last signed version is then served without changes or renewals until you load it`;
     }
-    return withoutKeys(state, exists, momentOf(t, apex));
+    return withoutKeys(state, exists, momentOf(tools, apex));
   };
 }
 
-export function confirming(t: Tools, apex: string, confirmation: DsConfirmation): Change {
+export function confirming(tools: Tools, apex: string, confirmation: DsConfirmation): Change {
   return async (state) => {
-    const policy = t.s.zoneOf(apex)?.dnssec;
+    const policy = tools.s.zoneOf(apex)?.dnssec;
     const isGone = confirmation.kind === "ds-gone";
     if (isGone && typeof policy === "object" && (state === null || state.phase === "off")) {
-      const found = state === null ? await recoveredState(t, apex) : null;
-      return found ?? startingState(t, apex, policy, state, true);
+      const recovered = state === null ? await recoveredState(tools, apex) : null;
+      return recovered ?? startingState(tools, apex, policy, state, true);
     }
-    if (state === null) return unsigned(apex);
-    if (isGone && state.isHandedOver) return withoutKeys(state, false, momentOf(t, apex));
-    const { now } = momentOf(t, apex);
+
+    if (state === null) return describeNoKeys(apex);
+    if (isGone && state.isHandedOver) return withoutKeys(state, false, momentOf(tools, apex));
+
+    const { now } = momentOf(tools, apex);
     // Without its keys the zone can never serve the CDS that asks for the removal.
-    const isStuck = "place" in t.s.keyring.privateKeysOf(apex, signingKeyIds(state));
+    const isStuck = "place" in tools.s.keyring.privateKeysOf(apex, signingKeyIds(state));
     const isExcused = isStuck && isGone && state.isLeaving && state.servedAt === null;
     const served = isExcused ? whenServed(state, state.zoneTtl.ttlSecs, now) : state;
     return withConfirmation(served, confirmation, now);
@@ -120,52 +136,62 @@ export function confirming(t: Tools, apex: string, confirmation: DsConfirmation)
 }
 
 export function adopting(
-  t: Tools,
+  tools: Tools,
   apex: string,
   next: KeyState,
   pairs: readonly KeyPair[],
   { mayReplace = false, isDryRun = false } = {},
 ): Change {
   return async (state) => {
-    // Keys that nobody was told of may be replaced: the parent was not seen when they were made.
+    // Keys may be replaced as long as the parent was never asked for their DS. They may have been
+    // made while the parent could not be seen.
     if (state !== null && state.ds.standing !== "early" && !mayReplace) {
       return `${apex} has keys already, and its parent may have a DS for them`;
     }
-    if (isDryRun) return importRefusal(apex, next, pairs) || state;
-    const refusal = importRefusal(apex, next, pairs) || (await addKeys(t, apex, pairs));
+
+    if (isDryRun) return findImportRefusal(apex, next, pairs) || state;
+    const refusal = findImportRefusal(apex, next, pairs) || (await addKeys(tools, apex, pairs));
     if (refusal !== null) return refusal;
-    if (state === null) return beyondServed(t, apex, next);
-    return succeeding(state, next, momentOf(t, apex));
+    if (state === null) return beyondServed(tools, apex, next);
+    return succeeding(state, next, momentOf(tools, apex));
   };
 }
 
-function importRefusal(apex: string, state: KeyState, pairs: readonly KeyPair[]): string {
+function findImportRefusal(apex: string, state: KeyState, pairs: readonly KeyPair[]): string {
   const published = state.keys.filter(({ isPublished }) => isPublished);
   if (!published.some(({ signsKeys }) => signsKeys)) return "no key signs the DNSKEY records";
   if (!published.some(({ signsZone }) => signsZone)) return "no key signs the zone";
+
   const written = new TextEncoder().encode(JSON.stringify(state));
   if (!isKeyState(decodeKeyState(apex, written))) return "the state of the keys is incomplete";
-  const id = signingKeyIds(state).find((one) => pairs.every(({ key }) => key.id !== one));
+  const id = signingKeyIds(state).find((signingId) =>
+    pairs.every(({ key }) => key.id !== signingId),
+  );
   const missing = state.keys.find((key) => key.id === id);
   return missing === undefined ? "" : `key ${missing.tag} signs, and its private part is missing`;
 }
 
-export async function dismiss(t: Tools, name: string): Promise<Outcome> {
-  const { host, clock, zones } = t.s;
+/** Records that a server or secondary is gone, so that rollovers no longer wait for it. */
+export async function dismiss(tools: Tools, name: string): Promise<Outcome> {
+  const { host, clock, zones } = tools.s;
   const fleet = await askFleet(host);
-  if (presentIn(fleet).some((one) => one.name === name)) {
+  if (presentIn(fleet).some((server) => server.name === name)) {
     return refused(`${name} can be reached, so it cannot be confirmed as absent`);
   }
+
   await host.transfer.store({ method: "confirm" });
   host.store.poll();
   const [base, entry] = [baseOf(host), readRoster(host).get(name)];
+
   const absent = [...(fleet?.members ?? []), ...(fleet?.absentSubscribers ?? [])];
-  const isServer = entry?.isSecondary !== true && (!!entry || absent.some((s) => s.name === name));
+  const isServer =
+    entry?.isSecondary !== true && (!!entry || absent.some((server) => server.name === name));
   const isNotified = Iterator.from(zones).some(
     ({ transfer }) => transfer.notify.includes(name) || (transfer.notifyNs && name.endsWith(".")),
   );
   if (!isServer && !isNotified)
     return refused(`${name} is not a server, follower or notified secondary`);
+
   const dismissed = { absentSince: clock.nowSecs(), isDismissed: true, isSecondary: !isServer };
   return (await submit(host, base, [rosterWrite(name, dismissed)])) ? DONE : BUSY;
 }

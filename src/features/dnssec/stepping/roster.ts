@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The servers of a cluster as rollovers see them: which signer steps, and who is absent.
+ * Tracks the servers of a cluster for key rollovers: which signer makes the steps, and which
+ * servers are absent and may still serve old signatures.
  *
- * A cluster forgets an absent follower after a day or a restart, but the follower serves its signatures until
- * they expire. So each follower has a row, and so has each server that an operator has dismissed.
+ * A cluster forgets an absent follower after a day or a restart, but the follower serves its
+ * signatures until they expire. So the store keeps a "roster": a row for each follower, and for
+ * each server that an operator has dismissed with `azimuth dnssec confirm absent`.
  */
 import { getCluster } from "../../../cluster/access.ts";
 import type { Host } from "../../../reconciler/service-host/service.ts";
@@ -14,7 +16,7 @@ import { OTHER_ZONES_SCOPE } from "../key-book.ts";
 export interface RosterEntry {
   /** Null while it can be reached. */
   readonly absentSince: number | null;
-  /** It is not waited for until it was back. */
+  /** Rollovers do not wait for it, until it has returned. */
   readonly isDismissed: boolean;
   readonly isSecondary?: boolean;
 }
@@ -26,10 +28,10 @@ const PRESENT: RosterEntry = { absentSince: null, isDismissed: false };
 
 export function readRoster({ store }: Host): Roster {
   const rows = store.reader.list(OTHER_ZONES_SCOPE, PREFIX);
-  return new Map(rows.map(({ key, value }) => [key.slice(PREFIX.length), entryOf(value)]));
+  return new Map(rows.map(({ key, value }) => [key.slice(PREFIX.length), decodeEntry(value)]));
 }
 
-function entryOf(value: Uint8Array): RosterEntry {
+function decodeEntry(value: Uint8Array): RosterEntry {
   try {
     return { ...PRESENT, ...JSON.parse(new TextDecoder().decode(value)) };
   } catch {
@@ -50,7 +52,10 @@ export async function askFleet(host: Host): Promise<ClusterDocument | null> {
   return reply.value as ClusterDocument;
 }
 
-/** The leader if it is a signer, else the first signer by name; "" while no change is possible. */
+/**
+ * Chooses the signer that makes the steps: the leader if it is a signer, or else the first by name.
+ * Signers that cannot save keys come last. Returns "" while the cluster accepts no changes.
+ */
 export function stepperOf({ members, leader, trouble }: ClusterDocument): string {
   const signers = members.filter(({ report }) => report?.signing === "signer");
   const able = signers.filter(({ report }) => !report?.cannotAddKeys);
@@ -64,7 +69,10 @@ export function presentIn(fleet: ClusterDocument | null) {
   return [...members, ...(fleet?.subscribers ?? [])];
 }
 
-/** What brings the rows up to date. Those absent for more than `keptSecs` are forgotten. */
+/**
+ * Returns the writes that bring the roster up to date. Servers that were absent for more than
+ * `keptSecs` are removed.
+ */
 export function rosterChanges(
   roster: Roster,
   fleet: ClusterDocument,
@@ -75,10 +83,12 @@ export function rosterChanges(
   const members = new Set(fleet.members.map(({ name }) => name));
   const followers = [...(fleet.subscribers ?? []), ...(fleet.absentSubscribers ?? [])];
   const names = new Set([...roster.keys(), ...followers.map(({ name }) => name)]);
+
   return [...names].flatMap((name) => {
     const entry = roster.get(name);
     const since = entry?.absentSince ?? null;
     if (entry?.isSecondary) return [];
+    // A member has a row only while it is dismissed.
     if (members.has(name)) return present.has(name) && entry ? rosterWrite(name, null) : [];
     if (present.has(name)) return entry && since === null ? [] : rosterWrite(name, PRESENT);
     if (since === null) return rosterWrite(name, { ...PRESENT, absentSince: now });
@@ -87,8 +97,9 @@ export function rosterChanges(
 }
 
 /**
- * The servers that cannot be reached, and may still serve signatures. A follower's have expired after
- * `validitySecs`. A server of the cluster may be a signer that renews its own, so it does not lapse.
+ * Lists the unreachable servers: `awaited` may still serve signatures, and `excused` are not waited
+ * for. A follower is excused after `validitySecs`, when its signatures have expired. A member may
+ * be a signer that renews its own, so it is excused only by a dismissal.
  */
 export function absentIn(
   roster: Roster,
@@ -98,10 +109,11 @@ export function absentIn(
 ): { readonly awaited: string[]; readonly excused: ReadonlySet<string> } {
   const present = new Set(presentIn(fleet).map(({ name }) => name));
   const members = fleet.members.map(({ name }) => name);
-  const named = (fleet.absentSubscribers ?? []).map(({ name }) => name);
-  const absent = [...new Set([...members, ...named, ...roster.keys()])].filter(
+  const absentFollowers = (fleet.absentSubscribers ?? []).map(({ name }) => name);
+  const absent = [...new Set([...members, ...absentFollowers, ...roster.keys()])].filter(
     (name) => !present.has(name) && !roster.get(name)?.isSecondary,
   );
+
   const isExcused = (name: string): boolean => {
     const { absentSince, isDismissed } = roster.get(name) ?? PRESENT;
     return isDismissed || (!members.includes(name) && now > (absentSince ?? now) + validitySecs);

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Gives the zones that are due their looks, many at a time, if this signer is the one that steps. */
+/**
+ * Schedules the work on the DNSSEC keys of all zones. If this signer is the one chosen to make the
+ * steps, it runs the checks (look.ts) of the zones that are due, many at a time. It also runs
+ * operators' requests (requests.ts). Each zone has one piece of work at a time.
+ */
 import { reasonOf } from "../../../base/common/reason.ts";
 import { sameValue } from "../../../base/common/same-value.ts";
 import type { KeyPair } from "../../../runtime/keys/key-pair.ts";
@@ -23,7 +27,10 @@ import { askFleet, type RosterEntry, readRoster, rosterChanges, stepperOf } from
 import { createTools, type Tools } from "./tools.ts";
 
 export interface Runner {
-  /** Cheap; the work begins in a later turn. */
+  /**
+   * Starts the checks that are due. The call is cheap; the work begins in a later turn of the event
+   * loop.
+   */
   run(): void;
   /** The rows of absent servers may have changed. */
   onRoster(): void;
@@ -33,64 +40,81 @@ export interface Runner {
   confirm(apex: string, confirmation: Confirmation): Promise<Outcome>;
   adopt(apex: string, state: KeyState, keys: readonly KeyPair[]): Promise<Outcome>;
   importKeys(apex: string, request: KeyImport): Promise<Outcome>;
-  /** Unless the state has left `step`. If it fails, the next renewal makes the serials equal. */
+  /**
+   * Stores a serial above the served one, unless the state has left `step`. If it fails, the next
+   * renewal makes the serials equal.
+   */
   raiseSerial(apex: string, step: number): Promise<Outcome>;
   close(): void;
 }
 
-/** Looks under way. Their transactions share writes to disk. */
+/** The most checks under way. Their transactions share writes to disk. */
 const RUNNING_MAX = 512;
-/** Begun in one turn of the thread. */
+/** The most checks that begin in one turn of the event loop. */
 const TURN_MAX = 32;
-/** The cluster is asked so often while zones are due, and otherwise. Milliseconds. */
+/**
+ * How often the cluster is asked for its servers, while zones are due and otherwise. Milliseconds.
+ */
 const FLEET_MS = { busy: 1000, idle: 30_000 } as const;
 const RETRY_SECS = 2;
-/** Longer than a cluster names an absent follower. */
+/**
+ * The least time that the roster keeps an absent follower. It is longer than the cluster itself
+ * lists one.
+ */
 const ROSTER_SECS_MIN = 2 * 86_400;
 
-interface State {
-  readonly t: Tools;
+interface RunnerState {
+  readonly tools: Tools;
   readonly running: Map<string, Promise<unknown>>;
   isStepper: boolean;
   isRosterDue: boolean;
-  /** By `host.now`. */
+  /** When the cluster was last asked, by `host.now`. */
   fleetAt: number;
+  /** A batch of checks is scheduled or being started. */
   isTurning: boolean;
   /** The last failure that was logged. */
   trouble: string;
 }
 
-export function createRunner(s: Shared): Runner {
-  const t = createTools(s);
+export function createRunner(shared: Shared): Runner {
+  const tools = createTools(shared);
   const flags = { isStepper: false, isRosterDue: true, isTurning: false };
-  const r: State = { t, running: new Map(), fleetAt: -FLEET_MS.idle, trouble: "", ...flags };
+  const runner: RunnerState = {
+    tools,
+    running: new Map(),
+    fleetAt: -FLEET_MS.idle,
+    trouble: "",
+    ...flags,
+  };
+
   const request = (apex: string, change: Change): Promise<Outcome> =>
-    guarded(s, () => inTurn(r, apex, () => changeState(t, apex, change)));
+    runIfAble(shared, () => queueForZone(runner, apex, () => changeState(tools, apex, change)));
+
   return {
-    run: () => run(r),
+    run: () => scheduleChecks(runner),
     onRoster() {
-      r.isRosterDue = true;
+      runner.isRosterDue = true;
     },
-    roll: (apex, kind) => request(apex, rolling(t, apex, kind)),
-    abort: (apex) => request(apex, aborting(t, apex)),
-    forget: (apex, isForced) => request(apex, forgetting(t, apex, isForced)),
-    confirm: (apex, said) =>
-      said.kind === "dismiss"
-        ? guarded(s, () => dismiss(t, said.server))
-        : request(apex, confirming(t, apex, said)),
-    adopt: (apex, state, keys) => request(apex, adopting(t, apex, state, keys)),
-    importKeys: async (apex, given) =>
-      request(apex, (await import("../import/adopt.ts")).importing(t, apex, given)),
+    roll: (apex, kind) => request(apex, rolling(tools, apex, kind)),
+    abort: (apex) => request(apex, aborting(tools, apex)),
+    forget: (apex, isForced) => request(apex, forgetting(tools, apex, isForced)),
+    confirm: (apex, confirmation) =>
+      confirmation.kind === "dismiss"
+        ? runIfAble(shared, () => dismiss(tools, confirmation.server))
+        : request(apex, confirming(tools, apex, confirmation)),
+    adopt: (apex, state, keys) => request(apex, adopting(tools, apex, state, keys)),
+    importKeys: async (apex, keyImport) =>
+      request(apex, (await import("../import/adopt.ts")).importing(tools, apex, keyImport)),
     raiseSerial: (apex, step) =>
       request(apex, async (state) =>
-        state?.step === step ? beyondServed(t, apex, state) : (state ?? "it has no keys"),
+        state?.step === step ? beyondServed(tools, apex, state) : (state ?? "it has no keys"),
       ),
-    close: t.close,
+    close: tools.close,
   };
 }
 
-/** Why this server can change no key state now; "" if it can. */
-function hindranceOf({ host, keyring, clock, book, isClosed }: Shared): string {
+/** Returns why this server cannot change a key state now, or "". */
+function findHindrance({ host, keyring, clock, book, isClosed }: Shared): string {
   if (isClosed) return "the server is stopping";
   if (!keyring.isSigner())
     return "this server has no keys: send the request to a server that signs";
@@ -99,102 +123,118 @@ function hindranceOf({ host, keyring, clock, book, isClosed }: Shared): string {
   return book.trouble()?.detail ?? host.store.trouble();
 }
 
-async function guarded(s: Shared, work: () => Promise<Outcome>): Promise<Outcome> {
-  const reason = hindranceOf(s);
+async function runIfAble(shared: Shared, work: () => Promise<Outcome>): Promise<Outcome> {
+  const reason = findHindrance(shared);
   if (reason !== "") return { kind: "unavailable", reason };
   return work().catch((error) => ({ kind: "unavailable", reason: reasonOf(error) }));
 }
 
-/** One piece of work at a time for a zone. */
-function inTurn<T>(r: State, apex: string, work: () => Promise<T>): Promise<T> {
-  const result = (r.running.get(apex) ?? Promise.resolve()).then(work);
+/** Runs `work` after the zone's earlier work has ended. */
+function queueForZone<T>(runner: RunnerState, apex: string, work: () => Promise<T>): Promise<T> {
+  const result = (runner.running.get(apex) ?? Promise.resolve()).then(work);
   const end = (): void => {
-    if (r.running.get(apex) === ended) r.running.delete(apex);
-    run(r);
+    if (runner.running.get(apex) === ended) runner.running.delete(apex);
+    scheduleChecks(runner);
   };
   const ended: Promise<void> = result.then(end, end);
-  r.running.set(apex, ended);
+  runner.running.set(apex, ended);
   return result;
 }
 
-function run(r: State): void {
-  const { s } = r.t;
-  const isFleetDue = s.host.data.node.cluster && s.host.now() - r.fleetAt >= FLEET_MS.idle;
-  const hasWork = s.due.size > 0 || isFleetDue || r.isRosterDue;
-  if (r.isTurning || !hasWork || hindranceOf(s) !== "") return;
-  r.isTurning = true;
+function scheduleChecks(runner: RunnerState): void {
+  const { s: shared } = runner.tools;
+  const isFleetDue =
+    shared.host.data.node.cluster && shared.host.now() - runner.fleetAt >= FLEET_MS.idle;
+  const hasWork = shared.due.size > 0 || isFleetDue || runner.isRosterDue;
+  if (runner.isTurning || !hasWork || findHindrance(shared) !== "") return;
+
+  runner.isTurning = true;
   setImmediate(async () => {
-    const begun = await turn(r).catch((error) => failed(r, error));
-    r.isTurning = false;
-    if (begun === TURN_MAX) run(r);
+    const begun = await startChecks(runner).catch((error) => logFailure(runner, error));
+    runner.isTurning = false;
+    if (begun === TURN_MAX) scheduleChecks(runner);
   });
 }
 
-function failed(r: State, error: unknown): void {
+function logFailure(runner: RunnerState, error: unknown): void {
   const reason = reasonOf(error);
-  const { host, isClosed } = r.t.s;
-  if (reason !== r.trouble && !isClosed)
+  const { host, isClosed } = runner.tools.s;
+  if (reason !== runner.trouble && !isClosed)
     host.log.warn({ reason }, "the next step of the DNSSEC keys is postponed");
-  r.trouble = reason;
+  runner.trouble = reason;
 }
 
-/** Returns the number of looks that it has begun. */
-async function turn(r: State): Promise<number> {
-  const { s } = r.t;
-  const isNew = await meetCluster(r);
-  // Key files without a row are known only to the signer that has them.
-  if (hindranceOf(s) !== "" || (!r.isStepper && !isNew)) return 0;
+/** Starts a batch of checks, and returns their number. */
+async function startChecks(runner: RunnerState): Promise<number> {
+  const { s: shared } = runner.tools;
+  const wasRefreshed = await refreshClusterView(runner);
+  // A signer that makes no steps still checks its orphans: key files without a row are known only
+  // to the signer that has them.
+  if (findHindrance(shared) !== "" || (!runner.isStepper && !wasRefreshed)) return 0;
+
   let begun = 0;
-  for (const apex of r.isStepper ? s.due : s.due.values().filter(s.isOrphan)) {
-    if (begun === TURN_MAX || r.running.size >= RUNNING_MAX) break;
-    if (r.running.has(apex)) continue;
-    s.due.delete(apex);
+  for (const apex of runner.isStepper ? shared.due : shared.due.values().filter(shared.isOrphan)) {
+    if (begun === TURN_MAX || runner.running.size >= RUNNING_MAX) break;
+    if (runner.running.has(apex)) continue;
+    shared.due.delete(apex);
     begun += 1;
-    void inTurn(r, apex, () => lookAndPlan(r, apex));
+    void queueForZone(runner, apex, () => checkAndSetAlarm(runner, apex));
   }
   return begun;
 }
 
-async function lookAndPlan(r: State, apex: string): Promise<void> {
-  const { alarms } = r.t.s;
-  const secs = await advanceKeyState(r.t, apex).catch((error) => failed(r, error) ?? RETRY_SECS);
+async function checkAndSetAlarm(runner: RunnerState, apex: string): Promise<void> {
+  const { alarms } = runner.tools.s;
+  const secs = await advanceKeyState(runner.tools, apex).catch(
+    (error) => logFailure(runner, error) ?? RETRY_SECS,
+  );
   if (!Number.isFinite(secs)) return alarms.clear(apex);
-  // Far alarms ring together, since each ringing visits all of them. The clock counts whole seconds.
+  // Distant alarms are rounded to minutes so that they fire together, since each firing visits all
+  // alarms. Others are rounded to seconds, which the clock counts.
   const unitMs = secs > 600 ? 60_000 : 1000;
+
   const nowMs = Date.now();
   const atMs = Math.max(secs, 1) * 1000 + nowMs;
   alarms.set(apex, (atMs - (atMs % unitMs) - nowMs) / 1000);
 }
 
-function takeRoster(t: Tools): void {
-  const before = t.roster;
-  t.roster = readRoster(t.s.host);
-  const isNew = ([name, entry]: [string, RosterEntry]): boolean =>
+/** After a new dismissal, all waiting zones are checked again. */
+function reloadRoster(tools: Tools): void {
+  const before = tools.roster;
+  tools.roster = readRoster(tools.s.host);
+  const isNewDismissal = ([name, entry]: [string, RosterEntry]): boolean =>
     entry.isDismissed && !sameValue(entry, before.get(name));
-  if (t.roster.entries().some(isNew)) for (const apex of t.awaited.keys()) t.s.due.add(apex);
+  if (tools.roster.entries().some(isNewDismissal))
+    for (const apex of tools.awaited.keys()) tools.s.due.add(apex);
 }
 
-/** Finds out whether this server steps, and notes the followers. False if the last result still counts. */
-async function meetCluster(r: State): Promise<boolean> {
-  const { t } = r;
-  const { host, book, clock } = t.s;
-  if (r.isRosterDue) takeRoster(t);
-  r.isRosterDue = false;
-  if (host.now() - r.fleetAt < FLEET_MS.busy) return false;
-  [r.fleetAt, r.isStepper] = [host.now(), false];
+/**
+ * Asks the cluster whether this server makes the steps, and if so updates the roster. Returns false
+ * if the last answer is still fresh.
+ */
+async function refreshClusterView(runner: RunnerState): Promise<boolean> {
+  const { tools } = runner;
+  const { host, book, clock } = tools.s;
+  if (runner.isRosterDue) reloadRoster(tools);
+  runner.isRosterDue = false;
+  if (host.now() - runner.fleetAt < FLEET_MS.busy) return false;
+
+  [runner.fleetAt, runner.isStepper] = [host.now(), false];
   const base = baseOf(host);
   // The cluster's thread starts later than this one, and reports its own failures.
   const fleet = await askFleet(host).catch(() => undefined);
   if (fleet === undefined) return true;
-  t.fleet = fleet;
-  r.isStepper = t.fleet === null || stepperOf(t.fleet) === t.fleet.name;
-  if (t.fleet === null || !r.isStepper) return true;
+  tools.fleet = fleet;
+
+  runner.isStepper = tools.fleet === null || stepperOf(tools.fleet) === tools.fleet.name;
+  if (tools.fleet === null || !runner.isStepper) return true;
+
   let keptSecs = ROSTER_SECS_MIN;
-  const hasAbsent = t.roster.values().some(({ absentSince }) => absentSince !== null);
+  const hasAbsent = tools.roster.values().some(({ absentSince }) => absentSince !== null);
   for (const state of hasAbsent ? book.states.values() : []) {
     if (isKeyState(state)) keptSecs = Math.max(keptSecs, state.staleUntil - state.since);
   }
-  const writes = rosterChanges(t.roster, t.fleet, clock.nowSecs(), keptSecs);
+  const writes = rosterChanges(tools.roster, tools.fleet, clock.nowSecs(), keptSecs);
   if (writes.length > 0) await submit(host, base, writes);
   return true;
 }

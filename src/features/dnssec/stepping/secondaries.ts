@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Compares the serials of a zone's notified secondaries with that which this server serves. */
+/**
+ * Finds the notified secondaries of a zone that lag behind this server, by querying their serials.
+ * It also reads serials and RRsets from this server's own table.
+ */
 import { nameFromText } from "../../../dns/protocol/names.ts";
 import type { TsigKey } from "../../../dns/protocol/tsig.ts";
 import { serialNewer } from "../../../dns/zone/serial.ts";
@@ -19,10 +22,11 @@ export interface Behind {
 }
 
 export interface Secondaries {
-  /** Null while the zone is not served. */
+  /** The serial that this server serves; null while the zone is not served. */
   serialOf(apex: string): number | null;
+  /** An RRset as this server serves it; null while the zone is not served. */
   rrset(apex: string, name: Uint8Array, type: number): Found | null;
-  /** Those that have no version from `serial` on. */
+  /** Lists the secondaries that do not answer, or lack the version with `serial` or a later one. */
   behind(apex: string, serial: number): Promise<Behind[]>;
   close(): void;
 }
@@ -33,16 +37,22 @@ export function createSecondaries({ host, zoneOf }: Shared, asker: Asker): Secon
   const read = <T>(from: (root: number) => T): T => from(currentRoot(memory.control));
   const headerOf = (apex: string) =>
     read((root) => servedZone(memory.table, root, nameFromText(apex)!));
+
   const wanted = () => configuration.state.loaded.state;
-  const remoteOf = (id: string): Remote | undefined => wanted().remotes.find((r) => r.id === id);
+  const remoteOf = (id: string): Remote | undefined =>
+    wanted().remotes.find((remote) => remote.id === id);
   const { listen } = host.data.node;
   const context = { memory, log, listen, watch: { read }, zoneOf, remoteOf, wanted };
   const nameServers = createNameServers(context, () => {});
+
   const secrets = createKeyring(() => {});
-  const keyOf = ({ key: id }: Remote): TsigKey | null => {
-    const [key] = secrets.read(configuration.desired().keys.filter((one) => one.id === id));
+  const readTsigKey = ({ key: id }: Remote): TsigKey | null => {
+    const [key] = secrets.read(
+      configuration.desired().keys.filter((configured) => configured.id === id),
+    );
     return key === undefined ? null : { ...key, name: nameFromText(key.name)! };
   };
+
   const serialOf = (apex: string): number | null => headerOf(apex)?.serial ?? null;
   return {
     serialOf,
@@ -58,12 +68,17 @@ export function createSecondaries({ host, zoneOf }: Shared, asker: Asker): Secon
         const remote = remoteOf(id);
         if (remote !== undefined) servers.set(id, [remote]);
       }
-      // A serial above ours is that of another zone's history, which never takes our versions.
+
+      // A serial above ours belongs to another history of the zone. That secondary never transfers
+      // our versions.
       const isGood = (theirs: number): boolean =>
         !serialNewer(serial, theirs) && !serialNewer(theirs, serialOf(apex) ?? serial);
-      const ask = (remote: Remote) => asker.serial(remote, keyOf(remote), nameFromText(apex)!);
+      const ask = (remote: Remote) =>
+        asker.serial(remote, readTsigKey(remote), nameFromText(apex)!);
       const check = async ([name, remotes]: [string, readonly Remote[]]): Promise<Behind[]> => {
-        const serials = (await Promise.all(remotes.map(ask))).filter((s) => typeof s === "number");
+        const serials = (await Promise.all(remotes.map(ask))).filter(
+          (answer) => typeof answer === "number",
+        );
         const isPresent = serials.length > 0;
         return isPresent && serials.every(isGood) ? [] : [{ name, isPresent }];
       };

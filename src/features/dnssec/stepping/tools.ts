@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a signer observes with, and what it remembers between two looks at a zone. */
+/**
+ * `Tools` is the context that the functions of this folder share on a signer: the clients that
+ * observe parents and secondaries, and what the signer remembers between two checks of a zone.
+ */
 import type { KeyPair } from "../../../runtime/keys/key-pair.ts";
 import type { ClusterDocument } from "../../../state/revision/documents.ts";
 import { createAsker } from "./ask.ts";
@@ -9,18 +12,19 @@ import { createParentServers } from "./parent-servers.ts";
 import type { Roster } from "./roster.ts";
 import { createSecondaries, type Secondaries } from "./secondaries.ts";
 
-/** Of a zone whose present step is not served everywhere. */
+/** What is remembered of a zone whose present step is not served everywhere yet. */
 export interface Awaited {
-  /** The phase that it is about, as its time and name. */
+  /** Identifies the phase, by its start time and name. */
   readonly phase: string;
-  /** The first that was served here in that phase. */
+  /** The first serial that this server served in that phase. */
   readonly serial: number;
-  /** Only these servers can still lack it; null if that is not known. */
+  /** Only these servers can still lack the step; null if that is not known. */
   names: ReadonlySet<string> | null;
 }
 
-/** All that it remembers only saves work. */
+/** The remembered values only save work. Another signer can continue without them. */
 export interface Tools {
+  /** The state that is shared with the stepper. */
   readonly s: Shared;
   readonly parents: Parents;
   readonly secondaries: Secondaries;
@@ -29,7 +33,7 @@ export interface Tools {
   roster: Roster;
   /** When the parent of each zone was asked last. */
   readonly askedAt: Map<string, number>;
-  /** Zones whose parent has not answered completely then, and how many times in a row. */
+  /** By apex: how many times in a row the parent has not answered completely. */
   readonly unanswered: Map<string, number>;
   /** When this signer began. */
   readonly startedAt: number;
@@ -41,22 +45,25 @@ export interface Tools {
   close(): void;
 }
 
-export function createTools(s: Shared): Tools {
-  const asker = createAsker(s.host.now);
-  const servers = createParentServers(() => s.host.configuration.state.loaded.node.resolvers ?? []);
-  const secondaries = createSecondaries(s, asker);
+export function createTools(shared: Shared): Tools {
+  const asker = createAsker(shared.host.now);
+  const servers = createParentServers(
+    () => shared.host.configuration.state.loaded.node.resolvers ?? [],
+  );
+  const secondaries = createSecondaries(shared, asker);
   const parents = createParents(asker, servers, {
-    has: (apex) => s.zoneOf(apex) !== undefined && s.zoneOf(apex)?.forward === undefined,
+    has: (apex) => shared.zoneOf(apex) !== undefined && shared.zoneOf(apex)?.forward === undefined,
     rrset: secondaries.rrset,
     async behind(apex) {
       const behind = await secondaries.behind(apex, secondaries.serialOf(apex) ?? 0);
       return behind.map(({ name }) => `${name}: it lacks the latest version of ${apex}`);
     },
   });
+
   const memories = {
     askedAt: new Map(),
     unanswered: new Map<string, number>(),
-    startedAt: s.clock.nowSecs(),
+    startedAt: shared.clock.nowSecs(),
     awaited: new Map(),
     spare: new Map(),
   };
@@ -64,5 +71,5 @@ export function createTools(s: Shared): Tools {
     servers.close();
     secondaries.close();
   };
-  return { s, parents, secondaries, fleet: null, roster: new Map(), ...memories, close };
+  return { s: shared, parents, secondaries, fleet: null, roster: new Map(), ...memories, close };
 }
