@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Who has access by a store that was restored or recovered. It knows nothing of later revocations. */
+/**
+ * Lists the tokens that are valid according to a restored or recovered store, so that the operator
+ * can check them. Such a store lacks later revocations, so a revoked token may be valid again.
+ */
 
 import { revokedFile } from "../../state/files/revoked-tokens.ts";
 import {

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The file of a backup: a tar archive, compressed or not.
+ * Writes and reads the file of a backup, a tar archive that may be compressed with gzip. Its
+ * members are:
  *
  *   config/…        files in and below the folder of the configuration
  *   state/…         files of the state folder
  *   outside/…       other files that the configuration names, by their absolute paths
  *   manifest.json   the last member: the digest of each of the others
  *
- * Tar has no checksum of the content, and an archive that was cut between two members looks complete.
+ * The manifest is needed because tar has no checksum of the content, and an archive that was cut
+ * between two members looks complete.
  */
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream } from "node:fs";
@@ -30,7 +32,7 @@ export type Area = (typeof AREAS)[number];
 
 const manifestShape = z.object({
   format: z.literal(FORMAT),
-  /** Of the program. */
+  /** The version of Azimuth that made the backup. */
   version: z.string(),
   madeAt: z.string(),
   /** `node.name`. */
@@ -49,7 +51,7 @@ export type Manifest = z.infer<typeof manifestShape>;
 
 export interface Member {
   readonly area: Area;
-  /** Within the area. */
+  /** The path within the area. */
   readonly path: string;
   readonly size: number;
   readonly mode: number;
@@ -60,13 +62,16 @@ export interface Member {
 export type Content = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 export type AddMember = (member: Member, content: Content) => Promise<void>;
 
-/** The archive cannot be used. The message is for people. */
+/** The archive cannot be used. The message is meant for the operator. */
 export class BadArchive extends Error {}
 
 export const memberName = ({ area, path }: Pick<Member, "area" | "path">): string =>
   `${area}/${path}`;
 
-/** Creates `file`, for its owner alone, and forces it to disk. `fill` adds one member after the other, and may add to `about`. */
+/**
+ * Creates `file`, readable only by its owner, and flushes it to disk. `fill` adds the members one
+ * after the other. It may still change the lists in `about`, since the manifest is written last.
+ */
 export async function writeArchive(
   file: string,
   isCompressed: boolean,
@@ -77,15 +82,17 @@ export async function writeArchive(
   const output = createWriteStream(file, { flags: "wx", mode: 0o600, flush: true });
   const source = pack as unknown as Readable;
   const written = isCompressed ? pipeline(source, createGzip(), output) : pipeline(source, output);
+
   const digests: Record<string, string> = {};
   const add: AddMember = async (member, content) => {
     const { size, mode, uid, gid } = member;
     const name = memberName(member);
     const hash = createHash("sha256");
     const entry = pack.entry({ name, size, mode, uid, gid }) as unknown as Writable;
-    await pipeline(Readable.from(hashed(content, hash)), entry);
+    await pipeline(Readable.from(hashInPassing(content, hash)), entry);
     digests[name] = hash.digest("hex");
   };
+
   const filled = fill(add).then(() => {
     const manifest: Manifest = { format: FORMAT, ...about, digests };
     pack.entry({ name: MANIFEST, mode: 0o600 }, `${JSON.stringify(manifest, null, 2)}\n`);
@@ -98,7 +105,7 @@ export async function writeArchive(
   }
 }
 
-async function* hashed(content: Content, hash: ReturnType<typeof createHash>) {
+async function* hashInPassing(content: Content, hash: ReturnType<typeof createHash>) {
   for await (const part of content) {
     hash.update(part);
     yield part;
@@ -106,23 +113,26 @@ async function* hashed(content: Content, hash: ReturnType<typeof createHash>) {
 }
 
 /**
- * Gives each member to `take`, which has to read all of it. Nothing is known to be right until the
- * result is there. Rejects with BadArchive, or with the error of `take`.
+ * Passes each member to `take`, which must read all of it. The contents are verified only at the
+ * end, so they cannot be trusted until the promise resolves. Rejects with `BadArchive`, or with the
+ * error of `take`.
  */
 export async function readArchive(file: string, take: AddMember): Promise<Manifest> {
   const digests = new Map<string, string>();
   let manifest: Manifest | null = null;
-  for await (const { header, content } of entriesOf(file)) {
+  for await (const { header, content } of readTarEntries(file)) {
     if (manifest !== null) throw new BadArchive(`${header.name} is not part of the backup`);
     if (header.name === MANIFEST && (header.size ?? 0) <= MANIFEST_SIZE_MAX) {
       manifest = parseManifest(await contentOf(content));
       continue;
     }
+
     if (digests.has(header.name)) throw new BadArchive(`it has ${header.name} twice`);
     const hash = createHash("sha256");
-    await take(memberOf(header), hashed(content, hash));
+    await take(headerToMember(header), hashInPassing(content, hash));
     digests.set(header.name, hash.digest("hex"));
   }
+
   if (manifest === null)
     throw new BadArchive(`it has no ${MANIFEST}: it is incomplete, or not a backup`);
   for (const name of new Set([...Object.keys(manifest.digests), ...digests.keys()])) {
@@ -138,7 +148,7 @@ export async function contentOf(content: Content): Promise<Buffer> {
   return Buffer.concat(parts);
 }
 
-async function* entriesOf(file: string) {
+async function* readTarEntries(file: string) {
   const entries = tar.extract();
   const input = createReadStream(file).on("error", () => {});
   try {
@@ -146,30 +156,30 @@ async function* entriesOf(file: string) {
     const read = (await isGzip(file))
       ? pipeline(input, createGunzip(), sink)
       : pipeline(input, sink);
-    // The loop gets the same error.
+    // The loop below gets the same error.
     read.catch(() => {});
     for await (const entry of entries) {
-      yield { header: entry.header, content: unlessDamaged(entry as AsyncIterable<Uint8Array>) };
+      yield { header: entry.header, content: wrapReadErrors(entry as AsyncIterable<Uint8Array>) };
     }
   } catch (error) {
-    throw damage(error);
+    throw toBadArchive(error);
   } finally {
     input.destroy();
   }
 }
 
-async function* unlessDamaged(content: AsyncIterable<Uint8Array>) {
+async function* wrapReadErrors(content: AsyncIterable<Uint8Array>) {
   try {
     yield* content;
   } catch (error) {
-    throw damage(error);
+    throw toBadArchive(error);
   }
 }
 
-function damage(error: unknown): BadArchive {
+function toBadArchive(error: unknown): BadArchive {
   const isOfSystem = (error as NodeJS.ErrnoException).syscall !== undefined;
-  const what = isOfSystem ? "it cannot be read" : "it is damaged, or not a backup";
-  return new BadArchive(`${what}: ${reasonOf(error)}`);
+  const summary = isOfSystem ? "it cannot be read" : "it is damaged, or not a backup";
+  return new BadArchive(`${summary}: ${reasonOf(error)}`);
 }
 
 async function isGzip(file: string): Promise<boolean> {
@@ -178,8 +188,8 @@ async function isGzip(file: string): Promise<boolean> {
   return buffer[0] === 0x1f && buffer[1] === 0x8b;
 }
 
-function memberOf({ name, type, size = 0, mode = 0, uid = 0, gid = 0 }: tar.Header): Member {
-  const area = AREAS.find((one) => name.startsWith(`${one}/`));
+function headerToMember({ name, type, size = 0, mode = 0, uid = 0, gid = 0 }: tar.Header): Member {
+  const area = AREAS.find((candidate) => name.startsWith(`${candidate}/`));
   if (area === undefined || !isInside(name)) {
     throw new BadArchive(`it contains the path ${name}, which is not valid in a backup`);
   }
@@ -192,8 +202,9 @@ function parseManifest(octets: Buffer): Manifest {
   try {
     value = JSON.parse(octets.toString());
   } catch {
-    // It has no valid shape either.
+    // Invalid JSON fails the check of the shape below.
   }
+
   if (Number(value?.format) > FORMAT) throw new BadArchive("a later version of Azimuth made it");
   const { data } = manifestShape.safeParse(value);
   if (data === undefined) throw new BadArchive(`${MANIFEST} is damaged`);

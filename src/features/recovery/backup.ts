@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `azimuth backup`: writes all that a server needs into one file. The server may run meanwhile, and is
- * not asked.
+ * `azimuth backup`: writes all that a server needs into one file (archive.ts). It reads the files
+ * directly, so the server may be running or stopped.
  *
- * Records move from journals into the store, and from the store into zone files. These are read in the
- * same order, so a record that moves meanwhile is in the backup twice, and never missing.
+ * A running server moves records from journals into the store, and from the store into zone files.
+ * These are read in the same order, so a record that moves during the backup is in it twice, and is
+ * never missing.
  */
 
 import { createReadStream, existsSync, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
@@ -46,17 +47,18 @@ export interface BackupReport {
   readonly warnings: readonly string[];
 }
 
-/** A file has changed or vanished while it was read. */
-class Moved extends Error {}
+/** A file changed or vanished while it was read. The backup then starts again. */
+class FileChanged extends Error {}
 const TRIES_MAX = 3;
 
-/** `config` and `file` are absolute. */
+/** `config` and `file` are absolute paths. */
 export async function makeBackup(
   config: string,
   file: string,
   overwrites: boolean,
 ): Promise<BackupReport | Refusal> {
   if (!overwrites && existsSync(file)) return { error: `${file} exists; --force replaces it` };
+
   for (let tries = 1; ; tries += 1) {
     const options = { defaultCountryFile: defaultCountryFile(), served: true };
     const { value, faults } = loadConfig(config, options);
@@ -65,10 +67,11 @@ export async function makeBackup(
     const warnings = value
       ? []
       : [`${config} has errors: correct them before you start a server from this backup`];
+
     try {
       return await writeBackup(config, file, sources, warnings);
     } catch (error) {
-      if (error instanceof Moved && tries < TRIES_MAX) continue;
+      if (error instanceof FileChanged && tries < TRIES_MAX) continue;
       return { error: `no backup was written: ${reasonOf(error)}` };
     }
   }
@@ -80,7 +83,7 @@ async function writeBackup(
   sources: Sources,
   warnings: string[],
 ): Promise<BackupReport> {
-  // Beside the result: /tmp may be too small for the store.
+  // The scratch folder is beside the result, because /tmp may be too small for the store.
   const scratch = mkdtempSync(`${file}.new-`);
   try {
     const about = { version, madeAt: new Date().toISOString(), name: sources.node.name, config };
@@ -113,7 +116,9 @@ async function writeBackup(
 const NO_KEYS =
   "zones are signed, but this server has no private keys: make a backup of a signer too";
 
-/** `scratch` has the copy of the store. */
+/**
+ * Whether zones are signed, but this server has no key files. `scratch` has the copy of the store.
+ */
 function lacksKeys(stateFolder: string, scratch: string): boolean {
   if (existsSync(join(stateFolder, KEYS_FOLDER))) return false;
   const reader = openStoreReader(scratch);
@@ -126,6 +131,7 @@ function lacksKeys(stateFolder: string, scratch: string): boolean {
 
 /** Filled while the archive is written. */
 interface Contents {
+  /** The paths of the files that are in the archive. */
   readonly taken: Set<string>;
   readonly lacking: Set<string>;
   readonly optional: string[];
@@ -134,22 +140,33 @@ interface Contents {
 
 type Collector = ReturnType<typeof createCollector>;
 
-function createCollector(folder: string, stateFolder: string, add: AddMember, contents: Contents) {
+/** Returns the functions that add files to the archive, each at most once. */
+function createCollector(
+  configFolder: string,
+  stateFolder: string,
+  add: AddMember,
+  contents: Contents,
+) {
   const { taken } = contents;
-  const placeOf = (file: string): Pick<Member, "area" | "path"> => {
-    const [inState, inConfig] = [relative(stateFolder, file), relative(folder, file)];
-    const isOwn = isInside(inState) && (!isInside(inConfig) || inState.length < inConfig.length);
+  // If the two folders are nested, a file belongs to the inner one. The server's own files always
+  // count as state.
+  const chooseArea = (file: string): Pick<Member, "area" | "path"> => {
+    const [inState, inConfig] = [relative(stateFolder, file), relative(configFolder, file)];
+    const isInStateFolder =
+      isInside(inState) && (!isInside(inConfig) || inState.length < inConfig.length);
     const [top = ""] = inState.split("/");
-    if (isOwn || isCopied(top) || top === "cluster" || top === STORE_FILE) {
+    if (isInStateFolder || isCopied(top) || top === "cluster" || top === STORE_FILE) {
       return { area: "state", path: inState };
     }
     if (isInside(inConfig)) return { area: "config", path: inConfig };
     if (!isInside(file.slice(1))) throw new Error(`${file} has a control character in its name`);
     return { area: "outside", path: file.slice(1) };
   };
-  // A key that everybody may read can rely on the rights of its folder.
+
+  // Records the rights of the folders above a file. A world-readable key may rely on them for its
+  // protection.
   const noteFolders = (file: string): void => {
-    const { area, path } = placeOf(file);
+    const { area, path } = chooseArea(file);
     const name = memberName({ area, path: dirname(path) });
     if (area === "state" || !path.includes("/") || name in contents.folders) return;
 
@@ -157,29 +174,36 @@ function createCollector(folder: string, stateFolder: string, add: AddMember, co
     contents.folders[name] = { mode: mode & 0o7777, uid, gid };
     noteFolders(dirname(file));
   };
-  /** Takes `content` as that of `file`, with the rights of that file. */
+
+  /** Adds `content` under the name of `file`, with the rights of that file. */
   const put = (file: string, size: number, content: Parameters<AddMember>[1]): Promise<void> => {
     const stats = statSync(file, { throwIfNoEntry: false });
-    if (stats === undefined) throw new Moved(`${file} was removed during the backup`);
+    if (stats === undefined) throw new FileChanged(`${file} was removed during the backup`);
     taken.add(file);
     noteFolders(file);
     const { mode, uid, gid } = stats;
-    return add({ ...placeOf(file), size, mode: mode & 0o777, uid, gid }, content);
+    return add({ ...chooseArea(file), size, mode: mode & 0o777, uid, gid }, content);
   };
+
   return {
     put,
     lacking: contents.lacking,
-    markOptional: (file: string) => void contents.optional.push(memberName(placeOf(file))),
-    /** Null if the file is in the backup already, or does not exist. */
+    markOptional: (file: string) => void contents.optional.push(memberName(chooseArea(file))),
+    /**
+     * Adds a file, and returns its content. Null if it is in the backup already, or does not exist.
+     */
     async copy(file: string, isAppendedTo = false): Promise<Uint8Array | null> {
       if (taken.has(file)) return null;
       const before = statSync(file, { throwIfNoEntry: false });
       if (before === undefined) return null;
+
       const octets = readRegular(file);
       const after = statSync(file, { throwIfNoEntry: false });
-      // A rename leaves the file that was opened whole.
+      // A file that was replaced by a rename was still read whole. Only an edit in place can tear
+      // it.
       const isEdited = after?.ino === before.ino && after.mtimeMs !== before.mtimeMs;
-      if (!after || (isEdited && !isAppendedTo)) throw new Moved(`${file} keeps changing`);
+      if (!after || (isEdited && !isAppendedTo)) throw new FileChanged(`${file} keeps changing`);
+
       if (typeof octets === "string") throw new Error(`${file}: ${octets}`);
       await put(file, octets.length, [octets]);
       return octets;
@@ -189,27 +213,35 @@ function createCollector(folder: string, stateFolder: string, add: AddMember, co
 
 async function addState(folder: string, scratch: string, { copy, put }: Collector): Promise<void> {
   for (const file of filesAt(join(folder, "updates"))) await copy(file, true);
+
   const store = join(scratch, STORE_FILE);
   if (copyStoreTo(folder, store)) {
     await put(join(folder, STORE_FILE), statSync(store).size, createReadStream(store));
   }
+
   try {
     for await (const { path, octets } of revisionFiles(folder)) {
       await put(join(folder, path), octets.length, [octets]);
     }
   } catch (error) {
-    // The oldest revision has made room for a new one.
+    // The oldest revision was deleted to make room for a new one.
     const { code, message } = error as NodeJS.ErrnoException;
-    throw code === "ENOENT" ? new Moved(message) : error;
+    throw code === "ENOENT" ? new FileChanged(message) : error;
   }
+
   for (const name of namesIn(folder).filter(isCopied)) {
     for (const file of filesAt(join(folder, name))) await copy(file, isAuditLog(name));
   }
-  // Keys are older than the rows that name them. But one may have been retired while they were read.
+
+  // Keys exist before the rows that name them, so the copy above has them. But one may have been
+  // moved to the retired keys meanwhile, so the folder is read again.
   for (const file of filesAt(join(folder, KEYS_FOLDER))) await copy(file);
 }
 
-/** One version of the store, with the changes that are only in its log. False if there is none. */
+/**
+ * Writes a consistent snapshot of the store, including changes that are only in its write-ahead
+ * log. False if there is no store.
+ */
 function copyStoreTo(stateFolder: string, file: string): boolean {
   const connection = openForReading(stateFolder);
   try {
@@ -233,7 +265,7 @@ async function addConfiguration(
     warnings.push(`${file} ${why}, and is not in the backup`);
     return null;
   };
-  const take = async (named: string, isOptional = false): Promise<Uint8Array | null> => {
+  const addFile = async (named: string, isOptional = false): Promise<Uint8Array | null> => {
     if (isProvided(named, node.stateFolder)) return null;
 
     // The user of the service cannot read a key file, but it can read systemd's copy.
@@ -248,19 +280,19 @@ async function addConfiguration(
     return octets;
   };
 
-  for (const file of required) await take(file);
+  for (const file of required) await addFile(file);
 
   const zones = state.zones.filter((zone) => hasOwnFile(zone) || existsSync(zone.file));
-  // It grows by the files that these include.
+  // The queue grows by the files that zone files include.
   const queue = new Set(zones.map((zone) => zone.file));
   for (const file of queue) {
-    lookAhead((await take(file)) ?? new Uint8Array(0), (included) => {
+    lookAhead((await addFile(file)) ?? new Uint8Array(0), (included) => {
       queue.add(resolve(dirname(file), included));
       return 0;
     });
   }
 
-  for (const file of optional) await take(file, true);
+  for (const file of optional) await addFile(file, true);
   for (const file of volatile)
     leaveOut(file, "holds health results that would be outdated after a restore");
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The commands for a loss of data or of servers. They work on the files of this machine. */
+/**
+ * Declares the commands `azimuth backup`, `azimuth restore` and `azimuth fleet recover`, and their
+ * handlers. They work on the files of this machine, and need no running server.
+ */
 
 import { must, serverAddressCheck } from "../../runtime/terminal/checks.ts";
 import {
@@ -22,7 +25,10 @@ import { parseServer, type ServerAddress } from "../../steering/resource/server-
 import type { SerialOptions } from "./serials.ts";
 import { backupText, printWarnings, restoreText } from "./text.ts";
 
-/** Far below half of all serials, beyond which a serial would count as older. */
+/**
+ * The limit for --raise-serials. It is far below half of all serials, beyond which a serial would
+ * count as older.
+ */
 const STEP_MAX = 1_000_000_000;
 
 interface Options {
@@ -37,15 +43,15 @@ interface Options {
   readonly revision?: string;
 }
 
-const serversIn = (text = ""): readonly (ServerAddress | string)[] =>
-  text === "" ? [] : text.split(",").map((one) => parseServer(one.trim(), 53));
+const parseServerList = (text = ""): readonly (ServerAddress | string)[] =>
+  text === "" ? [] : text.split(",").map((address) => parseServer(address.trim(), 53));
 
-function serialRows(step: number): readonly OptionRow[] {
+function createSerialOptionRows(defaultStep: number): readonly OptionRow[] {
   return [
     {
       flags: "--serials-from <addresses>",
       check: must(
-        (text) => serversIn(text).every((one) => typeof one !== "string"),
+        (text) => parseServerList(text).every((server) => typeof server !== "string"),
         "It must be IP addresses separated by commas, such as 192.0.2.1,192.0.2.2:5353.",
       ),
       doc: "Name servers that may have later serials, besides those that the zones notify. Each zone gets a higher serial than they have.",
@@ -56,7 +62,7 @@ function serialRows(step: number): readonly OptionRow[] {
         (text) => /^\d+$/.test(text) && Number(text) <= STEP_MAX,
         `It must be a number, 0 to ${STEP_MAX}.`,
       ),
-      default: String(step),
+      default: String(defaultStep),
       doc: "Add this to the serial of every zone, for name servers that cannot be asked.",
     },
   ];
@@ -73,7 +79,7 @@ const verbs: readonly Verb[] = [
     options: [{ flags: "--force", doc: "Replace the file if it exists." }, config, json, color],
     negative: "the file exists or cannot be written, or a file of the server cannot be read",
     examples: [{ line: "azimuth backup ns1.tar.gz", doc: "back up this server" }],
-    run: backup,
+    run: runBackupCommand,
   },
   {
     name: "restore",
@@ -97,7 +103,7 @@ const verbs: readonly Verb[] = [
         doc: "With --address: the address that it replaces, if the server had several.",
       },
       { flags: "--dry-run", doc: "Only check the backup, and show which answers would be lost." },
-      ...serialRows(0),
+      ...createSerialOptionRows(0),
       {
         ...config,
         doc: `Where to put the configuration. Default: the first that exists of ./azimuth.yaml and /etc/azimuth/azimuth.yaml.`,
@@ -111,7 +117,7 @@ const verbs: readonly Verb[] = [
       { line: "azimuth restore ns1.tar.gz -c /etc/azimuth/azimuth.yaml", doc: "on a new machine" },
       { line: "azimuth restore ns1.tar.gz --force", doc: "return to the time of the backup" },
     ],
-    run: restore,
+    run: runRestoreCommand,
   },
   {
     name: "fleet recover",
@@ -126,7 +132,7 @@ const verbs: readonly Verb[] = [
         check: must((text) => /^[1-9]\d{0,7}$/.test(text), "It must be the number of a revision."),
         doc: "Lowest number for the new revision. It must be above that of every follower. Default: the next thousand that is at least 500 ahead.",
       },
-      ...serialRows(1000),
+      ...createSerialOptionRows(1000),
       config,
       json,
       color,
@@ -134,18 +140,18 @@ const verbs: readonly Verb[] = [
     negative:
       "a majority of the servers can be reached, another server has later changes, or the cluster uses etcd",
     examples: [{ line: "azimuth fleet recover", doc: "continue without the lost servers" }],
-    run: recover,
+    run: runRecoverCommand,
   },
 ];
 
 export const commands: Commands = { heading: "Recovery", verbs };
 
-function serialOptions({ serialsFrom, raiseSerials }: Options): SerialOptions {
-  const servers = serversIn(serialsFrom).filter((one) => typeof one !== "string");
+function parseSerialOptions({ serialsFrom, raiseSerials }: Options): SerialOptions {
+  const servers = parseServerList(serialsFrom).filter((server) => typeof server !== "string");
   return { servers, step: Number(raiseSerials) };
 }
 
-function backup(call: Call<Options>): Promise<Outcome> {
+function runBackupCommand(call: Call<Options>): Promise<Outcome> {
   return withConfig(call, undefined, async (path) => {
     const { makeBackup } = await import("./backup.ts");
     const report = await makeBackup(path, pathOf(call, call.args[0]!), call.options.force === true);
@@ -156,7 +162,7 @@ function backup(call: Call<Options>): Promise<Outcome> {
   });
 }
 
-function restore(call: Call<Options>): Promise<Outcome> {
+function runRestoreCommand(call: Call<Options>): Promise<Outcome> {
   const { options } = call;
   return withConfig(call, undefined, async (path) => {
     if (options.from && !options.address) return refuse(call, { error: "--from needs --address" });
@@ -164,7 +170,7 @@ function restore(call: Call<Options>): Promise<Outcome> {
     const { restoreBackup } = await import("./restore.ts");
     const isDryRun = options.dryRun === true;
     const result = await restoreBackup(pathOf(call, call.args[0]!), {
-      ...serialOptions(options),
+      ...parseSerialOptions(options),
       config: path,
       overwrites: options.force === true,
       writesOutside: options.outside === true,
@@ -186,12 +192,12 @@ function restore(call: Call<Options>): Promise<Outcome> {
   });
 }
 
-function recover(call: Call<Options>): Promise<Outcome> {
+function runRecoverCommand(call: Call<Options>): Promise<Outcome> {
   const { options } = call;
   return withConfig(call, undefined, async (path) => {
     const { runRecover } = await import("./recover.ts");
     return runRecover(call, {
-      ...serialOptions(options),
+      ...parseSerialOptions(options),
       config: path,
       revision: Number(options.revision ?? 0),
       isConfirmed: options.yes === true,

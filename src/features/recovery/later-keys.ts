@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps a restore from taking the keys of zones back. The parent and the resolvers have followed the
- * rollovers since the backup, so its keys would make those zones bogus.
+ * Prevents a restore from reverting the DNSSEC keys of zones. The parent and the resolvers have
+ * followed the rollovers since the backup, so the backup's keys would fail validation. If this
+ * machine still has a copy of a later key state, that state is written into the restored store.
  */
 import { join } from "node:path";
 import { readKey, readStateCopy } from "../../runtime/keys/key-folder.ts";
@@ -12,9 +13,12 @@ import { openStoreReader } from "../../state/store/reader.ts";
 import { openStoreWriter } from "../../state/store/writer.ts";
 import { replacedFolders } from "./state-files.ts";
 
-/** For a store that no thread is writing. Returns warnings. */
+/** No other thread may be writing the store. Returns warnings. */
 export function keepLaterKeys(stateFolder: string): string[] {
-  const folders = [stateFolder, ...replacedFolders(stateFolder).map((one) => join(one, "state"))];
+  const folders = [
+    stateFolder,
+    ...replacedFolders(stateFolder).map((replaced) => join(replaced, "state")),
+  ];
   const warnings: string[] = [];
   const reader = openStoreReader(stateFolder);
   try {
@@ -22,16 +26,22 @@ export function keepLaterKeys(stateFolder: string): string[] {
       const apex = scope.slice(KEY_SCOPES.length);
       const restored = readKeyRow(reader, apex)?.state;
       if (!isKeyState(restored)) return [];
-      const later = laterState(folders, apex, restored);
+
+      const later = findLaterState(folders, apex, restored);
       if (later === undefined) return [];
+
       const isLost = (id: string): boolean => "key" in readKey(stateFolder, apex, id);
       if (!signingKeyIds(later).some(isLost)) return keyRowWrite(apex, unobserved(later));
+
+      // The later keys are lost. Return to the restored ones, but with a step and serial that
+      // follow the later state.
       warnings.push(
         `${apex} returns to the keys of the backup, because a later one cannot be read. Compare \`azimuth dnssec ds\` with the DS at the parent`,
       );
-      const at = { apex, now: Math.floor(Date.now() / 1000) };
-      return keyRowWrite(apex, unobserved(succeeding(later, restored, at)));
+      const moment = { apex, now: Math.floor(Date.now() / 1000) };
+      return keyRowWrite(apex, unobserved(succeeding(later, restored, moment)));
     });
+
     if (writes.length === 0) return warnings;
     const writer = openStoreWriter(stateFolder, true);
     try {
@@ -45,8 +55,11 @@ export function keepLaterKeys(stateFolder: string): string[] {
   }
 }
 
-/** The last of the copies that continue the restored state. Keys of a trial on this machine do not. */
-function laterState(
+/**
+ * Finds the latest saved key state that continues the restored one. It must share a key with it,
+ * which excludes the keys of a trial on this machine.
+ */
+function findLaterState(
   folders: readonly string[],
   apex: string,
   restored: KeyState,

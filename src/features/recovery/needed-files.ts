@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The files that a server needs besides its zones and its state. */
+/**
+ * Lists the files that a server needs besides its zones and its state, such as certificates,
+ * databases and programs. A backup includes them, and a restore reports those that are missing.
+ */
 import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { textOf } from "../../base/common/text.ts";
@@ -17,15 +20,21 @@ export type Sources = Pick<Loaded, "node" | "state" | "files" | "folders">;
 export interface NeededFiles {
   /** Certificates, secrets, databases, lists and strategies. */
   readonly required: readonly string[];
-  /** Programs and other files that a package or a tool may own. They never make a backup or a restore fail. */
+  /**
+   * Programs and other files that a package or a tool may own. A problem with one never makes a
+   * backup or a restore fail.
+   */
   readonly optional: readonly string[];
-  /** Verdict files. A restored one would pass for a fresh verdict. */
+  /**
+   * Files with health verdicts. They are left out, because a restored one would be taken for a
+   * fresh verdict.
+   */
   readonly volatile: readonly string[];
 }
 
 export function listNeededFiles(config: string, sources: Sources): NeededFiles {
   const { node, state, files, folders } = sources;
-  const tidy = (paths: readonly string[]): string[] =>
+  const cleanPaths = (paths: readonly string[]): string[] =>
     [...new Set(paths)].filter((file) => file !== "" && !isProvided(file, node.stateFolder));
 
   const required = [
@@ -41,15 +50,25 @@ export function listNeededFiles(config: string, sources: Sources): NeededFiles {
     ...listAgentFiles(join(dirname(config), "agent.yaml")),
   ];
   const volatile = state.probes.flatMap(({ file }) => file?.path ?? []);
-  return { required: tidy(required), optional: tidy(optional), volatile: tidy(volatile) };
+  return {
+    required: cleanPaths(required),
+    optional: cleanPaths(optional),
+    volatile: cleanPaths(volatile),
+  };
 }
 
-/** The files of a cluster are in its revisions, and the default database comes with the program. */
+/**
+ * Whether a file needs no separate backup: those of a cluster are in its revisions, and the default
+ * database comes with the program.
+ */
 export function isProvided(file: string, stateFolder: string): boolean {
   return file.startsWith(join(stateFolder, "cluster/")) || file === defaultCountryFile();
 }
 
-/** Those that this machine lacks, by the path at which the operator has to put them. */
+/**
+ * Lists the needed files that this machine lacks, by the path at which the operator has to put
+ * them.
+ */
 export function listLackingFiles(config: string, sources: Sources): readonly string[] {
   const { required, optional, volatile } = listNeededFiles(config, sources);
   return [...required, ...optional, ...volatile]
@@ -57,6 +76,7 @@ export function listLackingFiles(config: string, sources: Sources): readonly str
     .filter((file) => !existsSync(file));
 }
 
+/** For systemd's copy of a credential, returns the file that it was copied from. */
 export const findOriginal = (file: string): string => findCredentialSource(file) ?? file;
 
 export function isReadable(file: string): boolean {
@@ -74,7 +94,7 @@ function listPrograms({ node, state }: Sources): readonly string[] {
   if (folder === undefined) return [announcer];
 
   const named = state.probes.flatMap(({ command }) => (command ? join(folder, command[0]!) : []));
-  // With `commands: .` the state folder lies below it.
+  // With `commands: .` the state folder is inside the folder of commands, and must be left out.
   const isState = (file: string): boolean =>
     file.startsWith(`${stateFolder}/`) && !folder.startsWith(`${stateFolder}/`);
   return [announcer, ...named, ...listIfPermitted(folder).filter((file) => !isState(file))];
@@ -106,7 +126,7 @@ function listAgentFiles(file: string): readonly string[] {
   return [file, tokenFile, certificate, key, clientCa, push?.tokenFile ?? ""];
 }
 
-/** A folder that cannot be listed stands for its files, so that it is named as lacking. */
+/** Returns the folder itself if it cannot be listed, so that it is reported as lacking. */
 function listIfPermitted(folder: string): readonly string[] {
   try {
     return filesAt(folder);
@@ -115,7 +135,7 @@ function listIfPermitted(folder: string): readonly string[] {
   }
 }
 
-/** The file itself, or those below a folder, without those that are being written. */
+/** Lists the files below a folder, except temporary ones. Any other path is returned as it is. */
 export function filesAt(path: string): readonly string[] {
   const isFile = (file: string) => statSync(file, { throwIfNoEntry: false })?.isFile() === true;
   if (!existsSync(path) || isFile(path)) return [path];

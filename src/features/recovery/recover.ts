@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth fleet recover`: the side of the command. The server does the work (../../cluster/raft/recover.ts). */
+/**
+ * The command line's part of `azimuth fleet recover`, which makes a surviving server a new cluster
+ * after the majority is lost. It gets a plan from the running server, plans the serials, asks for
+ * confirmation, and waits for the result. The server does the work (src/cluster/raft/recover.ts).
+ */
 
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -24,13 +28,16 @@ import { planText, printWarnings, recoveredText } from "./text.ts";
 
 export interface RecoverOptions extends SerialOptions {
   readonly config: string;
-  /** The new revision gets this number at least. */
+  /** The lowest number for the new revision. */
   readonly revision: number;
   readonly isConfirmed: boolean;
   readonly isDryRun: boolean;
 }
 
-/** A server with many zones compiles them again. Milliseconds. */
+/**
+ * How long to wait for the new cluster. A server with many zones compiles them all again.
+ * Milliseconds.
+ */
 const SERVED_MS = 120_000;
 const POLL_MS = 100;
 
@@ -41,75 +48,91 @@ export async function runRecover(context: VerbContext, options: RecoverOptions):
   if (loaded === null) return refuse(context, { error: `${options.config} has errors`, faults });
   const { cluster, stateFolder } = loaded.node;
   if (!cluster) return refuse(context, { error: "this server has no node.cluster" });
+
   const socket = join(stateFolder, CONTROL_SOCKET_NAME);
-  const earlier = replacedFolders(stateFolder).map((one) => numberAbove(lastRevisionIn(one)));
+  // Followers may have a revision of a state that a restore has replaced, so the new number must be
+  // above those too.
+  const aboveEarlierStates = replacedFolders(stateFolder).map((folder) =>
+    numberAbove(lastRevisionIn(folder)),
+  );
   const question = {
     kind: "recover",
-    revisionMin: Math.max(options.revision, ...earlier),
+    revisionMin: Math.max(options.revision, ...aboveEarlierStates),
   } as const;
-  const plan = planOf(context, await askCluster(socket, question));
+  const plan = unwrapPlan(context, await askCluster(socket, question));
   if (typeof plan === "number") return plan;
+
   const { raises, warnings } = await planSerials(loaded, options);
   printWarnings(context, warnings);
   if (!json) terminal.out(planText(plan, raises.length));
   const document = { ...plan, raised: raises.length, warnings };
+
   if (!options.isDryRun) {
-    if (
-      !options.isConfirmed &&
-      !(await isConfirmed(context.terminal, "Are the other servers lost for good?"))
-    )
-      return exitCodes.NEGATIVE;
+    const mayProceed =
+      options.isConfirmed ||
+      (await isConfirmed(context.terminal, "Are the other servers lost for good?"));
+    if (!mayProceed) return exitCodes.NEGATIVE;
+
     const order = { author: terminal.user(), raises };
-    const { term } = (await clusterAt(socket)) ?? { term: 0 };
-    const made = planOf(context, await askCluster(socket, { ...question, order }));
-    if (typeof made === "number") return made;
-    const error = await untilServed(stateFolder, made, term);
+    const { term } = (await fetchFleet(socket)) ?? { term: 0 };
+    const executed = unwrapPlan(context, await askCluster(socket, { ...question, order }));
+    if (typeof executed === "number") return executed;
+
+    const error = await waitUntilServed(stateFolder, executed, term);
     if (error !== "") return refuse(context, { error });
-    if (!json) terminal.out(recoveredText(made, readAccess(stateFolder)));
+    if (!json) terminal.out(recoveredText(executed, readAccess(stateFolder)));
   }
+
   if (json) terminal.out(jsonText({ ...document, ...readAccess(stateFolder) }));
   return exitCodes.GOOD;
 }
 
-/** The plan; or the exit code, after the reason has been printed. */
-function planOf(
+/** Returns the plan in a reply. Otherwise prints the reason, and returns the exit code. */
+function unwrapPlan(
   { terminal }: VerbContext,
   reply: Awaited<ReturnType<typeof askCluster>>,
 ): RecoveryPlan | number {
   if (reply.kind === "answer" && reply.value) return reply.value as RecoveryPlan;
+
   if (reply.kind === "answer") {
     terminal.err("azimuth: the running server has an older version: upgrade it first\n");
     return exitCodes.UNABLE;
   }
+
   const isRefused = reply.kind === "refused";
   const advice = isRefused ? "" : ". The server has to run for this command";
   terminal.err(`azimuth: ${printable(reply.detail)}${advice}\n`);
   return isRefused ? exitCodes.NEGATIVE : exitCodes.UNREACHABLE;
 }
 
-async function clusterAt(socket: string): Promise<ClusterDocument | null> {
+async function fetchFleet(socket: string): Promise<ClusterDocument | null> {
   const reply = await askCluster(socket, { kind: "fleet" });
   return reply.kind === "answer" ? (reply.value as ClusterDocument) : null;
 }
 
-/** Why the new cluster does not work; "" as soon as it does. `before`: the term of the old one. */
-async function untilServed(
+/**
+ * Waits until the new cluster serves its revision, and returns "". Otherwise returns the reason.
+ * `oldTerm` is the Raft term of the old cluster.
+ */
+async function waitUntilServed(
   stateFolder: string,
   plan: RecoveryPlan,
-  before: number,
+  oldTerm: number,
 ): Promise<string> {
   const { name, revision } = plan;
   let reason = "it does not answer";
   for (const end = Date.now() + SERVED_MS; Date.now() < end; await pause(POLL_MS)) {
-    const cluster = await clusterAt(join(stateFolder, CONTROL_SOCKET_NAME));
-    const own = cluster?.members.find((one) => one.name === name);
-    if (!cluster || !own) continue;
+    const cluster = await fetchFleet(join(stateFolder, CONTROL_SOCKET_NAME));
+    const self = cluster?.members.find((member) => member.name === name);
+    if (!cluster || !self) continue;
+
     reason = cluster.trouble || `it does not serve revision ${revision} yet`;
-    if (cluster.trouble !== "" || cluster.term <= before || isMoving(stateFolder, name)) continue;
-    const progress = revision === 0 ? "serves" : progressOf(own, revision);
+    if (cluster.trouble !== "" || cluster.term <= oldTerm || isMoving(stateFolder, name)) continue;
+
+    const progress = revision === 0 ? "serves" : progressOf(self, revision);
     if (progress === "serves") return "";
     if (progress === "refuses") {
-      return `the cluster is recovered, but ${name} refuses revision ${revision}: ${own.reasons.join("; ")}`;
+      return `the cluster is recovered, but ${name} refuses revision ${revision}: ${self.reasons.join("; ")}`;
     }
   }
   return `the recovery of ${name} is not complete: ${reason}. The log of the server has more`;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `azimuth restore`: puts the files of a backup in place.
+ * `azimuth restore`: puts the files of a backup in place. It checks the archive, decides where each
+ * file goes, warns of answers that would be lost, writes the files (unpack.ts), and then adjusts
+ * serials and DNSSEC keys.
  *
  * Invariants
  *   T1  Nothing is written before the whole archive is checked, and nothing is replaced before all of it
@@ -49,12 +51,12 @@ import { isAuditLog, isReplaced, namesIn } from "./state-files.ts";
 import { CREDENTIALS, giveToOwner, ownerOf, type Placement, unpack } from "./unpack.ts";
 
 export interface RestoreOptions extends SerialOptions {
-  /** Where the configuration is to be; absolute. */
+  /** The absolute path at which the configuration is written. */
   readonly config: string;
   readonly overwrites: boolean;
   /** Files may be written outside the folders of the configuration and the state. */
   readonly writesOutside: boolean;
-  /** As for `azimuth move`. */
+  /** The new and the former address of the server, as for `azimuth move`. */
   readonly address?: string | undefined;
   readonly from?: string | undefined;
   readonly isDryRun: boolean;
@@ -64,15 +66,15 @@ export interface RestoreReport extends Access, Pick<Manifest, "name" | "madeAt" 
   readonly config: string;
   readonly stateFolder: string;
   readonly files: number;
-  /** Has what was there before; null if nothing was. */
+  /** The folder with the files that were replaced; null if there were none. */
   readonly replaced: string | null;
-  /** Zones whose serials were raised. */
+  /** The number of zones whose serials were raised. */
   readonly raised: number;
-  /** Of the restored server; null after a dry run, or if its configuration has errors. */
+  /** The role of the restored server; null after a dry run, or if its configuration has errors. */
   readonly role: "single" | "member" | "follower" | null;
   /** Files that the restored configuration needs, and this machine does not have. */
   readonly lacking: readonly string[];
-  /** What a new address changes, for people. */
+  /** Lines that describe what a new address changes. */
   readonly moved: readonly string[];
   readonly warnings: readonly string[];
   readonly faults: readonly Fault[];
@@ -87,9 +89,10 @@ export async function restoreBackup(
   options: RestoreOptions,
 ): Promise<RestoreReport | Refusal> {
   try {
-    const { manifest, placement, skipped, text } = await inspect(archive, options);
-    const error = obstacleOf(placement, options);
+    const { manifest, placement, skipped, text } = await inspectArchive(archive, options);
+    const error = findObstacle(placement, options);
     if (error !== "") return { error: `nothing was restored: ${error}` };
+
     const { name, madeAt, version } = manifest;
     const move =
       options.address === undefined
@@ -97,7 +100,8 @@ export async function restoreBackup(
         : await planRenumbering(text, name, options.address, options.from);
     // The errors of a configuration that cannot be parsed are reported below.
     const missing = await warnOfMissingAddresses(move?.text ?? text, name).catch(() => []);
-    const about = {
+
+    const summary = {
       moved: move?.lines ?? [],
       name,
       madeAt,
@@ -105,7 +109,7 @@ export async function restoreBackup(
       config: options.config,
       stateFolder: placement.stateFolder,
     };
-    const nothing = {
+    const defaults = {
       replaced: null,
       raised: 0,
       role: null,
@@ -113,18 +117,21 @@ export async function restoreBackup(
       warnings: [],
       faults: [],
     };
-    const report = { ...about, files: placement.targets.size, ...NO_TOKENS, ...nothing };
-    // What is restored is often damaged, and that must not stop its repair.
+    const report = { ...summary, files: placement.targets.size, ...NO_TOKENS, ...defaults };
+
+    // The state that a restore replaces is often damaged. A review that fails must not prevent the
+    // repair.
     const harms = await reviewRestore(archive, options.config, placement).catch((error) => [
       `cannot tell which answers the restore would lose: ${reasonOf(error)}`,
     ]);
-    const done: Partial<RestoreReport> = options.isDryRun
+
+    const outcome: Partial<RestoreReport> = options.isDryRun
       ? {}
-      : await restore(archive, placement, options, move);
+      : await writeRestoredFiles(archive, placement, options, move);
     return {
       ...report,
-      ...done,
-      warnings: [...harms, ...skipped, ...missing, ...(done.warnings ?? [])],
+      ...outcome,
+      warnings: [...harms, ...skipped, ...missing, ...(outcome.warnings ?? [])],
     };
   } catch (error) {
     if (!(error instanceof BadArchive)) return { error: reasonOf(error) };
@@ -132,19 +139,23 @@ export async function restoreBackup(
   }
 }
 
-/** T1. Reads the whole archive, and finds the place of each file that is not there yet. */
-async function inspect(archive: string, options: RestoreOptions) {
+/** Checks the whole archive (T1), and finds the target path of each file that has to be written. */
+async function inspectArchive(archive: string, options: RestoreOptions) {
   const { config } = options;
   const members: Member[] = [];
   const manifest = await readArchive(archive, async (member, content) => {
     members.push(member);
     for await (const _ of content);
   });
-  const own = members.find((one) => one.area !== "outside" && isConfig(one, manifest));
-  if (own === undefined) throw new BadArchive("it has no configuration");
-  const octets = await readMember(archive, own);
-  const stateFolder = resolve(dirname(config), stateOption(own.path, octets));
+
+  const configMember = members.find(
+    (member) => member.area !== "outside" && isConfig(member, manifest),
+  );
+  if (configMember === undefined) throw new BadArchive("it has no configuration");
+  const octets = await readMember(archive, configMember);
+  const stateFolder = resolve(dirname(config), stateOption(configMember.path, octets));
   const folders = { config: dirname(config), state: stateFolder, outside: "/" };
+
   const hasAudit = namesIn(stateFolder).some(isAuditLog);
   const targets = new Map<string, string>();
   const placed = new Set<string>();
@@ -153,14 +164,16 @@ async function inspect(archive: string, options: RestoreOptions) {
   for (const member of members) {
     const { area, path } = member;
     const name = memberName(member);
-    const file = member === own ? config : findOriginal(join(folders[area], path));
+    const file = member === configMember ? config : findOriginal(join(folders[area], path));
     // Two units may have had a copy of the same key file.
     if (placed.has(file)) continue;
     placed.add(file);
 
-    const isMoved = area === "state" && isReplaced(path.split("/")[0]!);
+    const isMovedAside = area === "state" && isReplaced(path.split("/")[0]!);
     if (area === "state" && isAuditLog(path) && hasAudit) continue;
-    if (!isMoved && digestAt(file) === manifest.digests[name]) continue;
+    // An identical file is left alone, unless the restore moves it aside with the rest of the
+    // state.
+    if (!isMovedAside && digestFile(file) === manifest.digests[name]) continue;
 
     const reason = findReasonToSkip(name, file, optional.has(name), options);
     if (reason === "") targets.set(name, file);
@@ -197,26 +210,27 @@ function needsOutside(name: string, file: string, options: RestoreOptions): bool
 const isConfig = ({ area, path }: Member, { config }: Manifest): boolean =>
   area === "config" && path === basename(config);
 
-async function readMember(archive: string, own: Member): Promise<Uint8Array> {
+async function readMember(archive: string, wanted: Member): Promise<Uint8Array> {
   let octets: Uint8Array = new Uint8Array();
   await readArchive(archive, async (member, content) => {
-    if (memberName(member) === memberName(own)) octets = await contentOf(content);
+    if (memberName(member) === memberName(wanted)) octets = await contentOf(content);
     else for await (const _ of content);
   });
   return octets;
 }
 
-function digestAt(file: string): string | null {
+function digestFile(file: string): string | null {
   const octets = readRegular(file);
   return typeof octets === "string" ? null : hash("sha256", octets);
 }
 
-/** Why nothing may be written; "" if it may. */
-function obstacleOf({ stateFolder, targets }: Placement, options: RestoreOptions): string {
+/** Returns why nothing may be written, or "". */
+function findObstacle({ stateFolder, targets }: Placement, options: RestoreOptions): string {
   for (const folder of [stateFolder, stateFolderOf(options.config) ?? stateFolder]) {
     const pid = serverIn(folder);
     if (pid !== null) return `a server (process ${pid}) uses ${folder}. Stop it first`;
   }
+
   const outside = [...targets].filter(([name, file]) => needsOutside(name, file, options));
   if (outside.length > 0) {
     const list = listText(
@@ -225,6 +239,7 @@ function obstacleOf({ stateFolder, targets }: Placement, options: RestoreOptions
     );
     return `the backup has files outside the folders of the configuration and the state: ${list}. Use --outside to write them`;
   }
+
   const state = namesIn(stateFolder).filter(isReplaced);
   const files = [...targets.values()].filter((file) => existsSync(file));
   const present = [...new Set([...files, ...state.map((name) => join(stateFolder, name))])];
@@ -232,7 +247,7 @@ function obstacleOf({ stateFolder, targets }: Placement, options: RestoreOptions
   return `it would replace ${listText(present, NAMED_MAX)}. Use --force to replace them; the old files are kept in the state folder`;
 }
 
-async function restore(
+async function writeRestoredFiles(
   archive: string,
   placement: Placement,
   options: RestoreOptions,
@@ -241,7 +256,7 @@ async function restore(
   const { stateFolder } = placement;
   const earlierOwner = ownerOf(stateFolder);
   makeFolder(stateFolder, 0o700);
-  // No server starts meanwhile.
+  // Locks the state folder, so that no server starts meanwhile.
   const release = await claimFolder(stateFolder, CONTROL_SOCKET_NAME);
   try {
     const { replaced, owner } = await unpack(archive, placement, earlierOwner);
@@ -249,7 +264,7 @@ async function restore(
       const mark = join(stateFolder, RESTORED_NAME);
       if (!existsSync(mark)) writeFileSync(mark, "", { flag: "wx" });
       await showRevision(stateFolder);
-      const adjusted = await adjust(options);
+      const adjusted = await adjustRestoredState(options);
       const moved = move && adjusted.role ? saveRenumbering(options.config, move) : [];
       return { replaced, moved, ...readAccess(stateFolder), ...adjusted };
     } finally {
@@ -260,8 +275,11 @@ async function restore(
   }
 }
 
-/** In a cluster the store must stay as the others have it: `fleet recover` raises the serials. */
-async function adjust(options: RestoreOptions): Promise<Partial<RestoreReport>> {
+/**
+ * Raises serials and keeps later DNSSEC keys, on a single server only. In a cluster the store must
+ * stay equal to that of the others; there `fleet recover` raises the serials.
+ */
+async function adjustRestoredState(options: RestoreOptions): Promise<Partial<RestoreReport>> {
   const loading = { defaultCountryFile: defaultCountryFile(), served: true };
   const { value, faults } = loadConfig(options.config, loading);
   if (value === null) {
@@ -270,6 +288,7 @@ async function adjust(options: RestoreOptions): Promise<Partial<RestoreReport>> 
       warnings.push("the address is unchanged: correct the errors, and run `azimuth move`");
     return { faults, warnings };
   }
+
   const { cluster, stateFolder } = value.node;
   const lacking = [...new Set(listLackingFiles(options.config, value))];
   if (cluster) {

@@ -177,12 +177,17 @@ function findHarms(
   const ends = new Map<string, ChainEnd>();
   const repointed: Repointed[] = [];
   for (const { apex } of changed) {
-    const found = reviewNextZone(table, jobs.get(apex)!, owners.get(apex) ?? [], zonesAfterRestore);
-    harms.push(...found.harms);
-    addEffects(aliases, found.aliases);
-    for (const [owner, ownerTypes] of found.types) types.set(owner, ownerTypes);
-    for (const [owner, end] of found.ends) ends.set(owner, end);
-    append(repointed, found.repointed);
+    const findings = reviewNextZone(
+      table,
+      jobs.get(apex)!,
+      owners.get(apex) ?? [],
+      zonesAfterRestore,
+    );
+    harms.push(...findings.harms);
+    addEffects(aliases, findings.aliases);
+    for (const [owner, ownerTypes] of findings.types) types.set(owner, ownerTypes);
+    for (const [owner, end] of findings.ends) ends.set(owner, end);
+    append(repointed, findings.repointed);
   }
 
   // ALIAS records that lose their targets.

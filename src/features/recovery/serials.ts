@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides which serials a restored or recovered server has to raise. Older data has older serials, and a
- * secondary that has seen a later one would keep its data for good.
+ * Decides which SOA serials a restored or recovered server has to raise. Older data has older
+ * serials, and a secondary that has seen a later serial would never transfer the zone again.
  */
 
 import { existsSync } from "node:fs";
@@ -30,9 +30,9 @@ import { askSerials, readSerials } from "./known-serials.ts";
 import { replacedFolders } from "./state-files.ts";
 
 export interface SerialOptions {
-  /** Are asked for the serial of each zone, beside those that it notifies. */
+  /** Servers to query for the serial of each zone, besides those that the zone notifies. */
   readonly servers: readonly ServerAddress[];
-  /** Is added to every serial, for servers that cannot be asked. */
+  /** A number to add to every serial, for servers that cannot be queried. */
   readonly step: number;
 }
 
@@ -41,42 +41,53 @@ export interface SerialPlan {
   readonly warnings: readonly string[];
 }
 
-/** A zone of which this server is the primary; null: it has no file. */
+/**
+ * The zones of which this server is the primary, by apex. Null for one that exists only in the
+ * store.
+ */
 type Primaries = ReadonlyMap<string, Zone | null>;
 
 export async function planSerials(loaded: Loaded, options: SerialOptions): Promise<SerialPlan> {
   const reader = openStoreReader(loaded.node.stateFolder);
   try {
-    const zones = primariesOf(loaded, reader);
+    const zones = listPrimaries(loaded, reader);
     const warnings: string[] = [];
     const { stateFolder } = loaded.node;
     const parts = { reader: () => reader, stateFolder, log: { error() {} }, served: () => [] };
     const state = plainState(createStoredZones(parts).extend(loaded.state));
+
     const known = await findSerials({ ...loaded, state }, zones, options.servers, warnings);
+
     const raises: RaisedSerial[] = [];
     for (const [apex, zone] of zones) {
       const seen = known.get(apex);
       if (seen === undefined && options.step === 0) continue;
-      const { serial: served, file, obstacle } = presentOf(loaded, reader, apex, zone);
+
+      const { serial: served, file, obstacle } = readPresentSerial(loaded, reader, apex, zone);
       const isBehind = seen !== undefined && serialNewer(seen, served);
+
       if (obstacle !== "") {
         if (isBehind)
           warnings.push(
             `${apex} had the serial ${seen}, but it cannot be raised above that, because ${obstacle}`,
           );
-      } else if (isBehind || options.step > 0) {
+        continue;
+      }
+
+      if (isBehind || options.step > 0) {
         const stepped = serialAdd(served, options.step) || 1;
         const serial = isBehind ? laterSerial(stepped, nextCount(seen)) : stepped;
         raises.push({ apex, serial, file });
       }
     }
+
     return { raises, warnings };
   } finally {
     reader.close();
   }
 }
 
-function primariesOf({ state }: Loaded, reader: StoreReader): Primaries {
+function listPrimaries({ state }: Loaded, reader: StoreReader): Primaries {
   const zones = new Map<string, Zone | null>();
   for (const scope of reader.scopes(ZONE_SCOPES)) {
     const apex = apexOfScope(scope);
@@ -86,7 +97,10 @@ function primariesOf({ state }: Loaded, reader: StoreReader): Primaries {
   return zones;
 }
 
-/** The latest serial that is known of each zone. */
+/**
+ * Finds the highest known serial of each zone: in replaced states, at notified secondaries, and at
+ * `servers`.
+ */
 async function findSerials(
   { node, state }: Loaded,
   zones: Primaries,
@@ -96,31 +110,39 @@ async function findSerials(
   const known = new Map<string, number>();
   const onSerial = (apex: string, serial: number): void =>
     void known.set(apex, laterSerial(serial, known.get(apex) ?? serial));
-  // Secondaries may refuse queries for a catalog. Its serial follows the time.
+
+  // Secondaries may refuse queries for a catalog zone. Its serial follows the time, so the present
+  // time is used.
   for (const { apex } of state.catalogs ?? []) onSerial(apex, Math.floor(Date.now() / 1000));
-  const all = [...zones.keys()];
+
+  const allApexes = [...zones.keys()];
   for (const folder of replacedFolders(node.stateFolder)) {
-    readSerials(folder, all, node.limits.tableMiB, onSerial);
+    readSerials(folder, allApexes, node.limits.tableMiB, onSerial);
   }
+
   const ask = async (server: ServerAddress, apexes: readonly string[]): Promise<void> => {
     if (await askSerials(server, apexes, onSerial)) return;
     warnings.push(`${printServer(server)} does not answer, and may have higher serials`);
   };
+
   const notified = state.remotes.map(({ id, addresses }) => {
-    const own = state.zones.filter(
+    const notifying = state.zones.filter(
       ({ apex, transfer }) => zones.has(apex) && transfer.notify.includes(id),
     );
     return ask(
       addresses[0]!,
-      own.map(({ apex }) => apex),
+      notifying.map(({ apex }) => apex),
     );
   });
-  await Promise.all([...servers.map((server) => ask(server, all)), ...notified]);
+  await Promise.all([...servers.map((server) => ask(server, allApexes)), ...notified]);
   return known;
 }
 
-/** What the zone would be served with. `obstacle`: why its serial cannot be raised; "" if it can. */
-function presentOf(
+/**
+ * Finds the serial and the file that the zone would be served with. `obstacle` is why its serial
+ * cannot be raised, or "".
+ */
+function readPresentSerial(
   { node, revision }: Loaded,
   reader: StoreReader,
   apex: string,
@@ -129,6 +151,7 @@ function presentOf(
   const head = readZoneHead(reader, zoneScope(apex));
   const stored = { serial: head.serial, file: head.file ?? { digest: NO_FILE, serial: 0 } };
   if (zone === null) return { ...stored, obstacle: "" };
+
   const { zone: scanned, digest } = readZone({ apex, file: zone.file, steered: zone.steered });
   if (scanned === null) {
     return {
@@ -136,9 +159,11 @@ function presentOf(
       obstacle: head.file ? "" : "its file has errors: correct them, and give it a higher serial",
     };
   }
+
   const soa = rrsetsAt(scanned, scanned.value.apex).find(({ type }) => type === Type.SOA)!;
   const written = { digest, serial: soaSerial(soa.rdatas[0]!) };
   const file = revision === undefined ? written : { ...written, revision };
+
   if (isSignedFile(scanned)) {
     return {
       serial: file.serial,
@@ -146,7 +171,8 @@ function presentOf(
       obstacle: "its file is signed: sign it again with a higher serial",
     };
   }
-  // Rows would take the place of the journal.
+
+  // A raised serial creates rows in the store, which would take the place of the journal.
   const hasJournal = head.file === null && existsSync(updatesPath(node.stateFolder, apex));
   const obstacle = hasJournal
     ? "it has a journal of updates from an earlier version of Azimuth: give its file a higher serial"

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a backup and a restore do with each name in the state folder (docs/reference/operation-state.md). Other names are
- * left alone: the folder may be that of the configuration.
+ * Classifies the names in the state folder (docs/reference/operation-state.md): which a backup
+ * copies, and which a restore replaces or keeps. Other names are left alone, because the folder may
+ * also hold the configuration.
  */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { KEYS_FOLDER } from "../../runtime/keys/key-folder.ts";
 
-/** The files and folders that a backup takes as they are. The store and `cluster` need more care. */
+/**
+ * The files and folders that a backup copies as they are. The store and `cluster` are handled
+ * separately.
+ */
 const COPIED = [
   /^(updates|updates\.taken|unmerged|zones|identity|cluster\.joined)$/,
   /^(forced|delays|challenges|catalogs|latencies|regulars|followers|moves)\.json$/,
@@ -18,7 +22,10 @@ const COPIED = [
   /^(resolvers|latency|geofeed)-.+\.last$/,
 ];
 
-/** The server makes these again. Beside restored data they would be wrong. */
+/**
+ * Files that the server can rebuild. A restore removes them, because they would not match the
+ * restored data.
+ */
 const DERIVED = [
   /^(journal|table\.azimuth|zones\.known|steering\.last|configuration\.last(-base)?)$/,
   /^(health|produced|removed-zones|resources|serials|signing|steering|troubles)\.json$/,
@@ -30,24 +37,31 @@ export const REPLACED = "replaced-";
 export const isAuditLog = (name: string): boolean =>
   /^audit(-limited|-forwarded|-refused)?(\.\d+)?\.jsonl$/.test(name);
 
-/** A restore adds to these. Keys that were made after the backup may be the only ones that the parent knows. */
+/**
+ * Whether a restore adds to this file or folder instead of replacing it. Keys that were made after
+ * the backup may be the only ones that the parent knows.
+ */
 export const isKept = (name: string): boolean => name === KEYS_FOLDER || isAuditLog(name);
 
 export function isCopied(name: string): boolean {
   return isKept(name) || COPIED.some((pattern) => pattern.test(name));
 }
 
-/** The audit log stays: it has the entries of the backup, and later ones. */
+/**
+ * Whether a restore moves this name aside. The audit log stays, because it has the entries of the
+ * backup and later ones.
+ */
 export function isReplaced(name: string): boolean {
-  const isOwn = name === "cluster" || /^store\.(.+\.)?db(-wal|-shm|-journal)?$/.test(name);
-  return isOwn || [...COPIED, ...DERIVED].some((pattern) => pattern.test(name));
+  const isStoreOrCluster =
+    name === "cluster" || /^store\.(.+\.)?db(-wal|-shm|-journal)?$/.test(name);
+  return isStoreOrCluster || [...COPIED, ...DERIVED].some((pattern) => pattern.test(name));
 }
 
 export function namesIn(folder: string): readonly string[] {
   return existsSync(folder) ? readdirSync(folder).sort() : [];
 }
 
-/** The earlier states of this server. */
+/** Lists the folders in which restores have kept the earlier states of this server. */
 export function replacedFolders(stateFolder: string): readonly string[] {
   return namesIn(stateFolder)
     .filter((name) => name.startsWith(REPLACED))

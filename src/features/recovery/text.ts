@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The output of backup, restore and recovery. */
+/** Formats the output of `azimuth backup`, `azimuth restore` and `azimuth fleet recover`. */
 import { listText } from "../../base/common/list-text.ts";
 import type { RecoveryPlan } from "../../cluster/raft/recover.ts";
 import type { VerbContext } from "../../runtime/terminal/context.ts";
@@ -10,19 +10,20 @@ import type { RestoreReport } from "./restore.ts";
 
 const NAMED_MAX = 20;
 
-const count = (number: number, noun: string): string =>
+const formatCount = (number: number, noun: string): string =>
   `${number} ${noun}${number === 1 ? "" : "s"}`;
 
-const linesText = (lines: readonly (string | false)[]): string =>
+/** Entries that are `false` are left out. */
+const joinLines = (lines: readonly (string | false)[]): string =>
   lines.map((line) => (line === false ? "" : `${printable(line)}\n`)).join("");
 
 export function printWarnings({ terminal }: VerbContext, warnings: readonly string[]): void {
-  for (const one of warnings) terminal.err(`azimuth: ${printable(one)}\n`);
+  for (const warning of warnings) terminal.err(`azimuth: ${printable(warning)}\n`);
 }
 
 export function backupText({ file, files, octets, lacking }: BackupReport): string {
-  return linesText([
-    `${file} has ${count(files, "file")} in ${octets} bytes. It contains secrets.`,
+  return joinLines([
+    `${file} has ${formatCount(files, "file")} in ${octets} bytes. It contains secrets.`,
     lacking.length > 0 && `It lacks ${listText(lacking, NAMED_MAX)}, which the server needs.`,
   ]);
 }
@@ -36,14 +37,18 @@ const NEXT_STEPS = {
 
 export function restoreText(report: RestoreReport, isDryRun: boolean): string {
   const { name, madeAt, config, stateFolder, files, replaced, raised, role } = report;
-  const what = `The backup of ${name} from ${madeAt}`;
-  const where = `${count(files, "file")} for ${config} and ${stateFolder}`;
+  const backupName = `The backup of ${name} from ${madeAt}`;
+  const destination = `${formatCount(files, "file")} for ${config} and ${stateFolder}`;
   if (isDryRun)
-    return linesText([`${what} is complete. It would write ${where}.`, ...report.moved]);
-  return linesText([
-    `${what} is restored: ${where}.`,
+    return joinLines([
+      `${backupName} is complete. It would write ${destination}.`,
+      ...report.moved,
+    ]);
+
+  return joinLines([
+    `${backupName} is restored: ${destination}.`,
     replaced !== null && `The replaced files are in ${replaced}.`,
-    raised > 0 && `The serial is raised in ${count(raised, "zone")}.`,
+    raised > 0 && `The serial is raised in ${formatCount(raised, "zone")}.`,
     ...report.moved,
     ...listAccessLines(report),
     role !== null && NEXT_STEPS[role],
@@ -60,21 +65,21 @@ function listAccessLines({ tokens, joinTokens }: Access): readonly (string | fal
   ];
 }
 
-const namesOf = ({ lost }: RecoveryPlan): string => lost.map(({ name }) => name).join(", ");
+const joinLostNames = ({ lost }: RecoveryPlan): string => lost.map(({ name }) => name).join(", ");
 
 export function planText(plan: RecoveryPlan, raised: number): string {
   const { name, revision, lost } = plan;
-  return linesText([
+  return joinLines([
     `${name} begins a new cluster with its history, records and drains.`,
     lost.length > 0 &&
-      `These servers are removed, and changes that only they have are lost: ${namesOf(plan)}.`,
+      `These servers are removed, and changes that only they have are lost: ${joinLostNames(plan)}.`,
     revision > 0 && `The configuration in force becomes revision ${revision}.`,
-    raised > 0 && `The serial is raised in ${count(raised, "zone")}.`,
+    raised > 0 && `The serial is raised in ${formatCount(raised, "zone")}.`,
   ]);
 }
 
 export function recoveredText({ name, lost, followers }: RecoveryPlan, access: Access): string {
-  return linesText([
+  return joinLines([
     `${name} accepts changes again.`,
     followers !== undefined &&
       `Known followers: ${listText(followers, NAMED_MAX) || "none"}. Any other that joined by token has to join again.`,

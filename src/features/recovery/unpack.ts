@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Writes the files of a checked backup aside, and then puts all of them in place (T1, T2 of restore.ts). */
+/**
+ * Unpacks a checked backup for restore.ts. It first writes all files under temporary names, so that
+ * a failure replaces nothing (T1). Then it renames them into place, and keeps the replaced files in
+ * a folder (T2).
+ */
 
 import {
   chmodSync,
@@ -28,7 +32,7 @@ export interface Placement {
   readonly stateFolder: string;
   /** The absolute path of each member that is to be written, by its name. */
   readonly targets: ReadonlyMap<string, string>;
-  /** Of the manifest that was checked. */
+  /** The digests of the manifest that was checked. */
   readonly digests: Readonly<Record<string, string>>;
   readonly folders: NonNullable<Manifest["folders"]>;
 }
@@ -46,15 +50,17 @@ interface Move {
   readonly to: string;
 }
 
-/** The folder for files of the state, and the ending of the others, until they are put in place. */
+/**
+ * Names the temporary folder for files of the state, and the temporary suffix of all other files.
+ */
 const ASIDE = "restoring";
 
-const OF_KEYS_FOLDER: Rights = { uid: 0, gid: 0, mode: 0o700 };
-const OF_KEY_FILE: Rights = { uid: 0, gid: 0, mode: 0o600 };
+const KEYS_FOLDER_RIGHTS: Rights = { uid: 0, gid: 0, mode: 0o700 };
+const KEY_FILE_RIGHTS: Rights = { uid: 0, gid: 0, mode: 0o600 };
 
 const isRoot = (): boolean => process.getuid?.() === 0;
 
-/** `replaced`: the folder with what was there before. `owner`: of the state in the backup. */
+/** Returns the folder with the replaced files, and the owner that the state has in the backup. */
 export async function unpack(
   archive: string,
   { stateFolder, targets, digests, folders }: Placement,
@@ -63,12 +69,14 @@ export async function unpack(
   const aside = join(stateFolder, ASIDE);
   const moves: Move[] = [];
   let owner: Owner | null = null;
+
+  // Creates the missing folders above a file, with the rights that the backup has recorded.
   const makeParents = (name: string, file: string): void => {
     const folder = dirname(file);
     if (existsSync(folder)) return;
 
     makeParents(dirname(name), folder);
-    const rights = folder === KEYS_FOLDER ? OF_KEYS_FOLDER : folders[dirname(name)];
+    const rights = folder === KEYS_FOLDER ? KEYS_FOLDER_RIGHTS : folders[dirname(name)];
     makeFolder(folder, rights ? 0o700 : 0o755);
     if (rights === undefined) return;
     const { uid, gid, mode } = translateOwner(rights, owner, presentOwner);
@@ -85,6 +93,7 @@ export async function unpack(
         for await (const _ of content);
         return;
       }
+
       const isState = member.area === "state";
       const from = isState ? join(aside, member.path) : `${to}.${ASIDE}`;
       if (isState) owner ??= member;
@@ -93,12 +102,13 @@ export async function unpack(
       else makeParents(isCredential ? "" : name, from);
 
       moves.push({ name, from, to });
-      const rights = isCredential ? OF_KEY_FILE : translateOwner(member, owner, presentOwner);
+      const rights = isCredential ? KEY_FILE_RIGHTS : translateOwner(member, owner, presentOwner);
       await writeMember(from, rights, content);
     }).catch((error) => {
       if (error instanceof BadArchive) throw error;
       throw new Error(`nothing was restored: ${reasonOf(error)}`);
     });
+
     if (!sameValue(manifest.digests, digests))
       throw new BadArchive("the backup changed while it was being read");
     checkStore(aside);
@@ -109,15 +119,18 @@ export async function unpack(
   }
 }
 
-/** The user of the service has other numbers on another machine. Root's files stay root's. */
-function translateOwner(rights: Rights, before: Owner | null, now: Owner | null): Rights {
+/**
+ * Maps the service's user and group in the backup to those on this machine, where they may have
+ * other numbers. Root's files stay root's.
+ */
+function translateOwner(rights: Rights, before: Owner | null, present: Owner | null): Rights {
   const translate = (id: keyof Owner): number =>
-    now !== null && rights[id] !== 0 && rights[id] === before?.[id] ? now[id] : rights[id];
+    present !== null && rights[id] !== 0 && rights[id] === before?.[id] ? present[id] : rights[id];
   return { mode: rights.mode, uid: translate("uid"), gid: translate("gid") };
 }
 
 async function writeMember(file: string, member: Rights, content: Content): Promise<void> {
-  // A link of that name must not be followed.
+  // An existing symbolic link of that name must not be followed.
   rmSync(file, { force: true });
   const handle = await open(file, "wx", 0o600);
   try {
@@ -130,7 +143,7 @@ async function writeMember(file: string, member: Rights, content: Content): Prom
   }
 }
 
-/** A store of a later version has the right digest, but cannot be used. */
+/** Refuses a store of a later version, which has the right digest but cannot be opened. */
 function checkStore(folder: string): void {
   try {
     openForReading(folder)?.close();
@@ -142,23 +155,28 @@ function checkStore(folder: string): void {
 function replaceAll(stateFolder: string, moves: readonly Move[]): string | null {
   const time = new Date().toISOString().replace(/[-:]/g, "");
   const replaced = join(stateFolder, `${REPLACED}${time}`);
-  const keptAs = (name: string): string => {
+
+  const prepareKeptPath = (name: string): string => {
     makeFolder(replaced, 0o700);
     makeFolder(dirname(join(replaced, name)));
     return join(replaced, name);
   };
   const isMoved = (file: string): boolean => isReplaced(relative(stateFolder, file).split("/")[0]!);
-  // First what needs room on the disk.
+
+  // Copy first, because only this step needs room on the disk. The rest are renames.
   for (const { name, to } of moves) {
-    if (!isMoved(to) && existsSync(to)) copyFileSync(to, keptAs(name));
+    if (!isMoved(to) && existsSync(to)) copyFileSync(to, prepareKeptPath(name));
   }
+
   for (const name of namesIn(stateFolder).filter(isReplaced)) {
-    renameSync(join(stateFolder, name), keptAs(name));
+    renameSync(join(stateFolder, name), prepareKeptPath(name));
   }
+
   for (const { from, to } of moves) {
     makeFolder(dirname(to), 0o700);
     renameSync(from, to);
   }
+
   for (const folder of new Set(moves.map(({ to }) => dirname(to)))) syncFolder(folder);
   return existsSync(replaced) ? replaced : null;
 }
@@ -168,19 +186,21 @@ export function ownerOf(folder: string): Owner | null {
   return statSync(folder, { throwIfNoEntry: false }) ?? null;
 }
 
-/** The server has to write what root has restored. */
+/** Gives the state files to the server's user, who must be able to write what root has restored. */
 export function giveToOwner(stateFolder: string, owner: Owner | null): void {
   if (owner === null || !isRoot()) return;
+
   const give = (path: string, isFolder: boolean): void => {
     lchownSync(path, owner.uid, owner.gid);
     if (!isFolder) return;
-    for (const one of readdirSync(path, { withFileTypes: true })) {
-      give(join(path, one.name), one.isDirectory());
+    for (const entry of readdirSync(path, { withFileTypes: true })) {
+      give(join(path, entry.name), entry.isDirectory());
     }
   };
+
   chownSync(stateFolder, owner.uid, owner.gid);
-  for (const one of readdirSync(stateFolder, { withFileTypes: true })) {
-    const { name } = one;
-    if (isReplaced(name) || isKept(name)) give(join(stateFolder, name), one.isDirectory());
+  for (const entry of readdirSync(stateFolder, { withFileTypes: true })) {
+    const { name } = entry;
+    if (isReplaced(name) || isKept(name)) give(join(stateFolder, name), entry.isDirectory());
   }
 }
