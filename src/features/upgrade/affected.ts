@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Chooses the rows of release-changes.ts for an upgrade, and finds the endpoints and policies that a row concerns. */
+/**
+ * Selects the changes of behaviour (the rows of release-changes.ts) that an upgrade brings, and
+ * finds the endpoints and policies of this server that each one concerns.
+ */
 import { isHidden } from "../../base/common/alias-id.ts";
 import { probeChoiceOf } from "../../base/common/probe.ts";
 import { indexById } from "../../base/common/remembered.ts";
@@ -16,7 +19,7 @@ export function listChanges({
     if (reverts !== undefined && isEarlierRelease(from, reverts)) return false;
     if (isEarlierRelease(from, since)) return true;
 
-    // The upgrade before this one has made the change, and has not named it.
+    // The previous upgrade made this change, but its notice did not list it yet.
     return isEarlierRelease(earlierFrom, since) && isEarlierRelease(from, namedSince);
   });
 }
@@ -24,7 +27,9 @@ export function listChanges({
 export interface Affected {
   /** `pool/endpoint`. */
   readonly endpoints: readonly string[];
-  /** With those that answer with one of the endpoints, or by way of another affected policy. */
+  /**
+   * Includes policies that answer with an affected endpoint, or through another affected policy.
+   */
   readonly policies: ReadonlySet<string>;
   readonly names: readonly string[];
   readonly isServerAffected: boolean;

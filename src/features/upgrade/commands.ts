@@ -22,7 +22,10 @@ import { describeDifference } from "./difference-text.ts";
 
 const PATH = "/api/v1/upgrade";
 const POLL_MS = 100;
-/** The old server needs this time beside that of the new one: it saves its table. Milliseconds. */
+/**
+ * Extra time for the old server, which saves its table, on top of the wait for the new one.
+ * Milliseconds.
+ */
 const SPARE_MS = 60_000;
 
 const verbs: readonly Verb[] = [
@@ -58,11 +61,13 @@ export const commands: Commands = { heading: "Run", verbs };
 async function runUpgrade(context: ServerContext, waitSecs: number): Promise<number> {
   const { actions, remote = null, terminal } = context;
   const query = new URLSearchParams({ waitSecs: String(waitSecs) });
-  // On another machine it is what is installed there.
+
+  // A server on another machine starts the program that is installed there.
   if (remote === null) {
     query.set("program", actions.program.script);
     query.set("node", actions.program.node);
   }
+
   const reply = await request(context, `${PATH}?${query}`, "POST");
   if (reply.kind === "problem" && reply.status === 404) {
     terminal.err(
@@ -71,23 +76,27 @@ async function runUpgrade(context: ServerContext, waitSecs: number): Promise<num
     return exitCodes.UNABLE;
   }
   if (reply.kind !== "document") return printRefusal(context, reply);
+
   const begun = (await actions.readers()).upgrade(reply.document);
   if (begun === null) return printUnreadable(context);
-  const outcome = await outcomeOf(context, begun.id, waitSecs * 1000 + SPARE_MS);
+
+  const outcome = await waitForOutcome(context, begun.id, waitSecs * 1000 + SPARE_MS);
   if (typeof outcome === "number") return outcome;
   if (context.json) terminal.out(jsonText(outcome));
+
   const { state, from, to, reason } = outcome;
   if (state === "done") {
     if (!context.json) terminal.out(printable(`Version ${to} has taken over from ${from}.`) + "\n");
-    for (const line of [...listDifferences(outcome), ...(await warningsOf(context))])
+    for (const line of [...listDifferences(outcome), ...(await fetchWarnings(context))])
       terminal.err(`azimuth: ${printable(line)}\n`);
     return exitCodes.GOOD;
   }
+
   terminal.err(`azimuth: ${printable(`${reason}. Version ${from} keeps running`)}.\n`);
   return exitCodes.NEGATIVE;
 }
 
-/** A handover to the same version does not repeat those of the last upgrade. */
+/** A handover to the same version does not repeat the differences of the last upgrade. */
 function listDifferences({ from, to, differences = [], isComparing }: UpgradeStatus): string[] {
   if (from === to) return [];
   if (!isComparing) return differences.map(describeDifference);
@@ -96,16 +105,22 @@ function listDifferences({ from, to, differences = [], isComparing }: UpgradeSta
   ];
 }
 
-/** Warnings of the new server, such as a configuration that the new program has refused. */
-async function warningsOf(context: ServerContext): Promise<readonly string[]> {
+/**
+ * Fetches the warnings of the new server, such as for a configuration that the new program has
+ * refused.
+ */
+async function fetchWarnings(context: ServerContext): Promise<readonly string[]> {
   const reply = await request(context, "/api/v1/status");
   if (reply.kind !== "document") return [];
   const { status } = await context.actions.readers();
   return status(reply.document)?.ready.warnings ?? [];
 }
 
-/** The upgrade of that id when it is over; an exit code if no server reports that in time. */
-async function outcomeOf(
+/**
+ * Polls until the upgrade with this id has ended and its differences are known. Returns an exit
+ * code if no server reports its end in time.
+ */
+async function waitForOutcome(
   context: ServerContext,
   id: string,
   waitMs: number,
@@ -121,6 +136,7 @@ async function outcomeOf(
         if (!isIncomplete || performance.now() >= deadline) return status;
       }
     }
+
     if (performance.now() < deadline) continue;
     const reason = "the outcome of the upgrade is not known";
     return printRefusal(

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A difference from an earlier release as one line, for the command, the log and the troubles. */
+/**
+ * Formats one change of behaviour since an earlier release as a line of text, for `azimuth
+ * upgrade`, the log and the list of troubles.
+ */
 import type { UpgradeDifference } from "../../state/documents/documents.ts";
 
 const NAMED_MAX = 20;

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Applies the rows of release-changes.ts to what this server serves, and finds the names that each concerns. */
+/**
+ * Finds what this version does differently on this server after an upgrade. It applies the rows of
+ * release-changes.ts to what the server serves, and lists the endpoints and names that each row
+ * concerns.
+ */
 import { isHidden } from "../../base/common/alias-id.ts";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
@@ -12,7 +16,9 @@ import { findAffected, listChanges } from "./affected.ts";
 import type { SavedUpgrade } from "./file.ts";
 import { readSetting } from "./setting.ts";
 
-/** Endpoints and names in one difference. A zone may have a million steered names. */
+/**
+ * The most endpoints and names that one difference lists. A zone may have a million steered names.
+ */
 const LISTED_MAX = 1000;
 
 /** A difference without endpoints and names concerns the server as a whole. */
@@ -35,7 +41,10 @@ export function findDifferences(host: Host, upgrade: SavedUpgrade): UpgradeDiffe
   });
 }
 
-/** With the owners of ALIAS records, which hidden policies steer. */
+/**
+ * Yields the names that these policies steer, including owners of ALIAS records, which have hidden
+ * policies.
+ */
 function* listSteeredNames(
   { loop, memory }: Host,
   policies: ReadonlySet<string>,

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `upgrade.json` in the state folder: the last upgrade, and what is treated differently since. */
+/**
+ * Reads and writes `upgrade.json` in the state folder. It records the last upgrade, and what this
+ * version treats differently since then.
+ */
 
 import { version } from "../../base/system/version.ts";
 import type { UpgradeDifference } from "../../state/documents/documents.ts";
@@ -15,11 +18,14 @@ export interface SavedUpgrade {
   readonly earlierFrom?: string | undefined;
   /** UNIX time. */
   readonly atMs: number;
-  /** Null until they are found. */
+  /** Null until they have been computed. */
   readonly differences: readonly UpgradeDifference[] | null;
 }
 
-/** After a rollback, release 0.5.0 would show `differences` as its own. So later ones are written here. */
+/**
+ * After a downgrade, release 0.5.0 would show `differences` as its own. So later releases write
+ * theirs into `found`, with their version.
+ */
 interface WrittenUpgrade extends SavedUpgrade {
   readonly found?: { readonly by: string; readonly differences: readonly UpgradeDifference[] };
 }

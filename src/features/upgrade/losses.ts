@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds what this server serves, and a program without some abilities would not.
+ * Finds what would be lost if this server handed over to an older program. Each program declares
+ * its abilities, such as signing or the store. For each ability that the other program lacks, this
+ * file lists the zones, records or endpoints that need it.
  *
  * Invariant
- *   L1  Each loss names a step after which it is gone, and that step keeps the answers as they are.
+ *   L1  Each loss names a remedy that removes it, and that keeps the answers as they are.
  */
 import { aliasOf } from "../../base/common/alias-id.ts";
 import { listText } from "../../base/common/list-text.ts";
@@ -32,7 +34,7 @@ interface Loss {
   readonly remedy: string;
 }
 
-/** One sentence for each kind of loss. What cannot be found out counts as a loss. */
+/** Returns one sentence for each kind of loss. A check that fails counts as a loss. */
 export function findLosses(host: Host, missing: readonly Ability[]): readonly string[] {
   return missing.flatMap((ability) => {
     try {
@@ -50,11 +52,11 @@ const NAMED_MAX = 10;
 type Finder = (host: Host, missing: readonly Ability[]) => readonly Loss[];
 
 const FINDERS: Readonly<Record<Ability, Finder>> = {
-  store: storedChanges,
+  store: findStoredChanges,
   signing: ({ memory }) => [
     {
       what: "the signatures of",
-      names: signedZones(memory.table, currentRoot(memory.control)).map((one) => nameToText(one)),
+      names: signedZones(memory.table, currentRoot(memory.control)).map((apex) => nameToText(apex)),
       remedy: "turn signing off first",
     },
   ],
@@ -117,37 +119,46 @@ const FINDERS: Readonly<Record<Ability, Finder>> = {
     const remedy = `write them instead of ${DEFAULTS} in the settings`;
     return [{ what: "the secondaries of zoneDefaults in", names, remedy }];
   },
-  health: (host) => [lostVerdicts(host, () => true)],
+  health: (host) => [findLostVerdicts(host, () => true)],
   "target-host"(host, missing) {
     if (missing.includes("health")) return [];
     const { desired, targets } = served(host.loop.core);
-    const hosts = new Set(desired.probes.flatMap((one) => (one.forceHost ? [] : one.host || [])));
-    const isAskedForSite = ({ id, endpoint }: IndexedEndpoint): boolean =>
+    const hosts = new Set(
+      desired.probes.flatMap((probe) => (probe.forceHost ? [] : probe.host || [])),
+    );
+    const isProbedWithProbeHost = ({ id, endpoint }: IndexedEndpoint): boolean =>
       endpoint.probeAddresses !== undefined &&
       endpoint.probe?.host === undefined &&
       (targets.endpoints.get(id)?.whole ?? []).some((key) =>
         hosts.has(host.loop.core.probed.get(key)?.probe.host ?? ""),
       );
-    return [lostVerdicts(host, isAskedForSite)];
+    return [findLostVerdicts(host, isProbedWithProbeHost)];
   },
 };
 
-/** A forced state is in a file that all versions read. */
-function lostVerdicts({ loop }: Host, isLost: (endpoint: IndexedEndpoint) => boolean): Loss {
+/**
+ * Lists the endpoints that are down, which the other program would serve again. Forced states are
+ * not lost, because all versions read their file.
+ */
+function findLostVerdicts({ loop }: Host, isLost: (endpoint: IndexedEndpoint) => boolean): Loss {
   const { endpoints, verdicts } = served(loop.core);
-  const down = shownEndpoints(endpoints).filter((one, i) => {
+  const down = shownEndpoints(endpoints).filter((endpoint, i) => {
     const { status, v4, v6, downFor, forced } = verdicts[i] ?? {};
-    return !forced && ([status, v4, v6].includes("down") || downFor !== undefined) && isLost(one);
+    return (
+      !forced && ([status, v4, v6].includes("down") || downFor !== undefined) && isLost(endpoint)
+    );
   });
+
   const remedy = "keep them out of answers with azimuth drain or azimuth force down";
   return { what: "the down state of the endpoints", names: down.map(({ id }) => id), remedy };
 }
 
 /** Reads the store itself, since the last change may not be served yet. */
-function storedChanges({ data, configuration, store: { reader } }: Host): readonly Loss[] {
+function findStoredChanges({ data, configuration, store: { reader } }: Host): readonly Loss[] {
   const { state, merged } = readStored(data.configFile, configuration.state.loaded, reader);
   const changed: string[] = [];
   const raised: string[] = [];
+
   for (const scope of reader.scopes(ZONE_SCOPES)) {
     const zone = zoneAt(state, apexOfScope(scope) ?? "");
     if (zone === undefined || !hasOwnFile(zone)) continue;
@@ -156,6 +167,7 @@ function storedChanges({ data, configuration, store: { reader } }: Host): readon
     if (hasRecords) changed.push(zone.apex);
     else if (file !== null && file.serial !== serial) raised.push(`${zone.apex} ${serial}`);
   }
+
   const exported = "use the files of azimuth export";
   return [
     {

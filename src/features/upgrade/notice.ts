@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tells the operator what this version treats differently from the release that ran before.
+ * Reports to the operator what this version treats differently from the release that ran before: in
+ * the log, in the status of the upgrade, and in the list of troubles.
  *
- * The new server finds that itself, because a restart involves no command, and only a running server knows the
- * zones and endpoints of the API, the cluster and discovery. The list is made once: names that are added later
- * have never been treated in another way.
+ * The new server finds this out itself, because an upgrade by restart involves no command, and only
+ * a running server knows the zones and endpoints of the API, the cluster and discovery. The list is
+ * made once, since names that are added later never had the old behaviour.
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import { version } from "../../base/system/version.ts";
@@ -19,7 +20,10 @@ import { findPreviousRelease, isEarlierRelease } from "./previous-release.ts";
 
 /** How long the notice is among the troubles. An unattended upgrade may be noticed days later. */
 const SHOWN_MS = 7 * 86_400_000;
-/** On a busy server some zone is always being compiled. After this time its version in the table counts. */
+/**
+ * How long to wait for zones that are being compiled. On a busy server there always are some, so
+ * afterwards their versions in the table are used.
+ */
 const ZONES_WAIT_MS = 30_000;
 
 export class UpgradeNotice {
@@ -36,7 +40,10 @@ export class UpgradeNotice {
     if (previous !== null) this.#begin(previous);
   }
 
-  /** A running server has handed over. Its word counts, since a failed attempt overwrites its traces. */
+  /**
+   * Notes that a running server of version `from` has handed over. This overrides the traces in the
+   * state folder, which a failed attempt overwrites.
+   */
   noteHandover(from: string): void {
     // Release 0.2.0 calls itself 0.1.0, which cannot hand over.
     this.#begin(from === "0.1.0" ? "0.2.0" : from);
@@ -45,6 +52,7 @@ export class UpgradeNotice {
   tick(): void {
     const { loop, log } = this.#host;
     if (this.#saved?.differences !== null) return;
+
     const { isConfigured, hasStarted, zones, maps } = loop.core;
     if (!isConfigured || !hasStarted || maps.values().some(({ compiling }) => compiling)) return;
     if (zones.compiling.size > 0 && Date.now() < this.#saved.atMs + ZONES_WAIT_MS) return;
@@ -54,7 +62,7 @@ export class UpgradeNotice {
     this.#save({ ...this.#saved, differences });
   }
 
-  /** Its fields of the status of an upgrade. */
+  /** Returns the notice's fields for the status of an upgrade. */
   describe(): Pick<UpgradeStatus, "differences" | "isComparing"> {
     const { differences = [] } = this.#saved ?? {};
     if (differences === null) return { isComparing: true };

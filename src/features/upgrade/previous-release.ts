@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the release that last used a state folder. Those before 0.5.0 did not note their version, but left traces. */
+/**
+ * Finds the release that last used a state folder, so that the notice after an upgrade can list
+ * what has changed since. Releases before 0.5.0 did not record their version, so it is inferred
+ * from their files.
+ */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { readFileStart } from "../../base/system/file.ts";
@@ -11,8 +15,9 @@ import { LAYOUT_OF_CANDIDATES } from "../../serving/table/migrate.ts";
 import { FILES_FOLDER, UPGRADED_FILE } from "../../state/revision/revision.ts";
 
 /**
- * Null for a new folder. To be called before the first configuration is saved. A single server of 0.4.0
- * without steering looks like 0.3.0; none of the differences between these two concerns it.
+ * Returns null for a new folder. Call it before the first configuration is saved. A single server
+ * of 0.4.0 without steering looks like 0.3.0, but none of the differences between the two concerns
+ * it.
  */
 export function findPreviousRelease(stateFolder: string): string | null {
   const writer = readLastGoodWriter(stateFolder);

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What each release treats differently with an unchanged configuration, and how to recognise whom that concerns.
- * Each change of behaviour in the changelog has a row here, if a server can tell that it applies.
+ * The table of changes of behaviour: what each release treats differently with an unchanged
+ * configuration, and tests for the servers, endpoints, policies or names that this concerns. After
+ * an upgrade, the matching rows are shown to the operator. Each such change in the changelog has a
+ * row here, if a server can detect that it applies.
  */
 
 import { isHidden } from "../../base/common/alias-id.ts";
@@ -15,7 +17,7 @@ import type { DesiredState, Endpoint, Policy, Pool, Probe } from "../../steering
 import type { DiscoverySource } from "../../steering/resource/types-sources.ts";
 import { isFlattened } from "../../steering/rules/flatten.ts";
 
-/** What the rows need to know of a server. */
+/** The facts about a server that the rows test. setting.ts gathers them. */
 export interface Setting {
   readonly state: DesiredState;
   readonly node: NodeConfig;
@@ -24,7 +26,7 @@ export interface Setting {
   readonly isService: boolean;
   /** systemd passes key files to it. */
   readonly hasKeyFiles: boolean;
-  /** The ambient ones, by number. */
+  /** The ambient Linux capabilities of the process, by number. */
   readonly capabilities: readonly number[];
   readonly isTableNearlyFull: boolean;
   readonly isMemoryNearlyFull: boolean;
@@ -40,11 +42,14 @@ export interface Setting {
 
 export interface ReleaseChange {
   readonly since: string;
-  /** Continues "since 0.4.0, ". */
+  /** The text that follows, for example, "since 0.4.0, ". */
   readonly change: string;
   /** The first release with this row, if that is later than `since`. */
   readonly namedSince?: string;
-  /** It takes back a change of that release, so it is no news to a server that comes from an earlier one. */
+  /**
+   * The row takes back a change of this release, so it is not shown after an upgrade from an
+   * earlier one.
+   */
   readonly reverts?: string;
   readonly concernsServer?: (setting: Setting) => boolean;
   readonly concernsEndpoint?: (
@@ -52,12 +57,12 @@ export interface ReleaseChange {
     probes: readonly Probe[],
     setting: Setting,
   ) => boolean;
-  /** `pools`: all that may answer for it. */
+  /** `pools` are all pools that may answer for the policy. */
   readonly concernsPolicy?: (policy: Policy, pools: readonly Pool[], setting: Setting) => boolean;
   readonly listNames?: (setting: Setting) => readonly string[];
 }
 
-/** Changes of 0.5.0 that its own upgrade did not name. */
+/** Changes of 0.5.0 that the notice of that release did not list. */
 const NAMED_LATE: readonly Omit<ReleaseChange, "since">[] = [
   {
     change: "command probes get none of the service's capabilities except CAP_NET_RAW",
@@ -329,7 +334,7 @@ function getsHostOfProbe(endpoint: Endpoint, probes: readonly Probe[]): boolean 
     .some(({ host, forceHost }) => host !== "" && `${host}.` !== endpoint.target && !forceHost);
 }
 
-/** Thousands of policies may share a pool of thousands of endpoints. */
+/** A cache, because thousands of policies may share a pool of thousands of endpoints. */
 const groupsByPool = new WeakMap<Pool, ReadonlyMap<string, readonly Endpoint[]>>();
 
 function hasMediumGroup(pool: Pool): boolean {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Routes for upgrades, in which a running server hands over to a new one. */
+/**
+ * The HTTP routes that start an upgrade and report its state. In an upgrade, a running server hands
+ * its sockets over to a new program.
+ */
 import * as z from "zod";
 import { deferStrictObject } from "../../base/common/deferred-object.ts";
 import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
@@ -47,10 +50,12 @@ export const routes: readonly RouteRow[] = [
       one("Problem", "The path of a program is accepted only on the control socket.", 422),
     ],
     handle: (upgrades, { program = null, node = null, waitSecs }, { peer }) => {
-      // A user of the socket can start programs as the same user anyway.
+      // Only the control socket may name a program: its users can start programs as the same user
+      // anyway.
       if (peer !== null && (program ?? node) !== null) {
         return problemReply(422, "The path of a program is accepted only on the control socket.");
       }
+
       const begun = upgrades.begin({ program, node, waitMs: waitSecs * 1000 });
       return begun === null ? problemReply(409, "An upgrade is under way.") : jsonReply(begun);
     },

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Asks the main thread to start a new program (src/app/server/upgrade), keeps the result, and lists losses and differences. */
+/**
+ * The control thread's service for upgrades. It asks the main thread to start a new program
+ * (src/app/server/upgrade), and keeps the status. It also reports what an older program would not
+ * serve (losses.ts), and what this version does differently (notice.ts).
+ */
 
 import { randomUUID } from "node:crypto";
 import { version } from "../../base/system/version.ts";
@@ -10,11 +14,14 @@ import {
   type UpgradeRequest,
   type UpgradeStatus,
 } from "../../state/documents/documents.ts";
-// Not imported later: by then the new program may have replaced the files of this one.
+// Imported at once, not on demand: by then the new program may have replaced the files of this one.
 import { findLosses } from "./losses.ts";
 import { UpgradeNotice } from "./notice.ts";
 
-/** The reply must be sent first, since an upgrade ends this thread. Milliseconds. */
+/**
+ * The delay before the order, so that the API's reply is sent first. An upgrade ends this thread.
+ * Milliseconds.
+ */
 const ORDER_AFTER_MS = 50;
 
 export interface UpgradeService extends Service {
@@ -28,10 +35,13 @@ export const service = defineService("upgrade", (host): UpgradeService => {
   const { post } = host;
   const notice = new UpgradeNotice(host);
   let last = noUpgrade;
+  // The abilities that the new program lacks.
   let missing: readonly Ability[] = [];
+
   const reportLosses = (): void => {
     if (missing.length > 0) post({ kind: "losses", losses: findLosses(host, missing) });
   };
+
   return {
     onCommand(command) {
       if (command.kind !== "upgrade") return;

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Gathers what the rows of release-changes.ts ask about this server: from its table, its files and its machine. */
+/**
+ * Gathers the facts about this server that the rows of release-changes.ts test (a `Setting`), from
+ * its table, its files and its machine. They decide which changes of behaviour are reported after
+ * an upgrade.
+ */
 import { networkInterfaces } from "node:os";
 import { SEGMENT_LENGTH } from "../../base/layout/gen/table.ts";
 import { findLedger } from "../../base/system/budget/ledger.ts";
@@ -43,10 +47,16 @@ export function readSetting(host: Host): Setting {
   };
 }
 
-/** What work may need beside the reserve on an ordinary server: about as much as a city database. Octets. */
+/**
+ * The memory that work may need besides the reserve on an ordinary server: about as much as a city
+ * database. Bytes.
+ */
 const USUAL_WORK_SIZE = 128 * 1024 * 1024;
 
-/** Free memory would mislead here, since the previous server may still be running. */
+/**
+ * Uses this process's own size. Free memory would mislead, since the previous server may still be
+ * running.
+ */
 function isMemoryNearlyFull(): boolean {
   const ledger = findLedger();
   if (ledger === null) return false;
@@ -55,7 +65,10 @@ function isMemoryNearlyFull(): boolean {
   return unused < measureReserve(ledger) + USUAL_WORK_SIZE;
 }
 
-/** The start of a file shows its form, and the whole of it would hold up the control thread. Octets. */
+/**
+ * How much of a file is read. Its start shows its form, and reading all would block the control
+ * thread. Bytes.
+ */
 const SAMPLE_SIZE = 256 * 1024;
 
 function readSample(file: string): string {
@@ -91,12 +104,12 @@ function hasOtherLatencies(text: string, pops: ReadonlySet<string>): boolean {
   return false;
 }
 
-/** The type and the class IN, as each record of the table has them. */
+/** The bytes of the type and the class IN, which begin each REFLECT record in the table. */
 const REFLECT_HEAD = Buffer.of(Type.REFLECT >> 8, Type.REFLECT & 0xff, 0, 1);
 
 function* listReflectOwners({ loop, memory: { table, control } }: Host): Generator<string> {
   // A search of the octets is far quicker than unpacking the records, and rules out nearly all shards.
-  const mayHaveOne = (ref: number): boolean =>
+  const mayHaveReflect = (ref: number): boolean =>
     Buffer.from(table.u8.buffer, ref, table.u32[(ref + SEGMENT_LENGTH) >> 2]).includes(
       REFLECT_HEAD,
     );
@@ -107,7 +120,7 @@ function* listReflectOwners({ loop, memory: { table, control } }: Host): Generat
 
     const place = {
       ...zone,
-      shardRefs: zone.shardRefs.filter(mayHaveOne),
+      shardRefs: zone.shardRefs.filter(mayHaveReflect),
       denialRefs: new Uint32Array(),
     };
     for (const { type, owner } of zoneRRsets(table, place)) {
@@ -116,7 +129,10 @@ function* listReflectOwners({ loop, memory: { table, control } }: Host): Generat
   }
 }
 
-/** Removed zones are among them, since they keep their keys and may have left a DS. */
+/**
+ * Lists the zones with keys that a signed primary zone of this server delegates. Removed zones are
+ * included, since they keep their keys and may have left a DS.
+ */
 function listSignedChildren({ store, loop, memory }: Host): string[] {
   if (store.trouble() !== "") return [];
   const findPolicy = (apex: string) => {
@@ -153,7 +169,8 @@ function hasIpv6Address(): boolean {
       ({ family, internal, scopeid }) => family === "IPv6" && !internal && !scopeid,
     );
   } catch {
-    // A sandbox may forbid the question. Then too many endpoints are named, and none is missed.
+    // A sandbox may forbid listing the interfaces. Then too many endpoints are reported, and none
+    // is missed.
     return false;
   }
 }
