@@ -1,16 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Puts the journal of one zone into the store. Until then it is served on top (src/reconciler/compile/journal.ts).
+ * Imports the journal of one zone into the store. A journal is the file in which releases 0.1.0 and
+ * 0.2.0 kept dynamic updates. Until the import it is served on top of the zone
+ * (src/reconciler/compile/journal.ts).
  *
  * Invariants
- *   J1  Records, serial and the mark of the journal are one transaction. The losses are on disk before it,
- *       and the journal is moved away after it. So a crash at any point repeats or loses nothing.
+ *   J1  The records, the serial, and the mark that the journal is imported are one transaction.
+ *       Changes that lose a conflict are on disk before it, and the journal is moved away after it.
+ *       So a crash at any point repeats or loses nothing.
  *   J2  Of two changes that contradict each other, a cluster keeps the one that it has. On a single server
  *       the journal is the later one: an old version has written it after the store.
  *   J3  In a cluster the serial rises above that of the journal and of the store, since other servers have
  *       used these numbers for other records.
- *   J4  A follower cannot write. It keeps its journal until the cluster has the same records, or the
- *       operator gives them up; and in any case until the cluster has a higher serial.
+ *   J4  A follower cannot write. It keeps its journal until the cluster has the same records or the
+ *       operator gives them up, and in any case until the cluster has a higher serial.
  */
 import { renameSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
@@ -43,35 +46,49 @@ import {
 } from "../../state/store/zone-rows.ts";
 import { rrsetLines, type Unmerged } from "./unmerged.ts";
 
-/** Below the state folder: journals that were taken over. Nothing reads them. */
+/** The folder for imported journals, below the state folder. Nothing reads them. */
 const TAKEN_FOLDER = "updates.taken";
-/** Owners that are merged before the thread does other work. */
+/** How many owner names are merged before the thread does other work. */
 const OWNERS_AT_ONCE = 500;
 
+/** The context that the steps of this feature share. */
 export interface Takeover {
   readonly host: Host;
   readonly unmerged: Unmerged;
   readonly isFollower: boolean;
-  /** Of a follower, by zone: serials that the cluster has to pass. */
+  /** On a follower, by zone: the serial that the cluster has to exceed. */
   readonly serials: Map<string, number>;
-  /** Of a follower, by zone: the rest of the journal that its file in `unmerged` was last written for. */
+  /**
+   * On a follower, by zone: the unimported part of the journal for which its file in `unmerged` was
+   * last written.
+   */
   readonly shown: Map<string, JournalRest>;
 }
 
-/** True when the journal is gone, false if it waits. Rejects with the reason of a failure. */
-export async function takeJournal(t: Takeover, apex: string): Promise<boolean> {
-  const { host } = t;
-  const found = host.loop.rows.served(apex)?.journal;
-  if (found === undefined || host.loop.serving.ofZone(apex).kind !== "served") return false;
-  const { mark, rest } = found;
-  if (rest !== null && !(await (t.isFollower ? compare : commit)(t, mark, rest))) return false;
+/**
+ * Returns true when the journal is gone, and false if it has to wait. Rejects with the reason for a
+ * failure.
+ */
+export async function takeJournal(takeover: Takeover, apex: string): Promise<boolean> {
+  const { host } = takeover;
+  const journal = host.loop.rows.served(apex)?.journal;
+  if (journal === undefined || host.loop.serving.ofZone(apex).kind !== "served") return false;
+
+  const { mark, rest } = journal;
+  if (
+    rest !== null &&
+    !(await (takeover.isFollower ? compareWithCluster : commitJournal)(takeover, mark, rest))
+  )
+    return false;
   host.store.poll();
+
   const path = updatesPath(host.stateFolder, apex);
   const folder = join(host.stateFolder, TAKEN_FOLDER);
   makeFolder(folder, 0o700);
   renameSync(path, join(folder, basename(path)));
   syncFolder(dirname(path));
-  t.shown.delete(apex);
+  takeover.shown.delete(apex);
+
   host.log.info(
     { zone: apex, updates: mark.steps },
     "the journal of updates was imported into the store",
@@ -81,39 +98,54 @@ export async function takeJournal(t: Takeover, apex: string): Promise<boolean> {
   return true;
 }
 
-async function commit(t: Takeover, mark: JournalMark, rest: JournalRest): Promise<boolean> {
-  const { store, loop, configuration, data } = t.host;
+/**
+ * Writes the journal to the store (J1). True if it is there afterwards, false if the zone or the
+ * revision has changed meanwhile.
+ */
+async function commitJournal(
+  takeover: Takeover,
+  mark: JournalMark,
+  rest: JournalRest,
+): Promise<boolean> {
+  const { store, loop, configuration, data } = takeover.host;
   const { apex, file } = rest;
   const isShared = Boolean(data.node.cluster);
   const revision = isShared ? (configuration.state.loaded.revision ?? 0) : undefined;
+
   const result = await store.commit(async (): Promise<Prepared<boolean>> => {
     if (store.reader.get(markKey(apex, mark))?.value) return { declined: true };
     const isOutdated =
       loop.rows.served(apex)?.journal?.rest?.file.digest !== file.digest ||
       (isShared && revision !== (configuration.state.loaded.revision ?? 0));
     if (isOutdated) return { declined: false };
-    const { rows, lost } = await merged(t, rest, !isShared);
+
+    const { rows, lost } = await mergeInSlices(takeover, rest, !isShared);
     const comment = [
       `These RRsets of ${apex} were served here before the upgrade, or stored before its journal was read.`,
       "Other changes contradict them, and are served instead. Change again what you need, and remove this file.",
     ];
-    t.unmerged.write(fileName(apex, mark), comment, lost.map(rrsetLines));
+    takeover.unmerged.write(nameUnmergedFile(apex, mark), comment, lost.map(rrsetLines));
+
     const scope = zoneScope(apex);
     const owners = rest.owners.map(({ owner }) => ({ scope, prefix: ownerKeys(owner) }));
     const writes = [
       putMark(apex, mark),
       ...rows.map((row) => putRRset(scope, row)),
-      ...(file.isSigned ? [] : serialWrites(t, rest, revision)),
+      ...(file.isSigned ? [] : createSerialWrites(takeover, rest, revision)),
     ];
     const reads = [{ scope, key: FILE_KEY }, ...owners];
     return { transaction: { reads, writes, ...(revision !== undefined && { revision }) } };
   });
+
   if (result.kind === "unavailable") throw new Error(result.reason);
   return result.kind === "done" || result.value;
 }
 
-/** J3. `revision`: undefined on a single server. */
-function serialWrites(
+/**
+ * Raises the serial above those of the journal and the store (J3). `revision` is undefined on a
+ * single server.
+ */
+function createSerialWrites(
   { host }: Takeover,
   rest: JournalRest,
   revision: number | undefined,
@@ -122,25 +154,36 @@ function serialWrites(
   const head = readZoneHead(host.store.reader, scope);
   const { digest, serial } = rest.file;
   const served = laterSerial(rest.serial, serialOf(head, rest.file));
+
   if (head.file === null) {
     const next = revision === undefined ? served : nextCount(served);
     return [putFile(scope, { digest, serial, revision }), putSerial(scope, next)];
   }
-  // Unlike a new value, this has no conflict with the changes of other servers.
+  // Unlike a new value, an increment does not conflict with the changes of other servers.
   if (served === head.serial) return [{ kind: "increment", scope, key: SERIAL_KEY }];
   return [putSerial(scope, nextCount(served))];
 }
 
-/** J4. */
-async function compare(t: Takeover, mark: JournalMark, rest: JournalRest): Promise<boolean> {
+/**
+ * On a follower, lists the journal's records that the cluster lacks, for the operator. True if the
+ * journal may be dropped (J4).
+ */
+async function compareWithCluster(
+  takeover: Takeover,
+  mark: JournalMark,
+  rest: JournalRest,
+): Promise<boolean> {
   const { apex } = rest;
-  const name = fileName(apex, mark);
-  const stored = serialOf(readZoneHead(t.host.store.reader, zoneScope(apex)), rest.file);
-  const isPassed = rest.file.isSigned || serialNewer(stored, rest.serial);
-  if (!isPassed) t.serials.set(apex, rest.serial);
-  if (t.shown.has(apex) && !t.unmerged.has(name)) return isPassed;
-  if (t.shown.get(apex) === rest) return false;
-  const { rows, lost } = await merged(t, rest, false);
+  const name = nameUnmergedFile(apex, mark);
+  const stored = serialOf(readZoneHead(takeover.host.store.reader, zoneScope(apex)), rest.file);
+  const isSerialPassed = rest.file.isSigned || serialNewer(stored, rest.serial);
+  if (!isSerialPassed) takeover.serials.set(apex, rest.serial);
+
+  // The operator has given up these records by removing the file.
+  if (takeover.shown.has(apex) && !takeover.unmerged.has(name)) return isSerialPassed;
+  if (takeover.shown.get(apex) === rest) return false;
+
+  const { rows, lost } = await mergeInSlices(takeover, rest, false);
   const lines = [
     ...(rows.length > 0 ? ["; Served here alone, until this file is removed:\n"] : []),
     ...rows.map(rrsetLines),
@@ -151,13 +194,15 @@ async function compare(t: Takeover, mark: JournalMark, rest: JournalRest): Promi
     `Before its upgrade this follower took updates of ${apex} that the cluster does not have.`,
     "Make those that you need on a server of the cluster, and remove this file.",
   ];
-  t.unmerged.write(name, comment, lines);
-  if (lines.length > 0 && !(rows.length === 0 && isPassed)) t.shown.set(apex, rest);
-  else t.shown.delete(apex);
-  return rows.length === 0 && isPassed;
+  takeover.unmerged.write(name, comment, lines);
+
+  const mayDropJournal = rows.length === 0 && isSerialPassed;
+  if (lines.length > 0 && !mayDropJournal) takeover.shown.set(apex, rest);
+  else takeover.shown.delete(apex);
+  return mayDropJournal;
 }
 
-async function merged(
+async function mergeInSlices(
   { host }: Takeover,
   rest: JournalRest,
   journalWins: boolean,
@@ -169,6 +214,6 @@ async function merged(
   return { rows: parts.flatMap(({ rows }) => rows), lost: parts.flatMap(({ lost }) => lost) };
 }
 
-function fileName(apex: string, { digest }: JournalMark): string {
+function nameUnmergedFile(apex: string, { digest }: JournalMark): string {
   return basename(updatesPath("", apex)).replace(/jnl$/, digest.slice(0, 8));
 }

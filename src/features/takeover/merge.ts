@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the steps of merging a replaced store share, and their way of writing. */
+/**
+ * Helpers for merging a replaced store, the one that a server had before it joined a cluster, into
+ * the cluster's store (replaced-store.ts): the shared context, writes with retries, batching, and
+ * notes on rows that are left out.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import { TSIG_SCOPE } from "../../reconciler/desired/stored-keys.ts";
 import type { LastGood } from "../../runtime/threads/messages.ts";
@@ -8,23 +12,24 @@ import type { Transaction } from "../../state/store/transaction.ts";
 import type { Takeover } from "./journals.ts";
 
 export interface Merge extends Takeover {
-  /** The file of the replaced store, and its reader. */
+  /** The file name of the replaced store. `old` is its reader. */
   readonly name: string;
   readonly old: StoreReader;
   /** The configuration of the cluster, which is not in force here yet (src/reconciler/desired/joining.ts). */
   readonly loaded: LastGood;
-  /** Lines for the operator. */
+  /** Lines for the operator about the changes that are not merged. */
   readonly lost: string[];
 }
 
-/** Without `base` it was prepared against the store as it is now. */
+/** One transaction of a merge. Without `base` it counts as prepared against the present store. */
 export type Step = Pick<Transaction, "reads" | "writes"> & { readonly base?: number };
 
 const TRIES_MAX = 3;
 
 /**
- * Does not wait until it is served, as `host.store.commit` would. Rejects if it cannot be made now, or if
- * `loaded` is not the revision in force.
+ * Commits a step, and prepares it again after a conflict. Unlike `host.store.commit`, it does not
+ * wait until the change is served. Rejects if the step cannot be committed now, or if `loaded` is
+ * not the revision in force.
  */
 export async function write({ host, loaded }: Merge, prepare: () => Step): Promise<void> {
   const { store, transfer, joining } = host;
@@ -39,30 +44,39 @@ export async function write({ host, loaded }: Merge, prepare: () => Step): Promi
   throw new Error("it conflicted with other changes, or the revision in force is not here yet");
 }
 
-/** Rows and octets after which a transaction takes no more. */
+/** A batch is closed when it reaches this many rows or bytes. */
 const ROWS_MAX = 2000;
 const SIZE_MAX = 1024 * 1024;
 
-/** Joins steps to some that a cluster takes at a time. A step is never divided. */
+/**
+ * Joins steps into batches that are small enough for one transaction of a cluster. A step is never
+ * divided.
+ */
 export function* batched(steps: Iterable<Step>): Generator<Step> {
-  let part: Step[] = [];
+  let batch: Step[] = [];
   let [rows, size] = [0, 0];
-  const joined = (): Step => ({
-    reads: part.flatMap(({ reads }) => reads),
-    writes: part.flatMap(({ writes }) => writes),
+  const joinBatch = (): Step => ({
+    reads: batch.flatMap(({ reads }) => reads),
+    writes: batch.flatMap(({ writes }) => writes),
   });
+
   for (const step of steps) {
-    part.push(step);
+    batch.push(step);
     rows += step.writes.length;
-    for (const one of step.writes) size += one.kind === "put" ? (one.value?.length ?? 0) : 0;
+    for (const change of step.writes)
+      size += change.kind === "put" ? (change.value?.length ?? 0) : 0;
+
     if (rows < ROWS_MAX && size < SIZE_MAX) continue;
-    yield joined();
-    [part, rows, size] = [[], 0, 0];
+    yield joinBatch();
+    [batch, rows, size] = [[], 0, 0];
   }
-  if (part.length > 0) yield joined();
+  if (batch.length > 0) yield joinBatch();
 }
 
-/** Notes a row that is left out, unless the cluster has the same. Such rows are JSON. */
+/**
+ * Notes a row of the old store for the operator, unless the cluster has the same. Such rows are
+ * JSON.
+ */
 export function noteLost({ host, old, lost }: Merge, scope: string, key: string): void {
   const value = old.get({ scope, key })!.value!;
   const present = host.store.reader.get({ scope, key })?.value ?? null;

@@ -83,8 +83,8 @@ const HANDLED_SCOPES: readonly string[] = [
  * Merges the old store in the file `name`, and removes that file. Returns false if the store of the cluster
  * has not replaced the old one yet. Rejects with the reason of a failure.
  */
-export async function takeStore(t: Takeover, name: string): Promise<boolean> {
-  const { host } = t;
+export async function takeStore(takeover: Takeover, name: string): Promise<boolean> {
+  const { host } = takeover;
   const old = openStoreReader(host.stateFolder, name);
   const lost: string[] = [];
   try {
@@ -94,11 +94,12 @@ export async function takeStore(t: Takeover, name: string): Promise<boolean> {
 
     const loaded = loadConfig(host.data.configFile, AS_SERVED).value;
     if (loaded === null) throw new Error("the configuration has errors");
-    const lacksRevision = loaded.awaitsRevision || (t.isFollower && loaded.revision === undefined);
+    const lacksRevision =
+      loaded.awaitsRevision || (takeover.isFollower && loaded.revision === undefined);
     if (lacksRevision) throw new Error("the cluster has sent no revision yet");
 
-    await mergeAllRows({ ...t, name, old, loaded, lost });
-    t.unmerged.write(
+    await mergeAllRows({ ...takeover, name, old, loaded, lost });
+    takeover.unmerged.write(
       `${basename(name, ".db")}.${before.digest.toString(16)}`,
       UNMERGED_HEADING,
       lost,
@@ -116,33 +117,36 @@ export async function takeStore(t: Takeover, name: string): Promise<boolean> {
   return true;
 }
 
-async function mergeAllRows(m: Merge): Promise<void> {
-  const { host, old, loaded, isFollower } = m;
+async function mergeAllRows(merging: Merge): Promise<void> {
+  const { host, old, loaded, isFollower } = merging;
   const read = () => readStored(host.data.configFile, loaded, host.store.reader);
 
   // An empty write fails unless `loaded` is the revision in force. So nothing is merged against other files.
-  if (!isFollower) await write(m, () => NO_STEP);
+  if (!isFollower) await write(merging, () => NO_STEP);
 
-  await takeTokens(m);
-  await takeKeys(m);
-  await takeZones(m, read().state);
+  await takeTokens(merging);
+  await takeKeys(merging);
+  await takeZones(merging, read().state);
 
   const { state, merged } = read();
   for (const { apex } of host.configuration.state.loaded.state.zones) {
     if (!zoneAt(state, apex))
-      m.lost.push(`; the zone ${apex} is no longer served: the files of the cluster lack it\n`);
+      merging.lost.push(
+        `; the zone ${apex} is no longer served: the files of the cluster lack it\n`,
+      );
   }
 
-  await takeSteering(m, merged?.files.state ?? state);
-  if (!isFollower) await takeCatalogs(m, state);
+  await takeSteering(merging, merged?.files.state ?? state);
+  if (!isFollower) await takeCatalogs(merging, state);
 
   for (const scope of old.scopes("")) {
     const isOfZoneOrKey = scope.startsWith(ZONE_SCOPES) || scope.startsWith(KEY_SCOPES);
-    if (!isOfZoneOrKey && !HANDLED_SCOPES.includes(scope)) await takeOtherScope(m, scope);
+    if (!isOfZoneOrKey && !HANDLED_SCOPES.includes(scope)) await takeOtherScope(merging, scope);
   }
 
   // A follower cannot raise serials. Its reports ask the cluster to do so, and it waits for that.
-  while (m.serials.size > 0 && host.joining.isHolding()) await pause(100, null, { ref: false });
+  while (merging.serials.size > 0 && host.joining.isHolding())
+    await pause(100, null, { ref: false });
 }
 
 /**
@@ -150,33 +154,36 @@ async function mergeAllRows(m: Merge): Promise<void> {
  * DS does not point to. If the cluster has keys for a zone, those stay. The keyring of this server shares the
  * private keys afterwards.
  */
-async function takeKeys(m: Merge): Promise<void> {
-  const { reader } = m.host.store;
-  const scopes = [...m.old.scopes(KEY_SCOPES), OWN_DS_SCOPE, TSIG_SCOPE];
+async function takeKeys(merging: Merge): Promise<void> {
+  const { reader } = merging.host.store;
+  const scopes = [...merging.old.scopes(KEY_SCOPES), OWN_DS_SCOPE, TSIG_SCOPE];
 
-  for (let at = 0; at < scopes.length; at += KEY_ROWS_AT_ONCE) {
-    const rows = scopes.slice(at, at + KEY_ROWS_AT_ONCE).flatMap((scope) => m.old.list(scope));
-    if (m.isFollower) await turn();
-    else await write(m, () => putNewRows(reader, rows));
-    for (const { scope, key } of rows) noteLost(m, scope, key);
+  for (let offset = 0; offset < scopes.length; offset += KEY_ROWS_AT_ONCE) {
+    const rows = scopes
+      .slice(offset, offset + KEY_ROWS_AT_ONCE)
+      .flatMap((scope) => merging.old.list(scope));
+    if (merging.isFollower) await turn();
+    else await write(merging, () => putNewRows(reader, rows));
+    for (const { scope, key } of rows) noteLost(merging, scope, key);
   }
 }
 
 /** Merges API tokens. Revocations that the cluster lacks are left to the service "tokens", which remembers them. */
-async function takeTokens(m: Merge): Promise<void> {
-  const own = readTokens(m.old);
-  if (own.size === 0) return;
+async function takeTokens(merging: Merge): Promise<void> {
+  const oldTokens = readTokens(merging.old);
+  if (oldTokens.size === 0) return;
 
-  const present = () => readTokens(m.host.store.reader);
-  if (!m.isFollower) await write(m, () => tokenChange(joiningTokens(present(), own)));
+  const present = () => readTokens(merging.host.store.reader);
+  if (!merging.isFollower)
+    await write(merging, () => tokenChange(joiningTokens(present(), oldTokens)));
 
   const merged = present();
-  for (const [hash, row] of own) {
+  for (const [hash, row] of oldTokens) {
     const inCluster = merged.get(hash);
     const isValidInCluster = inCluster !== undefined && !isRevoked(inCluster);
     if (isRevoked(row) || isValidInCluster) continue;
 
-    m.lost.push(`; the token ${row.name} of this server is not valid in the cluster\n`);
+    merging.lost.push(`; the token ${row.name} of this server is not valid in the cluster\n`);
   }
 }
 
@@ -190,17 +197,17 @@ function putNewRows(reader: StoreReader, rows: readonly LiveRow[]): Step {
 }
 
 /** Merges the changes of POPs, pools, endpoints and policies. `state`: the files, with the zones of the API. */
-async function takeSteering(m: Merge, state: DesiredState): Promise<void> {
-  const { host, old, loaded } = m;
+async function takeSteering(merging: Merge, state: DesiredState): Promise<void> {
+  const { host, old, loaded } = merging;
   const { reader } = host.store;
   const { revision } = loaded;
-  const own = readOverrides(old).rows;
-  if (own.size === 0) return;
+  const oldRows = readOverrides(old).rows;
+  if (oldRows.size === 0) return;
   const context = combineContext(host.data.configFile, () => loaded.node);
 
   // If the old store was once that of the cluster, a row that the cluster has deleted may be this very row.
   const isClosed = (key: string): boolean =>
-    m.isFollower ||
+    merging.isFollower ||
     (old.head().position > 0 && reader.get({ scope: STEERING_SCOPE, key }) !== null);
 
   let lost: readonly string[] = [];
@@ -208,19 +215,19 @@ async function takeSteering(m: Merge, state: DesiredState): Promise<void> {
     const overrides = readOverrides(reader);
     const merged = merge(viewOfFiles(state), overrides, revision, context);
     const cluster = { merged, overrides, revision, context, core: host.loop.core };
-    const joined = joinRows(cluster, own, isClosed);
+    const joined = joinRows(cluster, oldRows, isClosed);
     lost = joined.lost;
     return { reads: [{ scope: STEERING_SCOPE, prefix: "" }], writes: joined.writes };
   };
 
-  if (m.isFollower) prepare();
-  else await write(m, prepare);
-  for (const key of lost) noteLost(m, STEERING_SCOPE, key);
+  if (merging.isFollower) prepare();
+  else await write(merging, prepare);
+  for (const key of lost) noteLost(merging, STEERING_SCOPE, key);
 }
 
 /** Updates the catalogs. This server's secondaries must not get one that lacks its zones, or has a lower serial. */
-async function takeCatalogs(m: Merge, state: DesiredState): Promise<void> {
-  const { reader } = m.host.store;
+async function takeCatalogs(merging: Merge, state: DesiredState): Promise<void> {
+  const { reader } = merging.host.store;
   const producer = createProducer();
   producer.want(state);
 
@@ -228,13 +235,16 @@ async function takeCatalogs(m: Merge, state: DesiredState): Promise<void> {
     const step = producer.next(reader);
     return typeof step === "string" ? NO_STEP : step;
   };
-  for (let found = producer.next(reader); found !== "done"; found = producer.next(reader)) {
+  for (let next = producer.next(reader); next !== "done"; next = producer.next(reader)) {
     // `write` may repeat a step after a conflict, so it prepares the step anew each time.
-    await (found === "more" ? turn() : write(m, prepareNextStep));
+    await (next === "more" ? turn() : write(merging, prepareNextStep));
   }
 
-  for (const { key } of m.old.list(CATALOGS_SCOPE)) {
-    await write(m, () => ({ reads: [], writes: writesOfLaterSerial(reader, m.old, key) }));
+  for (const { key } of merging.old.list(CATALOGS_SCOPE)) {
+    await write(merging, () => ({
+      reads: [],
+      writes: writesOfLaterSerial(reader, merging.old, key),
+    }));
   }
 }
 
@@ -242,12 +252,12 @@ async function takeCatalogs(m: Merge, state: DesiredState): Promise<void> {
  * ACME challenges are merged so that they still expire, and the marks of journals so that no journal is
  * imported twice. Rows of any other scope are only listed for the operator.
  */
-async function takeOtherScope(m: Merge, scope: string): Promise<void> {
-  const rows = m.old.list(scope);
+async function takeOtherScope(merging: Merge, scope: string): Promise<void> {
+  const rows = merging.old.list(scope);
   if (scope !== CHALLENGE_SCOPE && scope !== MARK_SCOPE) {
-    for (const { key } of rows) noteLost(m, scope, key);
+    for (const { key } of rows) noteLost(merging, scope, key);
     await turn();
-  } else if (!m.isFollower) {
-    await write(m, () => putNewRows(m.host.store.reader, rows));
+  } else if (!merging.isFollower) {
+    await write(merging, () => putNewRows(merging.host.store.reader, rows));
   }
 }

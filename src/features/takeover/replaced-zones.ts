@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The zones of a replaced store: those that the cluster lacks are copied, and the others get the RRsets that fit. */
+/**
+ * Merges the zones of a replaced store, the one that a server had before it joined a cluster, into
+ * the cluster's store. Zones made by API that the cluster lacks are copied whole. Zones that both
+ * have get the changed RRsets that do not conflict. The rest is listed for the operator.
+ */
 import { setImmediate as turn } from "node:timers/promises";
 import { serialNewer } from "../../dns/zone/serial.ts";
 import { createPool, runInPool } from "../../reconciler/compile/pool.ts";
@@ -32,10 +36,11 @@ import { rrsetLines } from "./unmerged.ts";
 
 const PAGE_ROWS = 1000;
 
-/** `state`: the zones that the cluster has. */
-export async function takeZones(m: Merge, state: DesiredState): Promise<void> {
-  const copied = await copyZones(m, state);
-  const { host, old, name, loaded } = m;
+/** `state` has the zones of the cluster. */
+export async function takeZones(merging: Merge, state: DesiredState): Promise<void> {
+  const copied = await copyZones(merging, state);
+
+  const { host, old, name, loaded } = merging;
   const catalogs = readStates(old);
   const pool = createPool(host.entries.compiler);
   try {
@@ -43,16 +48,18 @@ export async function takeZones(m: Merge, state: DesiredState): Promise<void> {
       const apex = apexOfScope(scope) ?? "";
       const isCatalog = (catalogs.get(apex)?.phase ?? "removed") !== "removed";
       if (copied.has(apex) || isCatalog || readZoneHead(old, scope).file === null) continue;
+
       const zone = zoneAt(state, apex);
       if (zone === undefined || !isPrimary(zone)) {
-        for (const row of readRRsetRows(old, scope)) m.lost.push(rrsetLines(row));
+        for (const row of readRRsetRows(old, scope)) merging.lost.push(rrsetLines(row));
         await turn();
         continue;
       }
+
       const { stateFolder } = host;
       const job: ReplacedRowsJob = { stateFolder, name, zone, revision: loaded.revision ?? 0 };
       await takeRecords(
-        m,
+        merging,
         apex,
         await runInPool(pool, "replacedRows", job, `the merge of ${apex}`),
       );
@@ -63,33 +70,45 @@ export async function takeZones(m: Merge, state: DesiredState): Promise<void> {
   }
 }
 
-/** Gives the zones that were copied. They were valid here, and are so anywhere. */
-async function copyZones(m: Merge, state: DesiredState): Promise<ReadonlySet<string>> {
-  const { reader } = m.host.store;
-  const hasCommonPast = m.old.head().position > 0;
+/**
+ * Copies the zones made by API that the cluster lacks, and returns their apexes. They need no
+ * check: a zone that was valid here is valid anywhere.
+ */
+async function copyZones(merging: Merge, state: DesiredState): Promise<ReadonlySet<string>> {
+  const { reader } = merging.host.store;
+  const hasCommonPast = merging.old.head().position > 0;
   const copied = new Set<string>();
+
+  // If the old store was once that of the cluster, a row that the cluster has deleted must not
+  // return.
   const isFree = (row: LiveRow): boolean => {
     const present = reader.get(row);
     return present === null || (present.value === null && !hasCommonPast);
   };
-  function* steps(): Generator<Step> {
-    for (const row of m.old.list(ZONES_SCOPE)) {
+
+  function* generateSteps(): Generator<Step> {
+    for (const row of merging.old.list(ZONES_SCOPE)) {
       const { scope, key: apex, value } = row;
-      const exists = zoneAt(state, apex) || state.catalogs?.some((one) => one.apex === apex);
+      const exists =
+        zoneAt(state, apex) || state.catalogs?.some((catalog) => catalog.apex === apex);
       const isZone = decodeStoredZone(value).settings !== null;
-      if (m.isFollower || !isFree(row) || isZone === Boolean(exists)) {
-        noteLost(m, scope, apex);
+      // A row with settings defines a zone, which must not exist yet. A row without them belongs to
+      // a zone that must exist.
+      if (merging.isFollower || !isFree(row) || isZone === Boolean(exists)) {
+        noteLost(merging, scope, apex);
         continue;
       }
+
       const reads = [{ scope, key: apex }];
-      if (isZone) for (const writes of writesOfCopy(m, apex)) yield { reads, writes };
-      // Last, so that a zone is served only when it is whole.
+      if (isZone) for (const writes of generateCopyWrites(merging, apex)) yield { reads, writes };
+      // The zone's own row comes last, so that it is served only when it is complete.
       yield { reads, writes: [{ kind: "put", scope, key: apex, value }] };
       if (isZone) copied.add(apex);
     }
   }
-  for (const step of batched(steps())) {
-    await write(m, () => {
+
+  for (const step of batched(generateSteps())) {
+    await write(merging, () => {
       const isTaken = step.reads.some((key) => "key" in key && reader.get(key)?.value);
       if (isTaken)
         throw new Error("one of these zones was created in the cluster at the same time");
@@ -99,10 +118,15 @@ async function copyZones(m: Merge, state: DesiredState): Promise<ReadonlySet<str
   return copied;
 }
 
-function* writesOfCopy({ host, old }: Merge, apex: string): Generator<readonly Write[]> {
+/**
+ * Clears the zone's rows in the cluster, and copies the old ones. The serial continues above that
+ * of a deleted zone of this name.
+ */
+function* generateCopyWrites({ host, old }: Merge, apex: string): Generator<readonly Write[]> {
   const { reader } = host.store;
   yield writesOfRemovedZone(apex);
-  const own = readZoneHead(old, zoneScope(apex));
+
+  const oldHead = readZoneHead(old, zoneScope(apex));
   for (const scope of [zoneScope(apex), notesScope(apex)]) {
     for (let after = "", size = PAGE_ROWS; size === PAGE_ROWS; ) {
       const page = old.list(scope, "", { after, limit: PAGE_ROWS });
@@ -113,33 +137,49 @@ function* writesOfCopy({ host, old }: Merge, apex: string): Generator<readonly W
       [after, size] = [page.at(-1)?.key ?? "", page.length];
     }
   }
-  if (own.file === null) return;
+
+  if (oldHead.file === null) return;
   const last = reader.get({ scope: LAST_SERIALS_SCOPE, key: apex })?.value;
-  const serial = last ? laterSerial(own.serial, nextCount(decodeCounter(last))) : own.serial;
+  const serial = last
+    ? laterSerial(oldHead.serial, nextCount(decodeCounter(last)))
+    : oldHead.serial;
   yield [putSerial(zoneScope(apex), serial)];
 }
 
-async function takeRecords(m: Merge, apex: string, found: ReplacedRows): Promise<void> {
-  const { base, served, owners, lost } = found;
+async function takeRecords(
+  merging: Merge,
+  apex: string,
+  replacedRows: ReplacedRows,
+): Promise<void> {
+  const { base, served, owners, lost } = replacedRows;
   const scope = zoneScope(apex);
-  const own = readZoneHead(m.old, scope).serial;
-  for (const row of m.isFollower ? [...lost, ...owners.flat()] : lost) m.lost.push(rrsetLines(row));
+  const oldSerial = readZoneHead(merging.old, scope).serial;
+
+  for (const row of merging.isFollower ? [...lost, ...owners.flat()] : lost)
+    merging.lost.push(rrsetLines(row));
   if (served === null) return;
-  if (m.isFollower) return void (serialNewer(served.serial, own) || m.serials.set(apex, own));
-  // This server has used the numbers up to its own for other records.
-  await write(m, () => {
-    const { file, serial } = readZoneHead(m.host.store.reader, scope);
-    const first = file === null ? [putFile(scope, { ...served, revision: m.loaded.revision })] : [];
-    const next = laterSerial(file === null ? served.serial : serial, nextCount(own));
+  if (merging.isFollower) {
+    if (!serialNewer(served.serial, oldSerial)) merging.serials.set(apex, oldSerial);
+    return;
+  }
+
+  // Raise the serial above the old one, because this server has used the numbers up to it for other
+  // records.
+  await write(merging, () => {
+    const { file, serial } = readZoneHead(merging.host.store.reader, scope);
+    const first =
+      file === null ? [putFile(scope, { ...served, revision: merging.loaded.revision })] : [];
+    const next = laterSerial(file === null ? served.serial : serial, nextCount(oldSerial));
     const isSame = file !== null && next === serial;
     return { reads: [], writes: isSame ? [] : [...first, putSerial(scope, next)] };
   });
+
   const steps = owners.map((rows) => ({
     reads: [{ scope, prefix: ownerKeys(rows[0]!.owner) }],
     writes: rows.map((row) => putRRset(scope, row)),
   }));
   const increment: Write = { kind: "increment", scope, key: SERIAL_KEY };
   for (const { reads, writes } of batched(steps)) {
-    await write(m, () => ({ base, reads, writes: [...writes, increment] }));
+    await write(merging, () => ({ base, reads, writes: [...writes, increment] }));
   }
 }

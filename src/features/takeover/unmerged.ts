@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The folder `unmerged` of the state folder: what could not be taken over, as text for the operator. Each
- * file is reported until somebody removes it.
+ * Manages the folder `unmerged` in the state folder. It has text files for the operator with the
+ * changes that could not be imported into the store. Each file causes a warning until somebody
+ * removes it.
  */
 import { hash } from "node:crypto";
 import { existsSync, readdirSync, rmSync } from "node:fs";
@@ -20,7 +21,10 @@ const ENDING = ".txt";
 const NAMED_MAX = 3;
 
 export interface Unmerged {
-  /** Is on disk when it returns; without `lines` the file goes. Throws errors of the file system. */
+  /**
+   * Writes a file, which is on disk when this returns. Without `lines` the file is removed. Throws
+   * errors of the file system.
+   */
   write(name: string, comment: readonly string[], lines: readonly string[]): void;
   has(name: string): boolean;
   /** Looks for files that were removed. */
@@ -31,7 +35,7 @@ export interface Unmerged {
 export function openUnmerged(stateFolder: string, log: Log): Unmerged {
   const folder = join(stateFolder, FOLDER);
   const pathOf = (name: string): string => join(folder, `${name}${ENDING}`);
-  const list = (): string[] => {
+  const listPaths = (): string[] => {
     try {
       const names = readdirSync(folder).filter((name) => name.endsWith(ENDING));
       return names.sort().map((name) => join(folder, name));
@@ -39,47 +43,52 @@ export function openUnmerged(stateFolder: string, log: Log): Unmerged {
       return [];
     }
   };
-  let paths = list();
+
+  let paths = listPaths();
   /** By name: the digest of the last text. */
   const written = new Map<string, string>();
-  for (const path of paths) log.warn(warningOf(path));
+  for (const path of paths) log.warn(describeUnmergedFile(path));
+
   return {
     write(name, comment, lines) {
       const path = pathOf(name);
       if (lines.length === 0) {
         if (paths.includes(path)) rmSync(path, { force: true });
-        paths = paths.filter((one) => one !== path);
+        paths = paths.filter((other) => other !== path);
         written.delete(name);
         return;
       }
-      const text = [...comment.map((one) => `; ${one}\n`), ...lines].join("");
+
+      const text = [...comment.map((line) => `; ${line}\n`), ...lines].join("");
       const digest = hash("sha256", text);
-      // The operator may be removing the file, and it would come back.
+      // The same text is not written twice, or a file that the operator has just removed would come
+      // back.
       if (written.get(name) === digest) return;
       makeFolder(folder, 0o700);
       writePieces(path, [Buffer.from(text)]);
       written.set(name, digest);
+
       if (paths.includes(path)) return;
       paths = [...paths, path];
-      log.warn(warningOf(path));
+      log.warn(describeUnmergedFile(path));
     },
     has: (name) => existsSync(pathOf(name)),
     poll() {
-      if (paths.length > 0) paths = list();
+      if (paths.length > 0) paths = listPaths();
     },
     warnings() {
       const rest = paths.length - NAMED_MAX;
       const more = rest > 0 ? [`${folder} has ${rest} more such files`] : [];
-      return [...paths.slice(0, NAMED_MAX).map(warningOf), ...more];
+      return [...paths.slice(0, NAMED_MAX).map(describeUnmergedFile), ...more];
     },
   };
 }
 
-function warningOf(path: string): string {
+function describeUnmergedFile(path: string): string {
   return `some earlier changes could not be imported: read ${path}, and then remove it`;
 }
 
-/** As in a zone file. */
+/** Formats an RRset as lines of a zone file, or a deleted one as a comment. */
 export function rrsetLines(rrset: RRset): string {
   const { owner, type, rdatas } = rrset;
   return rdatas.length > 0 ? linesOf(rrset) : `; deleted: ${nameToText(owner)} ${typeText(type)}\n`;
