@@ -3,9 +3,9 @@
  * `azimuth announce`: tests the server once a second, and has the BGP daemon announce or withdraw
  * its anycast prefixes.
  *
- * It is a separate process, because a route has to be withdrawn when the server is killed. This
- * process may be killed as well: the route stays, and the next process continues from there. It
- * withdraws the prefixes only when it is stopped, since nobody tests the server any more.
+ * It is a separate process, because a route has to be withdrawn when the server is killed. If this
+ * process is killed, the route stays, and the next process continues from there. If it is stopped
+ * in an orderly way, it withdraws the prefixes, since the server is no longer tested.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { CONTROL_SOCKET_NAME } from "../../runtime/http/socket.ts";
@@ -30,11 +30,14 @@ import { createSelfTest, targetsOf } from "./self-test.ts";
 import { openSites, type Sites } from "./sites.ts";
 
 export interface Announcer {
-  /** Ends. `withdraws`: nobody will watch the server from now on. */
+  /**
+   * Stops testing. `withdraws` also withdraws the prefixes, for the case that no other announcer
+   * takes over.
+   */
   close(withdraws: boolean): Promise<void>;
 }
 
-/** From one round to the next. Milliseconds. */
+/** Time from the start of one round of tests to the next. Milliseconds. */
 const ROUND_MS = 1000;
 
 interface State {
@@ -43,14 +46,19 @@ interface State {
   readonly keeper: Keeper;
   readonly log: AgentLog;
   readonly test: ReturnType<typeof createSelfTest>;
+  /** Names of all sites that share the anycast address. */
   readonly names: readonly string[];
   site: AnnouncementState;
-  /** False until it is plain what to do with a route that may be there or not. */
+  /**
+   * False while the route's state at the start is unknown, and the server has neither passed a test
+   * nor been found unhealthy. No decision is made until then.
+   */
   isSettled: boolean;
   /** The last reply of the server; null before the first. */
   order: AnycastOrder | null;
+  /** Whether a request to the server's control socket is in progress. */
   isAsking: boolean;
-  /** Why the server does not reply; "" if it does. */
+  /** Why the server's control socket does not reply; "" if it does. */
   silence: string;
   isClosed: boolean;
 }
@@ -62,7 +70,7 @@ export async function startAnnouncer(
   route = openRoute(anycast),
 ): Promise<Announcer> {
   const keeper = await createKeeper(route, log);
-  const found = keeper.inForce();
+  const wasAnnounced = keeper.inForce();
   const state: State = {
     node,
     anycast,
@@ -70,16 +78,18 @@ export async function startAnnouncer(
     log,
     test: createSelfTest(node.workers),
     names: anycast.sites.map(({ name }) => name),
-    site: newSite(found ?? true, performance.now()),
-    isSettled: found !== null,
+    site: newSite(wasAnnounced ?? true, performance.now()),
+    isSettled: wasAnnounced !== null,
     order: null,
     isAsking: false,
     silence: "",
     isClosed: false,
   };
+
   const isAnnounced = (): boolean => state.site.announced && keeper.inForce() === true;
   const sites = openSites(anycast, node.name, isAnnounced, createTroubles(log));
-  const running = run(state, sites);
+  const running = runRounds(state, sites);
+
   return {
     async close(withdraws) {
       state.isClosed = true;
@@ -93,45 +103,57 @@ export async function startAnnouncer(
   };
 }
 
-async function run(s: State, sites: Sites): Promise<void> {
-  while (!s.isClosed) {
+async function runRounds(state: State, sites: Sites): Promise<void> {
+  while (!state.isClosed) {
     const startedAt = performance.now();
-    const decision = await round(s, sites);
-    if (s.isClosed) return;
+    const decision = await runRound(state, sites);
+    if (state.isClosed) return;
     if (decision !== null) {
-      s.site = { ...s.site, announced: decision.announced };
-      s.keeper.follow(decision);
+      state.site = { ...state.site, announced: decision.announced };
+      state.keeper.follow(decision);
     }
+
     await pause(Math.max(0, ROUND_MS - (performance.now() - startedAt)));
   }
 }
 
-/** Null while it is better to leave everything as it is. */
-async function round(s: State, sites: Sites): Promise<Decision | null> {
-  const { node, anycast, names } = s;
-  await Promise.all([consult(s), sites.listen()]);
-  const finding = await examine(s);
-  s.site = judge(s.site, finding, performance.now(), anycast);
-  const forced = s.order?.forced ?? null;
-  s.isSettled ||= finding.kind === "sound" || !s.site.isWell;
-  if (!s.isSettled) return null;
-  // Before the others are asked, and not when they have answered (N3 of decide.ts).
+/**
+ * Tests the server once and decides on the announcement. Returns null if the route should be left
+ * as it is.
+ */
+async function runRound(state: State, sites: Sites): Promise<Decision | null> {
+  const { node, anycast, names } = state;
+  await Promise.all([exchangeWithServer(state), sites.listen()]);
+
+  const finding = await testServer(state);
+  state.site = judge(state.site, finding, performance.now(), anycast);
+  const forced = state.order?.forced ?? null;
+  state.isSettled ||= finding.kind === "sound" || !state.site.isWell;
+  if (!state.isSettled) return null;
+
+  // The clock is read before the other sites are queried, so that two sites never withdraw at the
+  // same time (N3 of decide.ts).
   const isTurn = names.length === 0 || isOwnTurn(names, node.name, Date.now());
-  const others = wantsToLeave(s.site, forced) ? await sites.countAnnounced() : 0;
-  return decide(s.site, finding, { forced, others, isOwnTurn: isTurn }, anycast);
+  const others = wantsToLeave(state.site, forced) ? await sites.countAnnounced() : 0;
+  return decide(state.site, finding, { forced, others, isOwnTurn: isTurn }, anycast);
 }
 
-/** The answers count first. The server's own report can add a fault, but not remove one. */
-async function examine({ node, anycast, order, silence, test }: State): Promise<Finding> {
+/**
+ * Sends the test queries. The server's own readiness report can add a fault to their result, but
+ * not remove one.
+ */
+async function testServer({ node, anycast, order, silence, test }: State): Promise<Finding> {
   const prefixes = anycast.prefixes.map(({ text }) => text);
   const zone = anycast.ask === "" ? (order?.ask ?? null) : anycast.ask;
   const mayRefuse = anycast.ask === "" && order?.mayRefuse === true;
   const finding = await test(await targetsOf(node.listen, prefixes), zone ?? ".", mayRefuse);
   if (finding.kind === "dead" || finding.kind === "partial") return finding;
+
   if (order !== null && !order.ready.ok) {
     return { kind: "faulty", reason: order.ready.reasons.join("; ") };
   }
   if (zone !== null) return finding;
+
   const why = silence === "" ? "has none yet" : `cannot be asked for one: ${silence}`;
   return {
     kind: "faulty",
@@ -143,26 +165,28 @@ async function examine({ node, anycast, order, silence, test }: State): Promise<
  * Reports the announcement to the server, and asks for its state. A server that does not reply
  * may still answer its clients, so the wait is never longer than a round.
  */
-async function consult(s: State): Promise<void> {
-  if (s.isAsking) return;
-  s.isAsking = true;
-  const asked = sendReports(s).finally(() => {
-    s.isAsking = false;
+async function exchangeWithServer(state: State): Promise<void> {
+  if (state.isAsking) return;
+  state.isAsking = true;
+
+  const request = sendReports(state).finally(() => {
+    state.isAsking = false;
   });
-  await Promise.race([asked, pause(ROUND_MS / 2)]);
+  await Promise.race([request, pause(ROUND_MS / 2)]);
 }
 
-async function sendReports(s: State): Promise<void> {
-  const socket = `${s.node.stateFolder}/${CONTROL_SOCKET_NAME}`;
-  for (const report of s.keeper.takeReports()) {
+async function sendReports(state: State): Promise<void> {
+  const socket = `${state.node.stateFolder}/${CONTROL_SOCKET_NAME}`;
+  for (const report of state.keeper.takeReports()) {
     const reply = await askServer(socket, "POST", "/api/v1/anycast", null, "", report);
-    s.silence = reply.kind === "unreachable" ? reply.reason : "";
+    state.silence = reply.kind === "unreachable" ? reply.reason : "";
     if (reply.kind === "document") {
       const order = reply.document as AnycastOrder;
-      const { ask, mayRefuse = false } = order.ask === null ? (s.order ?? order) : order;
-      s.order = { ...order, ask, mayRefuse };
+      const { ask, mayRefuse = false } = order.ask === null ? (state.order ?? order) : order;
+      state.order = { ...order, ask, mayRefuse };
     }
-    // It may have been drained before it ended, and it keeps that: its last word holds.
-    else if (reply.kind === "problem" && s.order === null) s.log("warn", reply.detail);
+    // The server may have been drained before it ended, and a drain survives a restart. So its last
+    // reply stays valid.
+    else if (reply.kind === "problem" && state.order === null) state.log("warn", reply.detail);
   }
 }

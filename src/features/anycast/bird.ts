@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * BIRD by its control socket: the routes stand in protocols of type `static` of its configuration,
- * which are enabled and disabled.
+ * Controls the BGP daemon BIRD through its control socket. The anycast routes are in protocols of
+ * type `static` in BIRD's configuration. Enabling these protocols announces the routes, and
+ * disabling withdraws them.
  *
  * A reply is a number of lines with a code of four digits. A hyphen after the code means that more lines
  * follow; a line that begins with a space has the code of the one before. From 8000 on codes are errors.
@@ -13,9 +14,12 @@ import { holdingOf, type Route } from "./daemon.ts";
 /** How long BIRD may take for a reply. Milliseconds. */
 const REPLY_MS_MAX = 5000;
 
-/** `1002-anycast4  Static  master4  up  ...`: a protocol in a table of them. */
+/** Reply code of a row in the list of protocols: `1002-anycast4  Static  master4  up  ...`. */
 const PROTOCOL = 1002;
-/** `1007-198.51.100.0/24  blackhole [anycast4 ...`: a route, or the name of its table. */
+/**
+ * Reply code of a route, or of the name of its table: `1007-198.51.100.0/24 blackhole [anycast4
+ * ...`.
+ */
 const ROUTE = 1007;
 const ERROR_MIN = 8000;
 
@@ -24,30 +28,34 @@ export function createBird({
   protocols,
   prefixes,
 }: Pick<AnycastConfig, "socket" | "protocols" | "prefixes">): Route {
-  // Each is one lookup, also in a full routing table.
+  // Each command is a single lookup, so it is fast even in a full routing table.
   const lookups = prefixes.map(({ text }) =>
     protocols.map((name) => `show route for ${text} protocol '${name}'`),
   );
+
   return {
-    // A reload of BIRD returns each protocol to the `disabled` of its file.
+    // Read in every round, because a reload of BIRD resets each protocol to the `disabled` setting
+    // of its file.
     pollMs: 0,
     async read() {
-      const replies = await talk(
+      const replies = await sendCommands(
         socket,
         protocols.map((name) => `show protocols "${name}"`),
       );
       const enabled = holdingOf(replies.map(isUp));
       if (enabled !== "all") return enabled;
-      for (const orders of lookups) {
-        // No such route is an error to BIRD, and so is a protocol of the other family.
-        const found = await talk(socket, orders, { ignoresErrors: true });
-        if (!found.flat().some(isRoute)) return "some";
+
+      for (const commands of lookups) {
+        // BIRD replies with an error if it has no such route, or if the protocol is of the other
+        // address family.
+        const routeReplies = await sendCommands(socket, commands, { ignoresErrors: true });
+        if (!routeReplies.flat().some(isRoute)) return "some";
       }
       return "all";
     },
     async set(announced) {
       const verb = announced ? "enable" : "disable";
-      await talk(
+      await sendCommands(
         socket,
         protocols.map((name) => `${verb} "${name}"`),
       );
@@ -61,18 +69,21 @@ interface Line {
 }
 
 function isUp(reply: readonly Line[]): boolean {
-  const found = reply.find(({ code }) => code === PROTOCOL);
-  return found?.text.trim().split(/\s+/)[3] === "up";
+  const protocolLine = reply.find(({ code }) => code === PROTOCOL);
+  return protocolLine?.text.trim().split(/\s+/)[3] === "up";
 }
 
 function isRoute({ code, text }: Line): boolean {
   return code === ROUTE && text.includes("[");
 }
 
-/** Gives the reply to each order; rejects at the first error. */
-function talk(
+/**
+ * Sends the commands one after the other, and returns the reply to each. Rejects at the first
+ * error.
+ */
+function sendCommands(
   path: string,
-  orders: readonly string[],
+  commands: readonly string[],
   { ignoresErrors = false } = {},
 ): Promise<readonly (readonly Line[])[]> {
   return new Promise((resolve, reject) => {
@@ -83,6 +94,7 @@ function talk(
       socket.destroy();
       reject(new Error(`BIRD at ${path}: ${reason}`));
     };
+
     socket.setTimeout(REPLY_MS_MAX, () => fail("no answer"));
     socket.on("error", ({ message }) => fail(message));
     socket.on("close", () => fail("the connection was closed"));
@@ -91,12 +103,15 @@ function talk(
       const lines = readReply(text);
       if (lines === null) return;
       text = "";
+
       const error = ignoresErrors ? undefined : lines.find(({ code }) => code >= ERROR_MIN);
-      if (error !== undefined) return fail(`${error.text} (${orders[replies.length - 1]})`);
-      // The first is a greeting.
+      if (error !== undefined) return fail(`${error.text} (${commands[replies.length - 1]})`);
+
+      // The first reply is BIRD's greeting.
       replies.push(lines);
-      const next = orders[replies.length - 1];
+      const next = commands[replies.length - 1];
       if (next !== undefined) return void socket.write(`${next}\n`);
+
       socket.end();
       resolve(replies.slice(1));
     });
@@ -107,10 +122,11 @@ function talk(
 export function readReply(text: string): readonly Line[] | null {
   const rows = text.split("\n");
   if (rows.pop() !== "" || !/^\d{4} /.test(rows.at(-1) ?? "")) return null;
+
   let code = 0;
   return rows.map((row) => {
-    const found = /^(\d{4})[ -](.*)$/.exec(row);
-    if (found !== null) code = Number(found[1]);
-    return { code, text: found?.[2] ?? row };
+    const match = /^(\d{4})[ -](.*)$/.exec(row);
+    if (match !== null) code = Number(match[1]);
+    return { code, text: match?.[2] ?? row };
   });
 }

@@ -12,12 +12,12 @@ import {
 import { config, configArgument } from "../../runtime/terminal/verb-rows.ts";
 
 /** Imported on first use. */
-const own = {
+const actions = {
   announce: lazy(async () => (await import("./start.ts")).announce),
   checkAnnouncer: lazy(async () => (await import("./start.ts")).checkAnnouncer),
 };
 
-export type AnycastActions = typeof own;
+export type AnycastActions = typeof actions;
 
 const verbs: readonly Verb<AnycastActions>[] = [
   {
@@ -40,4 +40,4 @@ const verbs: readonly Verb<AnycastActions>[] = [
   },
 ];
 
-export const commands: Commands = { heading: "Run", verbs: withActions(own, verbs) };
+export const commands: Commands = { heading: "Run", verbs: withActions(actions, verbs) };

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides whether the anycast address is announced, from the results of each round.
+ * Decides whether this site announces the anycast address, from the result of each round of
+ * self-tests. A site is one of the servers that share the address.
  *
  * A server that answers no queries is withdrawn at once, since queries to it are lost. A server
  * that answers with problems, or is drained, is withdrawn only while enough other sites are
@@ -9,8 +10,7 @@
  * would lose the other addresses too.
  *
  * Invariants
- *   N1  A problem counts when it has lasted for `downMs`. Single good rounds do not end it, since
- *       one stuck thread of many fails only some of the queries.
+ *   N1  After a problem the server has to pass all tests for `upMs`.
  *   N2  After a problem the server has to work for `upMs`.
  *   N3  Two sites never withdraw working servers at the same time: each has its own turns on the
  *       common clock, and counts the other sites at the beginning of its turn.
@@ -20,8 +20,8 @@
 /** The result of a round of tests. */
 export interface Finding {
   /**
-   * dead: nobody gets an answer. partial: nobody gets one at some of the addresses. faulty: some
-   * answers are missing or wrong.
+   * sound: all answers are right. faulty: some answers are missing or wrong. partial: some of the
+   * addresses do not answer at all. dead: no address answers.
    */
   readonly kind: "sound" | "faulty" | "partial" | "dead";
   readonly reason: string;
@@ -33,16 +33,20 @@ export type Forced = "draining" | "down" | "up" | null;
 export interface Rules {
   readonly downMs: number;
   readonly upMs: number;
+  /**
+   * How many other sites must be announced before this one withdraws a server that still answers.
+   */
   readonly keepAnnounced: number;
 }
 
 /** The state between rounds. Times are of one monotonic clock, in milliseconds. */
 export interface AnnouncementState {
   readonly announced: boolean;
+  /** Whether the server counts as healthy, after the delays `downMs` and `upMs`. */
   readonly isWell: boolean;
-  /** Whether it was well since the start. */
+  /** Whether it has been healthy at any time since the start. */
   readonly wasWell: boolean;
-  /** Beginning and end of the last trouble; null if there was none. */
+  /** Times of the first and the last failed round of the latest problem; null if there was none. */
   readonly trouble: { readonly from: number; readonly to: number } | null;
 }
 
@@ -51,16 +55,19 @@ export interface Decision {
   readonly reason: string;
 }
 
-/** Two rounds without a fault end a trouble that has not counted yet (N1). */
+/** Two good rounds end a problem that has not yet lasted for `downMs` (N1). */
 const CALM_MS = 2500;
 
-/** At the start. A route that is there already is kept as long as the server has no trouble. */
+/** The state at the start. An existing route is kept as long as the server has no problem. */
 export function newSite(announced: boolean, now: number): AnnouncementState {
   const trouble = announced ? null : { from: now, to: now };
   return { announced, isWell: announced, wasWell: announced, trouble };
 }
 
-/** N1, N2. */
+/**
+ * Updates the server's health with the result of a round. It turns unhealthy after `downMs` (N1),
+ * and healthy after `upMs` (N2).
+ */
 export function judge(
   site: AnnouncementState,
   { kind }: Finding,
@@ -72,20 +79,21 @@ export function judge(
     const isWell = site.isWell || trouble === null || now - trouble.to >= rules.upMs;
     return { ...site, isWell, wasWell: site.wasWell || isWell };
   }
-  const isSame = trouble !== null && now - trouble.to <= CALM_MS;
-  const from = isSame ? trouble.from : now;
+
+  const isSameProblem = trouble !== null && now - trouble.to <= CALM_MS;
+  const from = isSameProblem ? trouble.from : now;
   const isWell = site.isWell && now - from < rules.downMs;
   return { ...site, isWell, trouble: { from, to: now } };
 }
 
-/** Whether the server should leave, if the other sites allow it. */
+/** Whether this site should withdraw the address, if enough other sites are announced. */
 export function wantsToLeave({ isWell }: AnnouncementState, forced: Forced): boolean {
   return forced === "draining" || (forced !== "up" && !isWell);
 }
 
 /**
- * `others`: how many other sites are announced; infinite if this one decides alone. Asked for only if
- * the server wants to leave.
+ * Decides whether to announce. `others` is the number of other announced sites, or infinite if this
+ * one decides alone. It only matters if `wantsToLeave` is true.
  */
 export function decide(
   site: AnnouncementState,
@@ -97,23 +105,26 @@ export function decide(
   if (forced === "down") return { announced: false, reason: "forced down" };
   if (!isWell && finding.kind === "dead") return { announced: false, reason: finding.reason };
   if (!wantsToLeave(site, forced)) return { announced: true, reason: finding.reason };
-  const why = reasonOf(finding, forced);
-  const isEnough = others >= (!isWell && finding.kind === "partial" ? 1 : keepAnnounced);
-  const left = `${others} other ${others === 1 ? "site is" : "sites are"} announced`;
-  const stays = `but this site is not withdrawn, because only ${left}`;
+
+  const why = describeWhyLeaving(finding, forced);
+  const hasEnoughOthers = others >= (!isWell && finding.kind === "partial" ? 1 : keepAnnounced);
+  const othersText = `${others} other ${others === 1 ? "site is" : "sites are"} announced`;
+  const staysText = `but this site is not withdrawn, because only ${othersText}`;
+
   if (announced) {
-    if (isEnough && isOwnTurn) return { announced: false, reason: why };
-    const rest = isEnough
+    if (hasEnoughOthers && isOwnTurn) return { announced: false, reason: why };
+    const whyNotWithdrawn = hasEnoughOthers
       ? "but sites withdraw one at a time, and this one waits for its turn"
-      : stays;
-    return { announced: true, reason: `${why}, ${rest}` };
+      : staysText;
+    return { announced: true, reason: `${why}, ${whyNotWithdrawn}` };
   }
+
   const canReturn = finding.kind === "sound" || wasWell;
-  if (isEnough || !canReturn) return { announced: false, reason: why };
-  return { announced: true, reason: `${why}, ${stays}` };
+  if (hasEnoughOthers || !canReturn) return { announced: false, reason: why };
+  return { announced: true, reason: `${why}, ${staysText}` };
 }
 
-function reasonOf({ kind, reason }: Finding, forced: Forced): string {
+function describeWhyLeaving({ kind, reason }: Finding, forced: Forced): string {
   if (forced === "draining") return "drained";
   return kind === "sound"
     ? "healthy again, but not yet for as long as node.anycast.upSecs requires"
@@ -121,14 +132,17 @@ function reasonOf({ kind, reason }: Finding, forced: Forced): string {
 }
 
 /**
- * Milliseconds of a turn. It begins to ask the others only in the first half. The answers take up to 0.8 s,
- * and the rest is for clocks that differ.
+ * Length of a turn in milliseconds. A site starts to query the others only in the first half. Their
+ * answers take up to 0.8 s, and the rest allows for clock skew.
  */
 const TURN_MS = 4000;
 
-/** N3. `names`: all sites; `unixMs`: UNIX time. */
-export function isOwnTurn(names: readonly string[], own: string, unixMs: number): boolean {
+/**
+ * Whether the site may withdraw at this UNIX time, given the `names` of all sites. Sites take
+ * turns, so that no two withdraw at once (N3).
+ */
+export function isOwnTurn(names: readonly string[], siteName: string, unixMs: number): boolean {
   const sorted = names.toSorted((a, b) => (a < b ? -1 : 1));
   const turn = Math.floor(unixMs / TURN_MS) % sorted.length;
-  return sorted[turn] === own && unixMs % TURN_MS < TURN_MS / 2;
+  return sorted[turn] === siteName && unixMs % TURN_MS < TURN_MS / 2;
 }

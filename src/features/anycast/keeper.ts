@@ -2,8 +2,9 @@
 /**
  * Keeps the BGP daemon in the state that was decided, and knows which state it really has.
  *
- * An order that was accepted is not yet a route, and a reload or a restart of the daemon undoes
- * orders. So a state is reported only after the daemon has shown it, and it is read again and again.
+ * A command that the daemon accepted may not result in a route, and a reload or a restart of the
+ * daemon undoes commands. So a state is reported only after it was read back from the daemon, and
+ * it is polled.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../../base/common/reason.ts";
@@ -13,13 +14,16 @@ import type { Holding, Route } from "./daemon.ts";
 import type { Decision } from "./decide.ts";
 
 export interface Keeper {
-  /** Whether all prefixes are announced or none; null if neither is known. */
+  /** True if all prefixes are announced, false if none is, and null if neither is known. */
   inForce(): boolean | null;
-  /** Starts to bring a decision into force. Does nothing while the daemon is busy with another. */
+  /** Starts to apply a decision. Does nothing while an earlier one is still being applied. */
   follow(decision: Decision): void;
   /** Resolves when the daemon is no longer busy. */
   idle(): Promise<void>;
-  /** The present state, after the last one that was corrected since the last call. */
+  /**
+   * Returns the current state. If the daemon had to be corrected since the last call, its last
+   * wrong state comes first.
+   */
   takeReports(): readonly AnycastReport[];
 }
 
@@ -30,90 +34,104 @@ interface State {
   reason: string;
   /** Why the daemon does not follow the decision; "" if it does. */
   trouble: string;
+  /** The wrong state that the daemon was last found in, until it is reported. */
   corrected: AnycastReport | null;
   polledAt: number;
   busy: Promise<void> | null;
 }
 
-/** A daemon carries out an order soon after it has confirmed it: how often and how long to wait. */
+/**
+ * A daemon carries out a command shortly after it has accepted it. These are the number of checks,
+ * and the pause between them.
+ */
 const CONFIRM_TRIES = 5;
 const CONFIRM_PAUSE_MS = 100;
 
 const UNKNOWN = "the state of the routes is not known yet";
 
 export async function createKeeper(route: Route, log: AgentLog): Promise<Keeper> {
-  const found = await route.read().catch(() => null);
-  const s: State = {
+  const holding = await route.read().catch(() => null);
+  const state: State = {
     route,
     log,
-    inForce: found === null || found === "some" ? null : found === "all",
+    inForce: holding === null || holding === "some" ? null : holding === "all",
     reason: "",
     trouble: "",
     corrected: null,
     polledAt: Number.NEGATIVE_INFINITY,
     busy: null,
   };
+
   return {
-    inForce: () => s.inForce,
+    inForce: () => state.inForce,
     follow(decision) {
-      if (s.busy !== null) return;
+      if (state.busy !== null) return;
+
       const now = performance.now();
-      const isDue = decision.announced !== s.inForce || now - s.polledAt >= route.pollMs;
-      if (!isDue) return accept(s, decision);
-      s.polledAt = now;
-      s.busy = enforce(s, decision).finally(() => {
-        s.busy = null;
+      const isDue = decision.announced !== state.inForce || now - state.polledAt >= route.pollMs;
+      if (!isDue) return markInForce(state, decision);
+
+      state.polledAt = now;
+      state.busy = enforceDecision(state, decision).finally(() => {
+        state.busy = null;
       });
     },
-    idle: async () => void (await s.busy),
+    idle: async () => void (await state.busy),
     takeReports() {
-      const { inForce, reason, corrected } = s;
-      s.corrected = null;
-      const trouble = inForce === null ? s.trouble || UNKNOWN : "";
+      const { inForce, reason, corrected } = state;
+      state.corrected = null;
+      const trouble = inForce === null ? state.trouble || UNKNOWN : "";
       const present = { announced: inForce === true, reason, trouble };
       return corrected === null ? [present] : [corrected, present];
     },
   };
 }
 
-async function enforce(s: State, decision: Decision): Promise<void> {
+/**
+ * Reads the daemon's state, and changes it if it differs from the decision. A failure makes the
+ * state unknown.
+ */
+async function enforceDecision(state: State, decision: Decision): Promise<void> {
   const { announced } = decision;
   const wanted = announced ? "all" : "none";
   try {
-    if (announced === s.inForce) {
-      const found = await s.route.read();
-      if (found === wanted) return accept(s, decision);
-      if (found !== null) noteCorrection(s, announced);
+    if (announced === state.inForce) {
+      const holding = await state.route.read();
+      if (holding === wanted) return markInForce(state, decision);
+      if (holding !== null) noteCorrection(state, announced);
     }
-    await s.route.set(announced);
-    await confirm(s.route, wanted);
-    accept(s, decision);
+
+    await state.route.set(announced);
+    await waitForHolding(state.route, wanted);
+    markInForce(state, decision);
   } catch (error) {
     const trouble = reasonOf(error);
-    if (trouble !== s.trouble) s.log("error", trouble);
-    s.trouble = trouble;
-    s.inForce = null;
+    if (trouble !== state.trouble) state.log("error", trouble);
+    state.trouble = trouble;
+    state.inForce = null;
   }
 }
 
-function noteCorrection(s: State, announced: boolean): void {
+function noteCorrection(state: State, announced: boolean): void {
   const reason = announced
     ? "the BGP daemon has dropped a route, as after a reload or a restart"
     : "the BGP daemon has announced a route without being told to";
-  s.log("warn", `${reason}; the route is ${announced ? "announced" : "withdrawn"} again`);
-  s.corrected = { announced: !announced, reason, trouble: "" };
-  s.inForce = !announced;
-  s.reason = reason;
+
+  state.log("warn", `${reason}; the route is ${announced ? "announced" : "withdrawn"} again`);
+  state.corrected = { announced: !announced, reason, trouble: "" };
+  state.inForce = !announced;
+  state.reason = reason;
 }
 
 /** Rejects unless the daemon shows this state, or cannot show any. */
-async function confirm(route: Route, wanted: Holding): Promise<void> {
+async function waitForHolding(route: Route, wanted: Holding): Promise<void> {
   for (let tries = 1; ; tries += 1) {
-    const found = await route.read();
-    if (found === null || found === wanted) return;
+    const holding = await route.read();
+    if (holding === null || holding === wanted) return;
     if (tries === CONFIRM_TRIES) break;
     await pause(CONFIRM_PAUSE_MS);
   }
+
   throw new Error(
     wanted === "all"
       ? "the BGP daemon accepted the command to announce, but has no route for at least one of node.anycast.prefixes"
@@ -121,13 +139,17 @@ async function confirm(route: Route, wanted: Holding): Promise<void> {
   );
 }
 
-/** The decision is in force. */
-function accept(s: State, { announced, reason }: Decision): void {
-  if (s.trouble !== "") s.log("info", "the BGP daemon accepts commands again");
-  if (announced !== s.inForce || reason !== s.reason) {
-    s.log("info", `${announced ? "announced" : "withdrawn"}${reason === "" ? "" : `: ${reason}`}`);
+/** Records that the daemon follows the decision, and logs any change. */
+function markInForce(state: State, { announced, reason }: Decision): void {
+  if (state.trouble !== "") state.log("info", "the BGP daemon accepts commands again");
+  if (announced !== state.inForce || reason !== state.reason) {
+    state.log(
+      "info",
+      `${announced ? "announced" : "withdrawn"}${reason === "" ? "" : `: ${reason}`}`,
+    );
   }
-  s.inForce = announced;
-  s.reason = reason;
-  s.trouble = "";
+
+  state.inForce = announced;
+  state.reason = reason;
+  state.trouble = "";
 }

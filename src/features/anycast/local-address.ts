@@ -9,14 +9,19 @@
 import { createSocket } from "node:dgram";
 import { networkInterfaces } from "node:os";
 
-/** A datagram to the own socket needs no network. Milliseconds. */
+/** Timeout for a datagram that a socket sends to itself, which needs no network. Milliseconds. */
 const ECHO_MS_MAX = 200;
 
 export function interfaceAddresses(): readonly string[] {
-  return Object.values(networkInterfaces()).flatMap((all) => (all ?? []).map((one) => one.address));
+  return Object.values(networkInterfaces()).flatMap((entries) =>
+    (entries ?? []).map((entry) => entry.address),
+  );
 }
 
-/** `isListed`: an interface has it. Any other address has to receive a datagram from itself. */
+/**
+ * Whether `host` can be bound. Unless an interface has it (`isListed`), it must also receive a
+ * datagram from itself.
+ */
 export function isLocalAddress(host: string, isListed: boolean): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = createSocket(host.includes(":") ? "udp6" : "udp4");
@@ -27,6 +32,7 @@ export function isLocalAddress(host: string, isListed: boolean): Promise<boolean
       socket.close();
       resolve(isLocal);
     };
+
     socket.on("error", () => end(false));
     socket.on("message", () => end(true));
     socket.bind(0, host, () => {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Opens the connection to the BGP daemon that has the route of the anycast prefixes.
+ * Chooses the driver for the configured BGP daemon: BIRD, GoBGP, ExaBGP, or a program of the
+ * operator.
  *
  * The daemon may be restarted, or somebody may change the route by hand. So its state is read from time
  * to time, and corrected.
@@ -14,10 +15,12 @@ import { createGobgp } from "./gobgp.ts";
 
 /** How long a daemon may take for a command. Milliseconds. */
 const COMMAND_MS_MAX = 5000;
-/** A program of the operator cannot be asked, so it is called again after this time. Milliseconds. */
+/**
+ * The operator's program cannot report its state, so it is run again after this time. Milliseconds.
+ */
 const REPEAT_MS = 10_000;
 
-/** There is one standard input, whatever the number of reloads. */
+/** The connection to ExaBGP outlives reloads, because there is only one standard input. */
 let exabgp: Ask | undefined;
 
 export function openRoute(anycast: AnycastConfig): Route {
@@ -26,7 +29,7 @@ export function openRoute(anycast: AnycastConfig): Route {
     case "bird":
       return createBird(anycast);
     case "gobgp":
-      return createGobgp(anycast, run);
+      return createGobgp(anycast, runProgram);
     case "exabgp":
       exabgp ??= connectExabgp(process.stdin, (text) => void process.stdout.write(text));
       return createExabgp(anycast, exabgp);
@@ -36,14 +39,14 @@ export function openRoute(anycast: AnycastConfig): Route {
         pollMs: REPEAT_MS,
         read: async () => null,
         set: async (announced) => {
-          await run(command, [announced ? "announce" : "withdraw", ...texts]);
+          await runProgram(command, [announced ? "announce" : "withdraw", ...texts]);
         },
       };
     }
   }
 }
 
-const run: Run = (command, args) =>
+const runProgram: Run = (command, args) =>
   new Promise((resolve, reject) => {
     execFile(command, args, { timeout: COMMAND_MS_MAX }, (error, stdout, stderr) => {
       if (error === null) return resolve(stdout);

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Asks the server what its clients ask, at the anycast addresses themselves.
+ * The self-test of `azimuth announce`: sends SOA queries over UDP and TCP to the server at its
+ * anycast addresses, as a client would.
  *
- * The system spreads datagrams over the threads by the port that they come from. So several queries go
- * out, each from a port of its own: one stuck thread among many is found, too.
+ * The operating system spreads datagrams over the threads by source port. So several queries are
+ * sent, each from its own port, to detect even one stuck thread among many.
  */
 import { connect } from "node:net";
 import { composeQuery } from "../../dns/protocol/compose.ts";
@@ -22,13 +23,16 @@ export interface Target {
 
 interface Question {
   readonly zone: string;
-  /** The zone is private, and need not admit the addresses of this machine. */
+  /** The zone is private, so REFUSED is a valid answer to a query from this machine. */
   readonly mayRefuse: boolean;
 }
 
 /** A healthy server answers within this time. Milliseconds. */
 const WAIT_MS = 800;
-/** Queries for each UDP thread: one thread of many is missed by one round in twenty. */
+/**
+ * Queries for each UDP thread. With three, a given thread of many gets no query in about one round
+ * of twenty.
+ */
 const QUERIES_PER_THREAD = 3;
 const QUERIES_MAX = 64;
 
@@ -51,21 +55,25 @@ export async function targetsOf(
   const wanted = listen
     .flatMap(({ address, every, family, port }) => {
       const hosts = every
-        ? listed.filter((one) => one.includes(":") === (family === 6))
+        ? listed.filter((host) => host.includes(":") === (family === 6))
         : [address];
       return hosts.map((host) => ({ host, port, every }));
     })
     .filter(({ host }) => prefixes.some((prefix) => isWithin(host, prefix)))
-    .filter(({ host }, i, all) => all.findIndex((one) => one.host === host) === i);
-  const found = await Promise.all(wanted.map(({ host }) => isLocal(host, listed.includes(host))));
-  const present = wanted.filter((_, i) => found[i]).map(({ host, port }) => ({ host, port }));
-  const absent = wanted.filter(({ every }, i) => !every && !found[i]);
-  const empty = prefixes.filter(
+    .filter(({ host }, i, all) => all.findIndex((other) => other.host === host) === i);
+
+  const isPresent = await Promise.all(
+    wanted.map(({ host }) => isLocal(host, listed.includes(host))),
+  );
+  const present = wanted.filter((_, i) => isPresent[i]).map(({ host, port }) => ({ host, port }));
+  const absent = wanted.filter(({ every }, i) => !every && !isPresent[i]);
+  const prefixesWithoutAddress = prefixes.filter(
     (prefix) => ![...present, ...absent].some(({ host }) => isWithin(host, prefix)),
   );
+
   const missing = [
     ...absent.map(({ host }) => `this machine does not have the address ${host}`),
-    ...empty.map((prefix) => `this machine has no address in ${prefix}`),
+    ...prefixesWithoutAddress.map((prefix) => `this machine has no address in ${prefix}`),
   ];
   return { present, missing };
 }
@@ -75,27 +83,35 @@ function isWithin(host: string, text: string): boolean {
   return typeof prefix !== "string" && address !== null && contains(prefix, address.octets);
 }
 
-/** Asks again and again; keeps the cookies, without which rate limits would count the queries. */
+/**
+ * Returns the function that runs one round of tests. It keeps the server's cookies between rounds,
+ * because rate limits would otherwise count the queries.
+ */
 export function createSelfTest(threads: number) {
   const cookies = new Map<string, Uint8Array>();
   const count = Math.min(QUERIES_MAX, threads * QUERIES_PER_THREAD);
 
-  const ask = async (
+  // Sends one query. Returns what is wrong with the answer, or null if it is right.
+  const queryTarget = async (
     target: Target,
     { zone, mayRefuse }: Question,
     isStream: boolean,
   ): Promise<string | null> => {
     const id = Math.floor(Math.random() * 0x10000);
-    const data = cookies.get(target.host) ?? crypto.getRandomValues(new Uint8Array(8));
-    const options = [{ code: EdnsOption.COOKIE, data }];
+    const cookieData = cookies.get(target.host) ?? crypto.getRandomValues(new Uint8Array(8));
+    const options = [{ code: EdnsOption.COOKIE, data: cookieData }];
     const query = composeQuery({ name: zone, type: "SOA", id, edns: { options } });
-    const reply = await (isStream ? overTcp(target, query) : askUdp(target, query, WAIT_MS));
+    const reply = await (isStream ? queryOverTcp(target, query) : askUdp(target, query, WAIT_MS));
+
     if (reply === null) return NO_ANSWER;
     const message = readMessage(reply);
     if (!isMessage(message) || message.id !== id) return "an answer is malformed";
+
     const cookie = message.edns?.options.find(({ code }) => code === EdnsOption.COOKIE);
     if (cookie !== undefined) cookies.set(target.host, cookie.data);
-    // BADCOOKIE brings the cookie for the next time, and TC sends clients to TCP, which is tested.
+
+    // BADCOOKIE delivers the cookie for the next query. TC sends clients to TCP, which is tested
+    // separately.
     if (message.rcode === Rcode.BADCOOKIE || message.tc) return null;
     if (message.rcode === Rcode.REFUSED && mayRefuse) return null;
     if (message.rcode !== Rcode.NOERROR) return `${rcodeText(message.rcode)} for ${zone} SOA`;
@@ -109,13 +125,15 @@ export function createSelfTest(threads: number) {
   ): Promise<Finding> => {
     const question = { zone, mayRefuse };
     if (present.length === 0) return { kind: "dead", reason: missing.join("; ") };
+
     const findings = await Promise.all(
       present.map(async (target) => {
-        const datagrams = Array.from({ length: count }, () => ask(target, question, false));
-        const stream = ask(target, question, true);
+        const datagrams = Array.from({ length: count }, () => queryTarget(target, question, false));
+        const stream = queryTarget(target, question, true);
         return findingOf(await Promise.all(datagrams), [await stream]);
       }),
     );
+
     const silent = present.filter((_, i) => findings[i]!.kind === "dead");
     if (silent.length === present.length) return findings[0]!;
     const lost = [...missing, ...silent.map(({ host }) => `the server does not answer at ${host}`)];
@@ -126,15 +144,20 @@ export function createSelfTest(threads: number) {
 
 const NO_ANSWER = "no answer";
 
-/** What is wrong with each answer over UDP and over TCP; null for right ones. */
+/**
+ * Summarizes the answers of one address over UDP and TCP. Each entry is the fault of one answer, or
+ * null if it was right.
+ */
 export function findingOf(
   datagrams: readonly (string | null)[],
   streams: readonly (string | null)[],
 ): Finding {
   const isSilent = (fault: string | null): boolean => fault === NO_ANSWER;
   if (datagrams.every(isSilent)) return { kind: "dead", reason: "the server does not answer" };
+
   const wrong = [...datagrams, ...streams].find((fault) => fault !== null && !isSilent(fault));
   if (wrong) return { kind: "faulty", reason: wrong };
+
   const lost = datagrams.filter(isSilent).length;
   if (lost > 0) {
     return { kind: "faulty", reason: `no answer to ${lost} of ${datagrams.length} queries` };
@@ -143,7 +166,7 @@ export function findingOf(
   return { kind: "sound", reason: "" };
 }
 
-function overTcp({ host, port }: Target, query: Uint8Array): Promise<Uint8Array | null> {
+function queryOverTcp({ host, port }: Target, query: Uint8Array): Promise<Uint8Array | null> {
   return new Promise((resolve) => {
     const socket = connect({ host, port });
     let octets = Buffer.alloc(0);
@@ -153,6 +176,7 @@ function overTcp({ host, port }: Target, query: Uint8Array): Promise<Uint8Array 
       resolve(reply);
     };
     const timer = setTimeout(end, WAIT_MS, null);
+
     socket.on("error", () => end(null));
     socket.on("close", () => end(null));
     socket.on("data", (part) => {
@@ -160,6 +184,7 @@ function overTcp({ host, port }: Target, query: Uint8Array): Promise<Uint8Array 
       const size = octets.length < 2 ? Number.POSITIVE_INFINITY : 2 + octets.readUInt16BE(0);
       if (octets.length >= size) end(octets.subarray(2, size));
     });
+
     socket.write(Buffer.concat([Uint8Array.of(query.length >> 8, query.length & 0xff), query]));
   });
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The state of the anycast prefixes. `azimuth announce` controls the BGP daemon and sends a report
- * once a second. The reply contains whether the server is ready, and whether an operator has
- * drained it.
+ * The server's side of anycast: shows the state of the prefixes in status and metrics. The separate
+ * process `azimuth announce` controls the BGP daemon and sends a report once a second. The reply
+ * contains whether the server is ready, whether an operator has drained it, and which zone to test.
  */
 
 import type { CoreView } from "../../reconciler/core/state.ts";
@@ -19,9 +19,9 @@ import { warned } from "../../state/documents/symptom.ts";
 import { service as statusService } from "../status/service.ts";
 
 export interface AnycastService {
-  /** Takes in a report; null if the server has no anycast prefixes. */
+  /** Records a report and returns the reply; null if the server has no anycast prefixes. */
   report(report: AnycastReport): Omit<AnycastOrder, "ready"> | null;
-  /** Notices that no reports come any more. */
+  /** Sets the state to unknown if the reports have stopped. */
   tick(): void;
   status(): AnycastStatus | null;
   metrics(): readonly Family[];
@@ -36,7 +36,10 @@ export interface AnycastServiceOptions {
   readonly now: () => number;
 }
 
-/** Several rounds of `azimuth announce`, which systemd starts again within a second. */
+/**
+ * Time without a report after which the state is unknown. It covers several rounds of `azimuth
+ * announce`, which systemd restarts within a second.
+ */
 const SILENT_MS_MAX = 10_000;
 
 export const service = defineService("anycast", (host) => {
@@ -47,8 +50,12 @@ export const service = defineService("anycast", (host) => {
     metrics: anycast.metrics,
     symptoms() {
       const { state = "announced", reason = "" } = anycast.status() ?? {};
-      const isWanted = (forcedState(host.loop.core) ?? "up") !== "up" && state === "withdrawn";
-      return warned("anycast", state === "announced" || isWanted ? [] : [reason || state]);
+      const isWithdrawnOnPurpose =
+        (findForcedServerState(host.loop.core) ?? "up") !== "up" && state === "withdrawn";
+      return warned(
+        "anycast",
+        state === "announced" || isWithdrawnOnPurpose ? [] : [reason || state],
+      );
     },
     statusPart: () => ({ anycast: anycast.status() }),
     /** The reply to `azimuth announce`; null if the server has no anycast prefixes. */
@@ -64,7 +71,7 @@ export function createAnycastService(options: AnycastServiceOptions): AnycastSer
   let reportedAt = now();
   let last: AnycastStatus = { state: "unknown", reason: SILENT, since: new Date().toISOString() };
 
-  const turn = (state: AnycastStatus["state"], reason: string): void => {
+  const setState = (state: AnycastStatus["state"], reason: string): void => {
     const atMs = Date.now();
     const { state: from } = last;
     const since = state === from ? last.since : new Date(atMs).toISOString();
@@ -75,14 +82,15 @@ export function createAnycastService(options: AnycastServiceOptions): AnycastSer
   return {
     report({ announced, reason, trouble }) {
       if (!hasAnycast) return null;
+
       reportedAt = now();
-      if (trouble === "") turn(announced ? "announced" : "withdrawn", reason);
-      else turn("unknown", trouble);
-      return { forced: forcedState(loop.core), ...chooseTestZone(loop.core) };
+      if (trouble === "") setState(announced ? "announced" : "withdrawn", reason);
+      else setState("unknown", trouble);
+      return { forced: findForcedServerState(loop.core), ...chooseTestZone(loop.core) };
     },
     tick() {
       if (hasAnycast && last.state !== "unknown" && now() - reportedAt > SILENT_MS_MAX) {
-        turn("unknown", SILENT);
+        setState("unknown", SILENT);
       }
     },
     status: () => (hasAnycast ? last : null),
@@ -99,11 +107,14 @@ export function createAnycastService(options: AnycastServiceOptions): AnycastSer
 const SILENT =
   "`azimuth announce` does not report the state of the routes to this server: check that it is running";
 
-function forcedState({ forced }: Pick<CoreView, "forced">): ForcedStatus["state"] | null {
+function findForcedServerState({ forced }: Pick<CoreView, "forced">): ForcedStatus["state"] | null {
   return forced.find(({ scope }) => scope === "server")?.state ?? null;
 }
 
-/** Any zone that clients get answers from. A private one may refuse the test query, so it is the last choice. */
+/**
+ * Chooses any zone that is being served. A private one may refuse the test query, so it is the last
+ * choice.
+ */
 function chooseTestZone({
   zones,
 }: Pick<CoreView, "zones">): Pick<AnycastOrder, "ask" | "mayRefuse"> {

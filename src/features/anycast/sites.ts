@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lets the sites of one anycast address ask each other whether they are announced.
+ * Lets the sites that share an anycast address query each other over HTTP, to learn how many are
+ * announced.
  *
- * Nothing else shows it: BGP gives a site only the routes that are best for it, and a query to the
- * anycast address reaches one site. A site that cannot be asked counts as withdrawn. So after a
- * network problem the sites stay announced.
+ * There is no other way to know: BGP gives a site only its best routes, and a query to the anycast
+ * address reaches one site. An unreachable site counts as withdrawn, so the sites stay announced
+ * during a network problem.
  */
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -12,9 +13,12 @@ import { explainListenFailure } from "../../base/common/reason.ts";
 import { readBody, sendRequest } from "../../runtime/net/http-client.ts";
 import type { AnycastConfig } from "../../state/config/node/anycast.ts";
 
-/** Milliseconds. It is part of a turn (N3 of decide.ts). */
+/**
+ * Timeout of a request in milliseconds. It must fit into a site's turn to withdraw (N3 of
+ * decide.ts).
+ */
 const WAIT_MS = 800;
-/** Octets of a reply; the right one has twenty. */
+/** Most octets of a reply. A valid one has about twenty. */
 const REPLY_MAX = 256;
 
 export interface Sites {
@@ -25,14 +29,17 @@ export interface Sites {
   close(): void;
 }
 
-/** The own address may come later. Until then the server is tested all the same. */
+/**
+ * This site's address may be assigned later, so a failure to listen does not stop the self-test.
+ * The caller retries in every round.
+ */
 export function openSites(
   { sites }: Pick<AnycastConfig, "sites">,
-  own: string,
+  siteName: string,
   isAnnounced: () => boolean,
-  note: (what: string, trouble: string | null) => void,
+  logTrouble: (what: string, trouble: string | null) => void,
 ): Sites {
-  const self = sites.find(({ name }) => name === own);
+  const self = sites.find(({ name }) => name === siteName);
   if (self === undefined) {
     return {
       listen: async () => {},
@@ -40,26 +47,29 @@ export function openSites(
       close: () => {},
     };
   }
+
   const server = createServer({ requestTimeout: WAIT_MS, headersTimeout: WAIT_MS }, (_, reply) => {
     reply.setHeader("content-type", "application/json");
     reply.end(`${JSON.stringify({ announced: isAnnounced() })}\n`);
   });
   const { address, port } = self.address;
-  // Such as a connection that cannot be accepted: that site counts this one as withdrawn.
+  // An error, such as a failed accept, only makes the other site count this one as withdrawn.
   server.on("error", () => {});
-  const others = sites.filter((one) => one !== self);
+
+  const others = sites.filter((site) => site !== self);
   return {
     async listen() {
       if (server.listening) return;
+
       const listening = once(server.listen({ host: address, port }), "listening");
       const explain = (error: unknown): string => explainListenFailure(error, port);
-      note("the port for the other sites", await listening.then(() => null, explain));
+      logTrouble("the port for the other sites", await listening.then(() => null, explain));
     },
     async countAnnounced() {
-      const found = await Promise.all(
-        others.map((one) => ask(one.address.address, one.address.port)),
+      const areAnnounced = await Promise.all(
+        others.map((site) => isSiteAnnounced(site.address.address, site.address.port)),
       );
-      return found.filter(Boolean).length;
+      return areAnnounced.filter(Boolean).length;
     },
     close() {
       server.close();
@@ -68,7 +78,7 @@ export function openSites(
   };
 }
 
-async function ask(host: string, port: number): Promise<boolean> {
+async function isSiteAnnounced(host: string, port: number): Promise<boolean> {
   try {
     const response = await sendRequest({ host, port, signal: AbortSignal.timeout(WAIT_MS) });
     return String(await readBody(response, REPLY_MAX)).trim() === '{"announced":true}';

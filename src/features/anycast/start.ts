@@ -8,7 +8,7 @@ import { readNode, salvageNode } from "../../state/config/salvage.ts";
 import { createAgentLog } from "../../steering/agent/log.ts";
 import { announcedIn, runAnnouncer } from "./main.ts";
 
-/** Gives the exit code. */
+/** Returns the exit code. */
 export function announce(configFile: string): Promise<number> {
   guardThread("main");
   const sources = {
@@ -18,7 +18,7 @@ export function announce(configFile: string): Promise<number> {
   return runAnnouncer(sources, createAgentLog(writeStderr));
 }
 
-/** `azimuth announce --check`. Gives the exit code. */
+/** `azimuth announce --check`. Returns the exit code. */
 export function checkAnnouncer(configFile: string): number {
   const node = announcedIn(readNode(configFile));
   if (typeof node !== "string") return 0;
