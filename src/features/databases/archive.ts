@@ -12,12 +12,15 @@ import { requireRoom } from "../../base/system/budget/room.ts";
 import { FILE_SIZE_MAX } from "../../base/system/file.ts";
 import { metadataStart } from "../../steering/mmdb/guard.ts";
 
-/** Where a tar archive has the word `ustar`. */
+/** Offset of the word `ustar` in a tar archive. */
 const MAGIC_AT = 257;
 /** Octets that are unpacked at once. */
 const PIECE_SIZE = 1024 * 1024;
 
-/** The octets of the database, or why there is none. `sizeMax`: octets after unpacking. */
+/**
+ * Returns the octets of the database, or why there is none. `sizeMax` limits the octets after
+ * unpacking.
+ */
 export async function databaseIn(
   octets: Uint8Array,
   sizeMax = FILE_SIZE_MAX,
@@ -30,8 +33,9 @@ export async function databaseIn(
     if (typeof unpacked === "string") return unpacked;
     plain = unpacked;
   }
+
   const magic = Buffer.from(plain.subarray(MAGIC_AT, MAGIC_AT + 5)).toString("latin1");
-  if (magic === "ustar") return memberOf(plain);
+  if (magic === "ustar") return findDatabaseInTar(plain);
   return metadataStart(plain) < 0 ? "it is not a MaxMind database (MMDB)" : plain;
 }
 
@@ -48,18 +52,19 @@ async function unpack(packed: Uint8Array, sizeMax: number): Promise<Uint8Array |
   }
 
   const plain = Buffer.allocUnsafeSlow(size);
-  let at = 0;
-  for await (const piece of readPieces()) at += piece.copy(plain, at);
+  let offset = 0;
+  for await (const piece of readPieces()) offset += piece.copy(plain, offset);
   return plain;
 }
 
-async function memberOf(archive: Uint8Array): Promise<Uint8Array | string> {
+async function findDatabaseInTar(archive: Uint8Array): Promise<Uint8Array | string> {
   const members = (await import("tar-stream")).default.extract();
   members.end(archive);
   try {
     for await (const member of members) {
-      // A folder may claim a size, and the library then never ends its content.
+      // A folder entry may have a size, and the library then waits for its content forever.
       if (member.header.type === "directory") continue;
+
       const parts: Uint8Array[] = [];
       for await (const part of member) parts.push(part as Uint8Array);
       // One part is a view of the archive; a copy would double the memory.

@@ -80,7 +80,7 @@ const verbs: readonly Verb<DatabaseActions>[] = [
       },
       { line: "azimuth database update city --force", doc: "use it even if it moves many clients" },
     ],
-    run: changing("update"),
+    run: createChangeHandler("update"),
   },
   {
     name: "database put",
@@ -99,7 +99,7 @@ const verbs: readonly Verb<DatabaseActions>[] = [
         doc: "from standard input, such as that of ssh or kubectl exec",
       },
     ],
-    run: changing("put"),
+    run: createChangeHandler("put"),
   },
   {
     name: "database rollback",
@@ -109,7 +109,7 @@ const verbs: readonly Verb<DatabaseActions>[] = [
     options: [config, ...remote, json, color],
     negative: "there is no previous version",
     examples: [{ line: "azimuth database rollback city", doc: "undo the last update" }],
-    run: changing("rollback"),
+    run: createChangeHandler("rollback"),
   },
 ];
 
@@ -124,12 +124,16 @@ function isLocal({ terminal, options }: Call): boolean {
   return chooseRemote(terminal, options) === null;
 }
 
-function changing(action: DatabaseRequest["action"]): Verb<DatabaseActions>["run"] {
+/**
+ * Returns the handler of a verb that changes a database, either in local files or through a server.
+ */
+function createChangeHandler(action: DatabaseRequest["action"]): Verb<DatabaseActions>["run"] {
   return (call: Call<{ readonly force?: true; readonly dryRun?: true }, DatabaseActions>) => {
     const { force = false, dryRun = false } = call.options;
-    const [id, named = "-"] = call.args;
-    const file = named === "-" ? null : pathOf(call, named);
+    const [id, fileArgument = "-"] = call.args;
+    const file = fileArgument === "-" ? null : pathOf(call, fileArgument);
     const request = { action, id: id!, file, force, dryRun };
+
     return isLocal(call)
       ? withConfig(call, undefined, (config) => runDatabaseChange(call, config, request))
       : withServer(call, (server) => changeDatabaseOf(server, request));

@@ -12,8 +12,8 @@
  *       unless an operator forces it.
  *   G3  A new version replaces only the version that it was compared with, so a command and the
  *       server may work at the same time.
- *   same-again  A version that is in use already does not become the previous one. A job may send it to each
- *       server of a cluster, which may have it from another one by then.
+ *   same-again  Installing the version that is already in use does not overwrite the previous one. A job may upload it
+ *       to each server of a cluster, and a server may have received it from a peer by then.
  *   G4  No message contains a part of a URL or of a secret.
  */
 import { createHash } from "node:crypto";
@@ -74,13 +74,21 @@ export interface DatabaseRequest {
   readonly dryRun: boolean;
 }
 
-/** The largest databases have a gigabyte or two: minutes on a slow line. */
+/**
+ * Timeout of a download. The largest databases have a gigabyte or two, which takes minutes on a
+ * slow line.
+ */
 const DOWNLOAD_MS = 1_800_000;
-/** The file of a month appears in its first days. */
+/**
+ * `{month}` in a URL lags by this time, since a vendor publishes the file of a month during its
+ * first days.
+ */
 const PUBLISHED_MS = 5 * 86_400_000;
 const CHECKSUM_MS = 30_000;
 const CHECKSUM_SIZE_MAX = 64 * 1024;
-/** The loss of a POP with fewer clients than this is ignored. */
+/**
+ * It is no reason for refusal if a POP with less than this fraction of the clients loses them all.
+ */
 const POP_PART_MIN = 0.001;
 
 const REPLACED: DatabaseOutcome = {
@@ -90,23 +98,26 @@ const REPLACED: DatabaseOutcome = {
 };
 
 export interface UpdateOptions {
-  /** The configuration whose clients are compared. */
+  /** Path of the configuration by which the two versions are compared. */
   readonly config: string;
-  /** Whatever it moves, and also if it was refused before. */
+  /** Install it however many clients it moves, and even if it was refused before. */
   readonly force?: boolean;
   /** Only shows what would happen. */
   readonly dryRun?: boolean;
-  /** Digest of the version of the cluster. Another server has accepted it, whatever it moves. */
+  /**
+   * Digest of the cluster's version. Another server has accepted that one, so it is installed
+   * however many clients it moves.
+   */
   readonly accepted?: string | undefined;
 }
 
-/** Looks for a new version, and puts it in use if it is sound and moves few clients. Never rejects. */
+/** Looks for a new version, and installs it if it is valid and moves few clients. Never rejects. */
 export async function updateDatabase(
   database: DatabaseConfig,
   options: UpdateOptions,
 ): Promise<DatabaseOutcome> {
   const { force = false, dryRun = false } = options;
-  // Nothing to note: the server itself never polls for one.
+  // No failure is recorded, since the server never polls a database without a URL.
   if (database.url === "")
     return {
       result: "failed",
@@ -114,61 +125,76 @@ export async function updateDatabase(
         "it has no url in node.databases: set one, or load a file with `azimuth database put`",
       report: null,
     };
-  // The version of a cluster may arrive during the download.
-  const last = (): DatabaseNote =>
+
+  // The note is read each time it is needed, since the cluster's version may arrive during the
+  // download.
+  const readLastNote = (): DatabaseNote =>
     force || dryRun || !existsSync(database.file) ? NOTHING_NOTED : readNote(database.file);
-  const found = await fetchNew(database, last);
+  const fetched = await downloadIfNew(database, readLastNote);
   const before = readNote(database.file);
-  if (found.kind === "failed") return fail(database, found.reason, dryRun);
-  if (found.kind === "unchanged") {
-    if (!dryRun) note(database, { ...before, lookedAt: Date.now(), error: "", failures: 0 });
+  if (fetched.kind === "failed") return reportFailure(database, fetched.reason, dryRun);
+  if (fetched.kind === "unchanged") {
+    if (!dryRun)
+      tryWriteNote(database, { ...before, lookedAt: Date.now(), error: "", failures: 0 });
     const detail = before.state === "refused" ? before.detail : "there is no new version";
     return { result: before.state === "refused" ? "refused" : "current", detail, report: null };
   }
-  return consider(database, found.octets, found.version, options);
+
+  return checkAndInstall(database, fetched.octets, fetched.version, options);
 }
 
 /**
- * Puts a version in use that somebody has brought. Never rejects. It stays until the vendor has another one
- * than at the last check, and only its sender is notified of a refusal.
+ * Installs a version that an operator has supplied. Never rejects. It stays in use until the vendor
+ * offers a version other than at the last check. A refusal is only returned, not recorded.
  */
 export function putDatabase(
   database: DatabaseConfig,
   octets: Uint8Array,
   options: UpdateOptions,
 ): Promise<DatabaseOutcome> {
-  return consider(database, octets, null, options);
+  return checkAndInstall(database, octets, null, options);
 }
 
-/** Puts the version before in use; once more brings back the one that was in use. */
+/** Returns to the previous version. A second rollback undoes the first. */
 export function rollbackDatabase(database: DatabaseConfig): DatabaseOutcome {
-  const last = readNote(database.file);
+  const lastNote = readNote(database.file);
   // A job that rolls back on each server of a cluster must not undo its own work.
-  if (last.state === "restored" && last.by !== undefined) {
-    const detail = `${last.by} has already rolled it back on all servers; to undo that, roll back again on that server`;
+  if (lastNote.state === "restored" && lastNote.by !== undefined) {
+    const detail = `${lastNote.by} has already rolled it back on all servers; to undo that, roll back again on that server`;
     return { result: "restored", detail, report: null };
   }
+
   try {
     if (!restorePrevious(database.file)) {
       return { result: "failed", detail: "there is no previous version", report: null };
     }
+
     const detail = "the previous version is used";
-    note(database, { ...last, state: "restored", detail, since: Date.now(), by: undefined });
+    tryWriteNote(database, {
+      ...lastNote,
+      state: "restored",
+      detail,
+      since: Date.now(),
+      by: undefined,
+    });
     return { result: "restored", detail, report: null };
   } catch (error) {
     return { result: "failed", detail: reasonOf(error), report: null };
   }
 }
 
-/** `refused` if the version in use is damaged. */
+/** Reads the version in use. The result is `refused` if it is damaged. */
 export function examineDatabase({ file }: DatabaseConfig): DatabaseOutcome {
-  const found = examine(file, file);
-  return "error" in found
-    ? { result: "refused", detail: found.error, report: null }
+  const validity = validateVersion(file, file);
+  return "error" in validity
+    ? { result: "refused", detail: validity.error, report: null }
     : { result: "current", detail: "", report: null };
 }
 
-/** Puts the version of the cluster in use. The server that brought it has compared it. */
+/**
+ * Installs the cluster's version without a comparison, which the server that published it has
+ * already made.
+ */
 export function takeDatabase(
   { file }: DatabaseConfig,
   { file: fetched, stamp, keepsPrevious }: TakeOrder,
@@ -181,6 +207,7 @@ export function takeDatabase(
     } finally {
       closeSync(fd);
     }
+
     if (databaseStamp(file) !== stamp) return REPLACED;
     if (keepsPrevious) keepPrevious(file);
     renameSync(fetched, file);
@@ -191,92 +218,124 @@ export function takeDatabase(
   }
 }
 
-async function fetchNew(database: DatabaseConfig, last: () => DatabaseNote): Promise<Downloaded> {
+/**
+ * Downloads the vendor's version, unless its checksum or its HTTP validators show that it was seen
+ * before.
+ */
+async function downloadIfNew(
+  database: DatabaseConfig,
+  readLastNote: () => DatabaseNote,
+): Promise<Downloaded> {
   const { checksumUrl, secretFile, user, ca } = database;
   const secret = secretFile === "" ? "" : readToken(secretFile);
   if (secret instanceof Error) return { kind: "failed", reason: `secretFile: ${secret.message}` };
+
   const month = new Date(Date.now() - PUBLISHED_MS).toISOString().slice(0, 7);
-  const trusted = createAuthorities();
-  const requestOf = (url: string, sizeMax: number, timeoutMs: number): DownloadRequest => ({
+  const getSecureContext = createAuthorities();
+  const buildRequest = (url: string, sizeMax: number, timeoutMs: number): DownloadRequest => ({
     url: url.replaceAll("{secret}", encodeURIComponent(secret)).replaceAll("{month}", month),
     credentials: user === "" ? "" : `${user}:${secret}`,
-    secureContext: () => trusted(ca),
+    secureContext: () => getSecureContext(ca),
     sizeMax,
     timeoutMs,
   });
-  let wanted = "";
+
+  let vendorChecksum = "";
   if (checksumUrl !== "") {
-    const found = await download(requestOf(checksumUrl, CHECKSUM_SIZE_MAX, CHECKSUM_MS));
-    const text = found.kind === "document" ? Buffer.from(found.octets).toString("latin1") : "";
-    if (found.kind === "failed") return { ...found, reason: `checksum: ${found.reason}` };
-    wanted = /(?<![\da-f])[\da-f]{64}(?![\da-f])/i.exec(text)?.[0].toLowerCase() ?? "";
-    if (wanted === "") return { kind: "failed", reason: "checksum: the document has no SHA-256" };
-    if (wanted === last().seen) return { kind: "unchanged" };
+    const checksumReply = await download(buildRequest(checksumUrl, CHECKSUM_SIZE_MAX, CHECKSUM_MS));
+    const text =
+      checksumReply.kind === "document" ? Buffer.from(checksumReply.octets).toString("latin1") : "";
+    if (checksumReply.kind === "failed")
+      return { ...checksumReply, reason: `checksum: ${checksumReply.reason}` };
+    vendorChecksum = /(?<![\da-f])[\da-f]{64}(?![\da-f])/i.exec(text)?.[0].toLowerCase() ?? "";
+    if (vendorChecksum === "")
+      return { kind: "failed", reason: "checksum: the document has no SHA-256" };
+    if (vendorChecksum === readLastNote().seen) return { kind: "unchanged" };
   }
-  const known = wanted === "" ? last().version : undefined;
-  const found = await download({ ...requestOf(database.url, FILE_SIZE_MAX, DOWNLOAD_MS), known });
-  if (found.kind !== "document") return found;
-  const sum = sha256Of(found.octets);
-  if (wanted !== "" && sum !== wanted) {
+
+  const knownVersion = vendorChecksum === "" ? readLastNote().version : undefined;
+  const downloaded = await download({
+    ...buildRequest(database.url, FILE_SIZE_MAX, DOWNLOAD_MS),
+    known: knownVersion,
+  });
+  if (downloaded.kind !== "document") return downloaded;
+
+  const sum = sha256Of(downloaded.octets);
+  if (vendorChecksum !== "" && sum !== vendorChecksum) {
     return { kind: "failed", reason: "the download does not have the checksum of its vendor" };
   }
-  return sum === last().seen ? { kind: "unchanged" } : found;
+  return sum === readLastNote().seen ? { kind: "unchanged" } : downloaded;
 }
 
-/** `version`: of a download; null for what somebody has brought. */
-async function consider(
+/**
+ * Unpacks a version, compares it with the one in use, and installs or refuses it. `version` holds
+ * the HTTP validators of a download, and is null if an operator supplied the file.
+ */
+async function checkAndInstall(
   database: DatabaseConfig,
   offered: Uint8Array,
   version: Version | null,
   { config, force = false, dryRun = false, accepted }: UpdateOptions,
 ): Promise<DatabaseOutcome> {
   const { file } = database;
-  const isSilent = dryRun || version === null;
+  const skipsNote = dryRun || version === null;
   const stamp = databaseStamp(file);
-  const whole = isFeed(file) ? offered : await databaseIn(offered);
-  const octets = database.isBuiltin && typeof whole !== "string" ? condensed(whole) : whole;
-  if (typeof octets === "string") return fail(database, octets, isSilent);
+  const unpacked = isFeed(file) ? offered : await databaseIn(offered);
+  const octets =
+    database.isBuiltin && typeof unpacked !== "string" ? condenseToBuiltin(unpacked) : unpacked;
+  if (typeof octets === "string") return reportFailure(database, octets, skipsNote);
+
   try {
     const writer = beginFile(file, 0o644, candidateOf(file));
     try {
       writer.write(octets);
       const candidate = writer.finish();
-      const compared = await compare(database, config, candidate);
+
+      const compared = await compareWithVersionInUse(database, config, candidate);
       const isInUse = hasOctets(file, octets);
       if (databaseStamp(file) !== stamp && !isInUse) return REPLACED;
       if ("error" in compared && !(force && compared.isReadable)) {
-        return fail(database, compared.error, isSilent);
+        return reportFailure(database, compared.error, skipsNote);
       }
+
       const { report = null, moves = "it was not compared", refusal = null } = compared;
       const isRefused = refusal !== null && !force && sha256Of(octets) !== accepted;
       const detail = isRefused ? refusal : moves;
       if (dryRun) return { result: isRefused ? "refused" : "new", detail, report };
+
       if (!isRefused && !isInUse) {
         keepPrevious(file);
         writer.commit();
       }
+
       const now = Date.now();
       const state = isRefused ? "refused" : "updated";
-      const looked = { lookedAt: now, error: "", failures: 0, seen: sha256Of(offered) };
-      const last = version === null ? { ...readNote(file), by: undefined } : { ...looked, version };
-      if (!isRefused || version !== null) note(database, { ...last, state, detail, since: now });
+      const checkResult = { lookedAt: now, error: "", failures: 0, seen: sha256Of(offered) };
+      const baseNote =
+        version === null ? { ...readNote(file), by: undefined } : { ...checkResult, version };
+      if (!isRefused || version !== null)
+        tryWriteNote(database, { ...baseNote, state, detail, since: now });
       return { result: state, detail, report };
     } finally {
       writer.discard();
     }
   } catch (error) {
-    return fail(database, reasonOf(error), isSilent);
+    return reportFailure(database, reasonOf(error), skipsNote);
   }
 }
 
 function hasOctets(file: string, octets: Uint8Array): boolean {
   if (statSync(file, { throwIfNoEntry: false })?.size !== octets.length) return false;
-  const found = readRegular(file);
-  return typeof found !== "string" && Buffer.compare(found, octets) === 0;
+  const content = readRegular(file);
+
+  return typeof content !== "string" && Buffer.compare(content, octets) === 0;
 }
 
-/** The error, if the file cannot be used. */
-function examine(
+/**
+ * Checks that `candidate` is a usable version of the database `file`. Returns the error, or whether
+ * it has IPv6 networks.
+ */
+function validateVersion(
   file: string,
   candidate: string,
 ): { readonly error: string } | { readonly hasV6: boolean } {
@@ -287,16 +346,18 @@ function examine(
       typeof octets === "string" ? octets : problemIn(text, GEOFEED.read(text), GEOFEED, file);
     return error === null ? { hasV6: true } : { error: `it is not a usable geofeed: ${error}` };
   }
+
   const { value, faults } = readMmdb(candidate);
   return value === null || hasError(faults)
     ? { error: faults[0]!.detail }
     : { hasV6: value.v6High.length > 0 };
 }
 
-/** A string is the error. */
-function condensed(octets: Uint8Array): Uint8Array | string {
+/** Reduces a city database to the built-in form. A string is the error. */
+function condenseToBuiltin(octets: Uint8Array): Uint8Array | string {
   const { value, faults } = walkMmdb(octets, "");
   if (value === null) return faults[0]!.detail;
+
   const hasStates = value.records.some(({ country, subdivision }) =>
     stateCode(country, subdivision),
   );
@@ -306,61 +367,78 @@ function condensed(octets: Uint8Array): Uint8Array | string {
 interface Comparison {
   /** Null for the first version. */
   readonly report?: WhatIfReport | null;
+  /** Describes which clients move. */
   readonly moves?: string;
-  /** Why it moves too much; null if it does not. */
+  /** Why the version must be refused; null if it is acceptable. */
   readonly refusal?: string | null;
 }
 
 type Incomparable = Comparison & { readonly error: string; readonly isReadable: boolean };
 
-/** What a new version would change for clients. */
-async function compare(
+/** Finds out what a new version would change for clients, and whether that is too much. */
+async function compareWithVersionInUse(
   { file, movedMax, isBuiltin }: DatabaseConfig,
   config: string,
   candidate: string,
 ): Promise<Comparison | Incomparable> {
-  const found = examine(file, candidate);
-  if ("error" in found) return { ...found, isReadable: false };
+  const validity = validateVersion(file, candidate);
+  if ("error" in validity) return { ...validity, isReadable: false };
+
   const inUse = isBuiltin ? builtinFile({ listFolder: dirname(file) }) : file;
   if (isBuiltin && buildTime(candidate)! <= buildTime(packagedFile())!)
     return { report: null, moves: "the built-in database is at least as recent, and stays in use" };
   if (!existsSync(inUse)) return { report: null, moves: "it is the first version" };
-  const same = { before: config, after: config, queries: null, load: null, down: [], atMs: null };
-  const report = await whatIf({ ...same, databases: new Map([[file, candidate]]) });
+
+  const sameConfig = {
+    before: config,
+    after: config,
+    queries: null,
+    load: null,
+    down: [],
+    atMs: null,
+  };
+  const report = await whatIf({ ...sameConfig, databases: new Map([[file, candidate]]) });
   if ("error" in report) {
-    const first = report.faults?.find((one) => severityOf(one) === "error")?.detail;
-    const reason = first === undefined ? report.error : `${report.error}: ${first}`;
+    const firstError = report.faults?.find((fault) => severityOf(fault) === "error")?.detail;
+    const reason = firstError === undefined ? report.error : `${report.error}: ${firstError}`;
     return { error: `it cannot be compared: ${reason}`, isReadable: true };
   }
-  const [most] = report.cases.toSorted((a, b) => b.moved - a.moved);
-  // A sum of parts may be a little more than all of them.
-  const part = Math.min(1, most?.moved ?? 0);
-  const clients = `${(100 * part).toFixed(1)} % of the clients of ${most?.names[0]}`;
-  const lost = report.cases.flatMap(({ names, pops }) =>
+
+  const [mostMoved] = report.cases.toSorted((a, b) => b.moved - a.moved);
+  // A sum of fractions may slightly exceed 1.
+  const movedFraction = Math.min(1, mostMoved?.moved ?? 0);
+  const clients = `${(100 * movedFraction).toFixed(1)} % of the clients of ${mostMoved?.names[0]}`;
+
+  const losses = report.cases.flatMap(({ names, pops }) =>
     pops
       .filter(({ before, after }) => before >= POP_PART_MIN && after === 0)
       .map(({ pop }) => `POP ${pop} would lose all clients of ${names[0]}`),
   );
-  // Clients are compared by IPv4 addresses.
-  if (!found.hasV6 && (readMmdb(inUse).value?.v6High.length ?? 0) > 0) {
-    lost.push("it has no IPv6 networks, but the version in use has some");
+  // The comparison covers only IPv4 clients.
+  if (!validity.hasV6 && (readMmdb(inUse).value?.v6High.length ?? 0) > 0) {
+    losses.push("it has no IPv6 networks, but the version in use has some");
   }
-  const reasons = part > movedMax ? [`${clients} would move`, ...lost] : lost;
-  const moves = part === 0 ? "no client moves" : `${clients} move`;
+
+  const reasons = movedFraction > movedMax ? [`${clients} would move`, ...losses] : losses;
+  const moves = movedFraction === 0 ? "no client moves" : `${clients} move`;
   return { report, moves, refusal: reasons.length === 0 ? null : reasons.join("; ") };
 }
 
-function fail({ file }: DatabaseConfig, error: string, isSilent: boolean): DatabaseOutcome {
-  if (!isSilent) noteFailure(file, error);
+function reportFailure(
+  { file }: DatabaseConfig,
+  error: string,
+  skipsNote: boolean,
+): DatabaseOutcome {
+  if (!skipsNote) noteFailure(file, error);
   return { result: "failed", detail: error, report: null };
 }
 
-/** Without a note the next check begins from nothing, which costs a download. */
-function note({ file }: DatabaseConfig, what: DatabaseNote): void {
+/** Ignores errors: a missing note only costs a needless download at the next check. */
+function tryWriteNote({ file }: DatabaseConfig, newNote: DatabaseNote): void {
   try {
-    writeNote(file, what);
+    writeNote(file, newNote);
   } catch {
-    // What keeps the note from being written keeps the database from it, too, and is reported there.
+    // The same problem also prevents writing the database, and is reported there.
   }
 }
 

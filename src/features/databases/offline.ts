@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Implements `azimuth database`. It does the same as the server, but needs only the configuration
- * and the files.
+ * Does the work of `azimuth database` without a server. It uses the same code as the server, but
+ * needs only the configuration and the files.
  */
 import { readFileSync } from "node:fs";
 import { reasonOf } from "../../base/common/reason.ts";
@@ -15,37 +15,40 @@ import { databaseStatus } from "./files.ts";
 import { type DatabaseRequest, putDatabase, rollbackDatabase, updateDatabase } from "./install.ts";
 
 export async function listDatabases(config: string): Promise<readonly DatabaseStatus[] | Refusal> {
-  const found = databasesOf(config);
-  if ("error" in found) return found;
-  return found.map(databaseStatus);
+  const databases = loadDatabaseConfigs(config);
+  if ("error" in databases) return databases;
+  return databases.map(databaseStatus);
 }
 
 export async function changeDatabase(
   config: string,
   { action, id, file = null, force, dryRun }: DatabaseRequest,
 ): Promise<DatabaseOutcome | Refusal> {
-  const found = databasesOf(config);
-  if ("error" in found) return found;
-  const database = found.find((one) => one.id === id);
+  const databases = loadDatabaseConfigs(config);
+  if ("error" in databases) return databases;
+
+  const database = databases.find((candidate) => candidate.id === id);
   if (database === undefined) {
-    const ids = found.map((one) => one.id).join(", ");
+    const ids = databases.map((known) => known.id).join(", ");
     const hint = ids === "" ? "node.databases has none" : `node.databases has ${ids}`;
     return { error: `there is no database ${id}: ${hint}` };
   }
+
   if (action === "rollback") return rollbackDatabase(database);
   const options = { config, force, dryRun };
   if (action === "update") return updateDatabase(database, options);
+
   const octets = octetsOf(file);
   if (typeof octets === "string") return { error: octets };
   return putDatabase(database, octets, options);
 }
 
-function databasesOf(config: string): readonly DatabaseConfig[] | Refusal {
+function loadDatabaseConfigs(config: string): readonly DatabaseConfig[] | Refusal {
   const { value, faults } = loadConfig(config, { defaultCountryFile: defaultCountryFile() });
   return value === null ? { error: `${config} has errors`, faults } : (value.node.databases ?? []);
 }
 
-/** Null reads standard input. A string is the error. */
+/** Reads a file, or standard input if `file` is null. A string is the error. */
 export function octetsOf(file: string | null): Uint8Array | string {
   if (file !== null) {
     const octets = readRegular(file);

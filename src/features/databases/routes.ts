@@ -17,7 +17,7 @@ import { type Databases, service } from "./service.ts";
 const route = routeOf(service);
 
 const PATH = "/api/v1/databases";
-/** A comparison takes seconds. */
+/** The value of Retry-After while the server is busy. A comparison takes seconds. */
 const RETRY_SECS = 30;
 
 const flag = z.enum(["true", "false"]).default("false");
@@ -68,11 +68,11 @@ export const routes: readonly RouteRow[] = [
       refused,
       busy,
     ],
-    async handle(databases, { sha256, force, dryRun }, { params, upload = nothing() }) {
+    async handle(databases, { sha256, force, dryRun }, { params, upload = emptyUpload() }) {
       const isDry = dryRun === "true";
       const offer = { sha256: sha256.toLowerCase(), force: force === "true", dryRun: isDry };
       const id = params["database"]!;
-      return outcomeReply(id, await databases.put({ id, content: upload, ...offer }), isDry);
+      return outcomeToReply(id, await databases.put({ id, content: upload, ...offer }), isDry);
     },
   }),
   route({
@@ -84,7 +84,7 @@ export const routes: readonly RouteRow[] = [
     params,
     query: z.strictObject({ force, dryRun }),
     replies: [one("DatabaseChange", "The result of the update."), unknown, refused, busy],
-    handle: (databases, query, { params }) => change(databases, "update", params, query),
+    handle: (databases, query, { params }) => handleChange(databases, "update", params, query),
   }),
   route({
     id: "rollbackDatabase",
@@ -99,26 +99,29 @@ export const routes: readonly RouteRow[] = [
       unknown,
       one("Problem", "There is no previous version.", 422),
     ],
-    handle: (databases, _, { params }) => change(databases, "rollback", params),
+    handle: (databases, _, { params }) => handleChange(databases, "rollback", params),
   }),
 ];
 
-async function change(
+async function handleChange(
   databases: Databases,
   action: DatabaseRequest["action"],
   { database: id = "" }: Readonly<Record<string, string>>,
   query: Partial<Readonly<Record<"force" | "dryRun", string>>> = {},
 ): Promise<Reply> {
   const options = { force: query.force === "true", dryRun: query.dryRun === "true" };
-  return outcomeReply(id, await databases.change({ id, action, ...options }), options.dryRun);
+  return outcomeToReply(id, await databases.change({ id, action, ...options }), options.dryRun);
 }
 
-async function* nothing(): AsyncGenerator<Uint8Array> {}
+async function* emptyUpload(): AsyncGenerator<Uint8Array> {}
 
-/** Some details end with the name of a zone. */
+/**
+ * Ends a text with exactly one full stop. Some details end with the name of a zone, which has one
+ * already.
+ */
 const sentence = (text: string): string => `${text.replace(/\.$/, "")}.`;
 
-function outcomeReply(id: string, outcome: DatabaseReply, isDry: boolean): Reply {
+function outcomeToReply(id: string, outcome: DatabaseReply, isDry: boolean): Reply {
   switch (outcome.result) {
     case "unknown":
       return problemReply(404, `There is no database ${id} in node.databases.`);
@@ -135,6 +138,7 @@ function outcomeReply(id: string, outcome: DatabaseReply, isDry: boolean): Reply
         sentence(`The new version was refused (force=true uses it anyway): ${outcome.detail}`),
       );
   }
+
   const { result, detail, report } = outcome;
   const cases = (report?.cases ?? []).map(({ names, policies, moved, pops, moves, moreMoves }) => ({
     names,

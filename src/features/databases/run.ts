@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Implements `azimuth database`. */
+/**
+ * Runs the verbs of `azimuth database`, on local files or through the API of a server, and prints
+ * the results.
+ */
 import { hash } from "node:crypto";
 import { whatIfText } from "../../reconciler/what-if/text.ts";
 import { lazy } from "../../runtime/terminal/command.ts";
@@ -38,9 +41,9 @@ export async function runDatabaseList(
   context: VerbContext<DatabaseActions>,
   config: string,
 ): Promise<number> {
-  const found = await context.actions.databases(config);
-  if ("error" in found) return refuse(context, found);
-  printDocument(context, found, listText);
+  const databases = await context.actions.databases(config);
+  if ("error" in databases) return refuse(context, databases);
+  printDocument(context, databases, listText);
   return exitCodes.GOOD;
 }
 
@@ -54,7 +57,7 @@ export async function runDatabaseChange(
   return printOutcome(context, request, outcome);
 }
 
-/** The same by a server on another machine, which reads its own configuration. */
+/** `azimuth database list` through the API of a server, which reads its own configuration. */
 export function listDatabasesOf(server: ServerContext): Promise<number> {
   return ask(server, {
     path: PATH,
@@ -70,6 +73,7 @@ export async function changeDatabaseOf(
   const { id, action, force, dryRun } = request;
   const path = `${PATH}/${encodeURIComponent(id)}`;
   const query = new URLSearchParams({ force: String(force), dryRun: String(dryRun) });
+
   let reply: Awaited<ReturnType<typeof fetchDocument>>;
   if (action === "put") {
     const octets = await server.actions.readFile(request.file ?? null);
@@ -77,22 +81,26 @@ export async function changeDatabaseOf(
     query.set("sha256", hash("sha256", octets));
     reply = await fetchDocument(server, `${path}?${query}`, "PUT", octets);
   } else {
-    const rest = action === "update" ? `update?${query}` : "rollback";
-    reply = await fetchDocument(server, `${path}/${rest}`, "POST");
+    const subpath = action === "update" ? `update?${query}` : "rollback";
+    reply = await fetchDocument(server, `${path}/${subpath}`, "POST");
   }
   if ("code" in reply) return reply.code;
+
   const change = (await server.actions.readers()).databaseChange(reply.document);
   return change === null
     ? printUnreadable(server)
-    : printOutcome(server, request, outcomeOf(change));
+    : printOutcome(server, request, changeToOutcome(change));
 }
 
 const PATH = "/api/v1/databases";
 
-/** What the server compares has the same policies before and after. */
-function outcomeOf({ cases, ...change }: DatabaseChange): DatabaseOutcome {
-  const rows = cases.map(({ policy, pops, ...one }) => ({
-    ...one,
+/**
+ * Expands the API's reply to a `what-if` report for printing. An update leaves the policies the
+ * same before and after.
+ */
+function changeToOutcome({ cases, ...change }: DatabaseChange): DatabaseOutcome {
+  const rows = cases.map(({ policy, pops, ...otherFields }) => ({
+    ...otherFields,
     policies: [policy, policy] as const,
     scopeBits: [0, 0] as const,
     pops: pops.map((pop) => ({ ...pop, filled: null })),
@@ -114,6 +122,7 @@ function printOutcome(
 ): number {
   const { terminal } = context;
   const isGood = outcome.result !== "refused" && outcome.result !== "failed";
+
   if (context.json) terminal.out(jsonText(outcome));
   else {
     const colour = isColoured(terminal, "out", context.color);
@@ -146,17 +155,17 @@ function listText(list: readonly DatabaseStatus[], colour: boolean): string {
     { heading: "PREVIOUS" },
     { heading: "LAST VERSION" },
   ] as const;
-  const rows = list.map((one): Cell[] => [
-    cell(one.id, "bold"),
-    one.builtAt === null ? cell("missing", "bad") : cell(one.builtAt.slice(0, 10)),
-    cell(one.lookedAt?.slice(0, 16).replace("T", " ") ?? "never"),
-    cell(one.hasPrevious ? "kept" : "none"),
-    lastCell(one),
+  const rows = list.map((database): Cell[] => [
+    cell(database.id, "bold"),
+    database.builtAt === null ? cell("missing", "bad") : cell(database.builtAt.slice(0, 10)),
+    cell(database.lookedAt?.slice(0, 16).replace("T", " ") ?? "never"),
+    cell(database.hasPrevious ? "kept" : "none"),
+    formatLastUpdate(database),
   ]);
   return tableText(columns, rows, colour);
 }
 
-function lastCell({ state, detail, error }: DatabaseStatus): Cell {
+function formatLastUpdate({ state, detail, error }: DatabaseStatus): Cell {
   if (error !== "") return cell(`failed: ${error}`, "bad");
   const text = state === "none" ? "none yet" : `${state}: ${detail}`;
   return cell(text, state === "refused" ? "warn" : "plain");

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides when to poll for new versions of geographic databases, receives those that are uploaded,
- * and reports the results. A thread of its own does the work (src/features/databases/install.ts).
+ * The service for geographic databases: schedules polls for new versions, receives uploads, and
+ * reports the results. A separate thread does the work (src/features/databases/install.ts).
  *
  * Invariants
  *   D1  One new version at a time: a comparison needs the memory of two tables. A rollback compares
@@ -9,7 +9,7 @@
  *   D2  After a failure the next attempt is after RETRY_MS, then twice as long each time, and never
  *       later than without a failure. The times are in files beside the databases, so they survive
  *       a restart.
- *   D3  Servers poll at different times. In a cluster the first one does so for all (sharing.ts).
+ *   D3  Servers poll at different times. In a cluster the earliest one polls for all (sharing.ts).
  */
 
 import { rm } from "node:fs/promises";
@@ -41,9 +41,15 @@ import { type ClusterPlace, createSharing, type Sharing } from "./sharing.ts";
 import { type DatabaseOrder, type DatabaseThread, startDatabaseThread } from "./thread.ts";
 
 const RETRY_MS = 300_000;
-/** D3: part of the interval. */
+/**
+ * Each server shortens its poll interval by up to this fraction, so that servers poll at different
+ * times (D3).
+ */
 const SPREAD = 0.25;
-/** Between two readings of the notes, which commands write too. Milliseconds. */
+/**
+ * Interval at which the results of the last update checks are read from disk, since commands write
+ * them too. Milliseconds.
+ */
 const STEP_MS = 5000;
 /** The options of a scheduled poll. */
 const POLL: Pick<DatabaseRequest, "force" | "dryRun"> = { force: false, dryRun: false };
@@ -53,7 +59,7 @@ export interface Databases {
   /** To be called often; does something every few seconds. */
   tick(): void;
   onStore(changes: StoreChanges): void;
-  /** The databases that are kept fresh. */
+  /** The status of the databases in `node.databases`. */
   list(): readonly DatabaseStatus[];
   /** Receives a new version and puts it in use, unless it is refused. */
   put(offer: DatabaseOffer): Promise<DatabaseReply>;
@@ -73,18 +79,18 @@ export interface DatabasesOptions {
   readonly transitions: Pick<TransitionRing, "record">;
   /** UNIX time in milliseconds. */
   readonly now: () => number;
-  /** Not given for a single server. */
+  /** Absent for a single server. */
   readonly cluster?: ClusterPlace | undefined;
 }
 
-/** When the next poll is due; `part` is this server's own, 0..1. */
+/** Returns when the next poll is due. `jitter` is a constant of this server, 0..1. */
 export function nextPollAt(
   { everyMs }: Pick<DatabaseConfig, "everyMs">,
   { failures, lookedAt }: Pick<DatabaseNote, "failures" | "lookedAt">,
-  part: number,
+  jitter: number,
 ): number {
   if (lookedAt === 0) return 0;
-  const usual = everyMs * (1 - SPREAD * part);
+  const usual = everyMs * (1 - SPREAD * jitter);
   return lookedAt + (failures === 0 ? usual : Math.min(usual, RETRY_MS * 2 ** (failures - 1)));
 }
 
@@ -105,64 +111,79 @@ export const service = defineService("databases", (host) => {
 
 export function createDatabases(options: DatabasesOptions): Databases {
   const { name, now } = options;
-  const ages = createAges();
-  const work = createWork(options);
+  const measureAges = createAgeMetric();
+  const work = createJobRunner(options);
   const sharing =
     options.cluster && createSharing({ ...options.cluster, name, now, run: work.run });
-  let wanted: readonly DatabaseConfig[] = [];
+
+  let configuredDatabases: readonly DatabaseConfig[] = [];
   let notes = new Map<string, DatabaseNote>();
-  let files = (): readonly string[] => [];
+  let listFiles = (): readonly string[] => [];
   let steppedAt = Number.NEGATIVE_INFINITY;
 
-  /** Gives each job the database as it is configured now; the notes may differ afterwards. */
-  const within = async (
+  /**
+   * Runs a job on the configured database with this id. The job may change the notes, so the next
+   * tick reads them again.
+   */
+  const withDatabase = async (
     id: string,
     job: (database: DatabaseConfig) => Promise<DatabaseReply>,
   ): Promise<DatabaseReply> => {
-    const database = wanted.find((one) => one.id === id);
+    const database = configuredDatabases.find((candidate) => candidate.id === id);
     if (database === undefined) return { result: "unknown" };
+
     const reply = await job(database);
     steppedAt = Number.NEGATIVE_INFINITY;
     return reply;
   };
+
   return {
     configured({ node, state }) {
-      wanted = node.databases ?? [];
+      configuredDatabases = node.databases ?? [];
       const { maps } = state;
-      const own = wanted.flatMap(({ file, isBuiltin }) => (isBuiltin ? [] : file));
-      files = () => [...new Set([...maps.flatMap(databasesOf), ...own])];
+      const updatedFiles = configuredDatabases.flatMap(({ file, isBuiltin }) =>
+        isBuiltin ? [] : file,
+      );
+      listFiles = () => [...new Set([...maps.flatMap(listDatabaseFiles), ...updatedFiles])];
       steppedAt = Number.NEGATIVE_INFINITY;
     },
     tick() {
       if (now() < steppedAt + STEP_MS) return;
+
       steppedAt = now();
-      notes = new Map(wanted.map(({ id, file }) => [id, readNote(file)]));
-      sharing?.step(wanted);
+      notes = new Map(configuredDatabases.map(({ id, file }) => [id, readNote(file)]));
+      sharing?.step(configuredDatabases);
+
       if (work.isBusy()) return;
-      const due = wanted.find((one) => isDue(options, sharing, one, notes.get(one.id)!));
+      const due = configuredDatabases.find((database) =>
+        isPollDue(options, sharing, database, notes.get(database.id)!),
+      );
       if (due !== undefined)
-        void within(due.id, (one) =>
-          work.update(one, { ...POLL, accepted: sharing?.digestOf(one) }),
+        void withDatabase(due.id, (database) =>
+          work.update(database, { ...POLL, accepted: sharing?.digestOf(database) }),
         );
     },
     onStore(changes) {
       if (changes?.some(({ scope }) => scope === DATABASE_SCOPE) ?? true)
         steppedAt = Number.NEGATIVE_INFINITY;
     },
-    list: () => wanted.map(databaseStatus),
-    put: (offer) => within(offer.id, (database) => work.put(database, offer)),
+    list: () => configuredDatabases.map(databaseStatus),
+    put: (offer) => withDatabase(offer.id, (database) => work.put(database, offer)),
     change: ({ id, action, ...options }) =>
-      within(id, (database) =>
+      withDatabase(id, (database) =>
         action === "update" ? work.update(database, options) : work.rollback(database),
       ),
     warnings: () => [
-      ...[...notes].flatMap(([id, note]) => warningOf(id, note)),
+      ...[...notes].flatMap(([id, note]) => listUpdateWarnings(id, note)),
       ...(sharing?.warnings() ?? []),
     ],
     symptoms() {
-      return warned("databases", [...this.warnings(), ...oldOnes(ages(files(), now()))]);
+      return warned("databases", [
+        ...this.warnings(),
+        ...listAgeWarnings(measureAges(listFiles(), now())),
+      ]);
     },
-    metrics: () => [ages(files(), now()), ...familiesOf(notes)],
+    metrics: () => [measureAges(listFiles(), now()), ...buildUpdateMetrics(notes)],
     close() {
       sharing?.close();
       return work.close();
@@ -170,7 +191,7 @@ export function createDatabases(options: DatabasesOptions): Databases {
   };
 }
 
-function isDue(
+function isPollDue(
   { name, now }: DatabasesOptions,
   sharing: Sharing | undefined,
   database: DatabaseConfig,
@@ -178,14 +199,15 @@ function isDue(
 ): boolean {
   const polls = database.url === "" ? "never" : (sharing?.polls(database) ?? "usual");
   if (polls !== "usual") return polls === "now";
-  return now() >= nextPollAt(database, note, hashPart(`${name} ${database.id}`));
+  return now() >= nextPollAt(database, note, hashToFraction(`${name} ${database.id}`));
 }
 
 /** Runs the threads, and reports their outcomes in the log and as transitions. */
-function createWork({ configFile: config, entry, log, transitions, now }: DatabasesOptions) {
+function createJobRunner({ configFile: config, entry, log, transitions, now }: DatabasesOptions) {
   const threads = new Set<DatabaseThread>();
   let isBusy = false;
-  const announce = (id: string, { result, detail }: DatabaseOutcome): void => {
+
+  const reportOutcome = (id: string, { result, detail }: DatabaseOutcome): void => {
     if (result === "current") return;
     const fields = { database: id, detail };
     if (result === "updated") log.info(fields, "a new version of a database is in use");
@@ -195,19 +217,22 @@ function createWork({ configFile: config, entry, log, transitions, now }: Databa
     const about = { kind: "server", subject: `database ${id}`, from: "in use" } as const;
     transitions.record({ atMs: now(), ...about, to: result, reason: detail });
   };
+
   const run = async (database: DatabaseConfig, order: DatabaseOrder): Promise<DatabaseOutcome> => {
     const thread = startDatabaseThread(entry, { config, database, order });
     threads.add(thread);
     const outcome = await thread.outcome;
     threads.delete(thread);
+
     if (outcome === null)
       return { result: "failed", detail: "the server is stopping", report: null };
     if (order.kind !== "examine" && !("dryRun" in order && order.dryRun))
-      announce(database.id, outcome);
+      reportOutcome(database.id, outcome);
     return outcome;
   };
-  /** D1 */
-  const alone = async (job: () => Promise<DatabaseOutcome>): Promise<DatabaseReply> => {
+
+  /** Runs a job unless another one is running, since a comparison needs much memory (D1). */
+  const runExclusively = async (job: () => Promise<DatabaseOutcome>): Promise<DatabaseReply> => {
     if (isBusy) return { result: "busy" };
     isBusy = true;
     try {
@@ -216,20 +241,21 @@ function createWork({ configFile: config, entry, log, transitions, now }: Databa
       isBusy = false;
     }
   };
+
   return {
     run,
     isBusy: () => isBusy,
     update: (
       database: DatabaseConfig,
       options: typeof POLL & { readonly accepted?: string | undefined },
-    ) => alone(() => run(database, { kind: "update", ...options })),
+    ) => runExclusively(() => run(database, { kind: "update", ...options })),
     rollback: (database: DatabaseConfig) => run(database, { kind: "rollback" }),
     put: (database: DatabaseConfig, { content, sha256, force, dryRun }: DatabaseOffer) =>
-      alone(async () => {
+      runExclusively(async () => {
         const file = offeredTo(database.file);
         try {
-          const wrong = await receiveFile(content, file, sha256);
-          if (wrong !== null) return { result: "failed", detail: wrong, report: null };
+          const failure = await receiveFile(content, file, sha256);
+          if (failure !== null) return { result: "failed", detail: failure, report: null };
           return await run(database, { kind: "put", file, force, dryRun });
         } finally {
           await rm(file, { force: true });
@@ -241,26 +267,29 @@ function createWork({ configFile: config, entry, log, transitions, now }: Databa
   };
 }
 
-/** Always the same for the same text, 0..1. */
-function hashPart(text: string): number {
+/** Hashes a text to a fraction, 0..1. */
+function hashToFraction(text: string): number {
   const octets = new TextEncoder().encode(text);
   return mixHash(hashLabel(NAME_HASH_ROOT, octets, 0, octets.length)) / 2 ** 32;
 }
 
-function databasesOf(map: GeoMap): readonly string[] {
+function listDatabaseFiles(map: GeoMap): readonly string[] {
   const cityFile = map.isBuiltin ? builtinFile(map) : map.cityFile;
   return [cityFile, map.countryFile, map.asnFile].filter((file) => file !== "");
 }
 
-function warningOf(id: string, { error, state, detail }: DatabaseNote): readonly string[] {
+function listUpdateWarnings(id: string, { error, state, detail }: DatabaseNote): readonly string[] {
   if (error !== "") return [`database ${id} could not be updated: ${error}`];
   return state === "refused" ? [`a new version of database ${id} was refused: ${detail}`] : [];
 }
 
 const [OLD_DAYS, OLD_PACKAGED_DAYS] = [45, 365];
 
-/** Not that of `country: default`, which nobody renews. */
-function oldOnes({ samples }: Family): readonly string[] {
+/**
+ * Warns of outdated databases, given the metric of their ages. That of `country: default` is
+ * exempt, since it is not renewed.
+ */
+function listAgeWarnings({ samples }: Family): readonly string[] {
   return samples.flatMap(({ labels: { file = "" }, value }) => {
     const days = Math.floor(value / 86_400);
     if (file === packagedFile()) {
@@ -271,7 +300,7 @@ function oldOnes({ samples }: Family): readonly string[] {
   });
 }
 
-function familiesOf(notes: ReadonlyMap<string, DatabaseNote>): readonly Family[] {
+function buildUpdateMetrics(notes: ReadonlyMap<string, DatabaseNote>): readonly Family[] {
   const samples = (value: (note: DatabaseNote) => number) =>
     [...notes].map(([database, note]) => ({ labels: { database }, value: value(note) }));
   return [
@@ -286,8 +315,11 @@ function familiesOf(notes: ReadonlyMap<string, DatabaseNote>): readonly Family[]
   ];
 }
 
-/** The age of each database file. A file is opened again only when it has changed. */
-function createAges(): (files: readonly string[], now: number) => Family {
+/**
+ * Returns a function that builds the metric of each database file's age. A file is opened again
+ * only when it has changed.
+ */
+function createAgeMetric(): (files: readonly string[], now: number) => Family {
   const known = new Map<string, { readonly stamp: string; readonly builtAt: number | null }>();
   return (files, now) =>
     family(
@@ -295,10 +327,10 @@ function createAges(): (files: readonly string[], now: number) => Family {
       files.flatMap((file) => {
         const stamp = databaseStamp(file);
         const before = known.get(file);
-        const found = before?.stamp === stamp ? before : { stamp, builtAt: buildTime(file) };
-        known.set(file, found);
-        if (found.builtAt === null) return [];
-        return [{ labels: { file }, value: Math.max(0, Math.round((now - found.builtAt) / 1000)) }];
+        const entry = before?.stamp === stamp ? before : { stamp, builtAt: buildTime(file) };
+        known.set(file, entry);
+        if (entry.builtAt === null) return [];
+        return [{ labels: { file }, value: Math.max(0, Math.round((now - entry.builtAt) / 1000)) }];
       }),
     );
 }

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Which version of a database a server of a cluster uses. A row of the store names the version of the cluster.
- * Commands change the file without a server, so each server keeps the row that it last agreed with, and
- * compares the three.
+ * Decides which version of a geographic database a server in a cluster uses. A row in the
+ * replicated store names the cluster's version. Commands can change the local file without the
+ * server, so each server also keeps the row that it last agreed with. Comparing file, row and
+ * agreed row shows which side has changed.
  *
  * Invariants
  *   same-entry  Servers share a database only if they give it the same name, URL and file name.
  *   own-file-stays  Without a URL nothing shows that two files are versions of one database. So a server keeps a
  *       file that the cluster has never had, and does not pass it on.
- *   newcomer-adopts  A server that joins changes nothing for the others. It would undo their rollback.
- *   unattended-row-ends  A row counts for nothing once no voter looks for new versions any more, and this
- *       server has done so.
+ *   newcomer-adopts  A server that joins adopts the cluster's version. Publishing its own could undo a rollback.
+ *   unattended-row-ends  A row is overruled if no voter polls for new versions any more, and this server has polled.
  */
 import { hash } from "node:crypto";
 import { basename } from "node:path";
@@ -24,35 +24,45 @@ export interface SharedVersion {
   /** SHA-256 of the file, in hexadecimal. */
   readonly digest: string;
   readonly size: number;
-  /** Its last octet ends a line. */
+  /** Whether the file ends with a line break. It serves to detect a truncated geofeed. */
   readonly hasLineEnd?: true;
   /** Digests of the versions before, the latest first. */
   readonly past: readonly string[];
-  /** With it a server does not download again what another one has refused or rolled back. */
+  /**
+   * The result of the last update check. It keeps a server from downloading a version that another
+   * one has refused or rolled back.
+   */
   readonly note: DatabaseNote;
 }
 
-/** What a server has. */
+/** The version on this server. */
 export interface OwnVersion {
   /** Null without a file. */
   readonly digest: string | null;
   readonly note: DatabaseNote;
+  /** The row that this server last published or adopted; null if there was none. */
   readonly agreed: SharedVersion | null;
 }
 
 type Entry = Pick<DatabaseConfig, "url" | "everyMs">;
 
 const PAST_MAX = 16;
-/** Intervals without a poll by a voter. */
+/** After so many poll intervals without a poll by a voter, a row counts as unattended. */
 const UNATTENDED_POLLS = 3;
 
-/** same-entry. The folder may differ, and a URL may contain a secret. */
+/**
+ * The key of a database's row in the store (same-entry). It leaves out the folder, which may
+ * differ, and hashes the URL, which may contain a secret.
+ */
 export function rowKey({ id, url, file }: Pick<DatabaseConfig, "id" | "url" | "file">): Key {
   const entry = hash("sha256", JSON.stringify([url, basename(file)])).slice(0, 16);
   return { scope: DATABASE_SCOPE, key: `${id} ${entry}` };
 }
 
-/** `publish`: the row is to name the own version. `take`: this server is to use that of the row, with its note. */
+/**
+ * Chooses between `publish`, which writes the local version to the row, `take`, which adopts the
+ * row's version and note, and `keep`, which does nothing.
+ */
 export function nextStep(
   entry: Entry,
   row: SharedVersion | null,
@@ -60,15 +70,18 @@ export function nextStep(
 ): "publish" | "take" | "keep" {
   if (row === null) return digest === null ? "keep" : "publish";
   if (digest === null) return "take";
-  const hasLooked = note.error === "" && note.lookedAt > row.note.lookedAt;
+
+  const hasPolledLater = note.error === "" && note.lookedAt > row.note.lookedAt;
   if (digest === row.digest) {
     if (!sameValue(agreed, row)) return "take";
-    return hasLooked || note.since > row.note.since ? "publish" : "keep";
+    return hasPolledLater || note.since > row.note.since ? "publish" : "keep";
   }
-  if (hasLooked && isUnattended(entry, row, note.lookedAt)) return "publish";
+
+  if (hasPolledLater && isUnattended(entry, row, note.lookedAt)) return "publish";
   if (agreed === null) return entry.url !== "" || row.past.includes(digest) ? "take" : "keep";
   if (agreed.digest === row.digest) return "publish";
-  // The clocks decide only if both have changed.
+
+  // Timestamps decide only if both the file and the row have changed.
   const hasChanged = note.state !== "refused" && note.since !== agreed.note.since;
   return hasChanged && note.since > row.note.since ? "publish" : "take";
 }
@@ -77,18 +90,22 @@ export function isUnattended({ url, everyMs }: Entry, row: SharedVersion, nowMs:
   return url !== "" && nowMs > row.note.lookedAt + UNATTENDED_POLLS * everyMs;
 }
 
+/** Builds the row that replaces `row`, and continues its list of past digests. */
 export function successorOf(
   row: SharedVersion | null,
-  own: Omit<SharedVersion, "past">,
+  version: Omit<SharedVersion, "past">,
 ): SharedVersion {
   const past = row === null ? [] : [row.digest, ...row.past];
-  return { ...own, past: past.filter((one) => one !== own.digest).slice(0, PAST_MAX) };
+  return {
+    ...version,
+    past: past.filter((digest) => digest !== version.digest).slice(0, PAST_MAX),
+  };
 }
 
 export const encodeVersion = (version: SharedVersion): Uint8Array =>
   new TextEncoder().encode(JSON.stringify(version));
 
-/** Null for anything else. */
+/** Returns null if the octets are not a valid row. */
 export function decodeVersion(octets: Uint8Array): SharedVersion | null {
   try {
     const {
@@ -96,11 +113,12 @@ export function decodeVersion(octets: Uint8Array): SharedVersion | null {
       size,
       hasLineEnd,
       past,
-      note: sent,
+      note: rawNote,
     } = JSON.parse(new TextDecoder().decode(octets));
-    const note = noteIn(sent);
-    const isSound = typeof digest === "string" && Number.isSafeInteger(size) && Array.isArray(past);
-    if (!isSound || note === null) return null;
+
+    const note = noteIn(rawNote);
+    const isValid = typeof digest === "string" && Number.isSafeInteger(size) && Array.isArray(past);
+    if (!isValid || note === null) return null;
     return { digest, size, ...(hasLineEnd === true && { hasLineEnd }), past, note };
   } catch {
     return null;

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the databases of a server the same as those of its cluster (decision 43). `shared-version.ts` decides,
- * and this file writes the row or fetches the file.
+ * Keeps the geographic databases of a server the same as those of its cluster (decision 43). A row
+ * in the replicated store names the cluster's version by its digest. `shared-version.ts` decides
+ * which side is newer. This file then publishes the local version in the row, or fetches the
+ * cluster's file from another server.
  *
  * Invariants
  *   whole-or-nothing  A fetched file replaces the one in use only if it has the digest of the row.
@@ -49,12 +51,12 @@ import type { DatabaseOrder } from "./thread.ts";
 export interface ClusterPlace {
   readonly stateFolder: string;
   readonly store: Pick<ControlStore, "reader" | "commit">;
-  /** It is a voter, and there is a majority. */
+  /** Whether this server is a voter that reaches a majority. */
   readonly canPublish: () => boolean;
 }
 
 export interface SharingOptions extends ClusterPlace {
-  /** Of this server. */
+  /** Name of this server. */
   readonly name: string;
   /** UNIX time in milliseconds. */
   readonly now: () => number;
@@ -62,11 +64,14 @@ export interface SharingOptions extends ClusterPlace {
 }
 
 export interface Sharing {
-  /** Compares each database with the cluster's, unless that is under way. */
+  /** Starts to synchronise each database with the cluster, unless that is already in progress. */
   step(wanted: readonly DatabaseConfig[]): void;
-  /** `never`: other servers look for new versions. `now`, once: the vendor is the only way to the cluster's version. */
+  /**
+   * Whether to poll the vendor. `never`: other servers do so. `usual`: on schedule. `now`, returned
+   * once: no other server delivers the cluster's version.
+   */
   polls(database: DatabaseConfig): "never" | "usual" | "now";
-  /** Of the version of the cluster. */
+  /** Digest of the cluster's version. */
   digestOf(database: DatabaseConfig): string | undefined;
   warnings(): readonly string[];
   close(): void;
@@ -75,25 +80,28 @@ export interface Sharing {
 /** `digest` is null without a file. */
 type Measured = Pick<SharedVersion, "size" | "hasLineEnd"> & { readonly digest: string | null };
 
-/** What is known of one database. */
-interface Track {
-  /** The file as it was last read. `isDamaged` is not given until it was examined. */
+/** The state of synchronisation of one database. */
+interface SyncState {
+  /** The local file as it was last read. `isDamaged` is absent until it has been examined. */
   own: Measured & { stamp: string; isDamaged?: boolean };
   row: SharedVersion | null;
-  /** Its version is not the cluster's, and cannot be passed on. */
+  /** The local version differs from the cluster's, and this server cannot publish it. */
   isApart: boolean;
-  /** Steps in a row that have failed, and the reason of the last. */
+  /** Number of consecutive failed attempts, and the reason of the last. */
   failures: number;
   error: string;
   retryAt: number;
   isRunning: boolean;
-  /** The digest for which the vendor was last asked out of turn. */
+  /** The digest for which the vendor was last polled outside the schedule. */
   polledFor?: string;
 }
 
-/** As the pieces of revisions: heartbeats use the same connection. Octets. */
+/**
+ * Octets sent at once. Pieces are as small as those of revisions, because heartbeats use the same
+ * connection.
+ */
 const PIECE_SIZE = 256 * 1024;
-/** Fewer are usual while connections are opened. */
+/** Failures that count as a problem. Fewer are normal while connections are being opened. */
 const FAILURES_MIN = 3;
 /** After a failure the pause is so many times as long as the attempt, which may have fetched a gigabyte. */
 const PAUSE_FACTOR = 4;
@@ -101,18 +109,19 @@ const PAUSE_MS_MAX = 600_000;
 
 export function createSharing(options: SharingOptions): Sharing {
   const { now, canPublish } = options;
-  const tracks = new Map<string, Track>();
+  const tracks = new Map<string, SyncState>();
   let wanted: readonly DatabaseConfig[] = [];
   const line = openLine<DatabaseQuestion, DatabaseQuestion>(
     options.stateFolder,
     (question) => readPiece(tracks, question),
     DATABASE_LINE,
   );
-  const attempt = async (database: DatabaseConfig, track: Track): Promise<void> => {
+
+  const trySync = async (database: DatabaseConfig, track: SyncState): Promise<void> => {
     const began = now();
     track.isRunning = true;
     try {
-      await converge({ ...options, ask: line.ask }, database, track);
+      await syncDatabase({ ...options, ask: line.ask }, database, track);
       track.failures = 0;
     } catch (error) {
       track.failures += 1;
@@ -121,15 +130,17 @@ export function createSharing(options: SharingOptions): Sharing {
     }
     track.isRunning = false;
   };
+
   return {
     step(databases) {
       wanted = databases;
       for (const file of tracks.keys())
-        if (!wanted.some((one) => one.file === file)) tracks.delete(file);
+        if (!wanted.some((database) => database.file === file)) tracks.delete(file);
+
       for (const database of wanted) {
-        const track = tracks.get(database.file) ?? newTrack();
+        const track = tracks.get(database.file) ?? createSyncState();
         tracks.set(database.file, track);
-        if (!track.isRunning && now() >= track.retryAt) void attempt(database, track);
+        if (!track.isRunning && now() >= track.retryAt) void trySync(database, track);
       }
     },
     polls(database) {
@@ -137,24 +148,25 @@ export function createSharing(options: SharingOptions): Sharing {
       const { row, own, failures } = track;
       if (row === null || isUnattended(database, row, now())) return "usual";
       if (own.digest === row.digest) return canPublish() ? "usual" : "never";
-      // After a rollback the vendor has just the version that is not wanted.
+
+      // After a rollback the vendor offers exactly the version that is not wanted.
       if (failures < FAILURES_MIN || row.note.state === "restored") return "never";
       if (track.polledFor === row.digest) return "usual";
       track.polledFor = row.digest;
       return "now";
     },
     digestOf: ({ file }) => tracks.get(file)?.row?.digest,
-    warnings: () => wanted.flatMap(({ id, file }) => warningOf(id, tracks.get(file)!)),
+    warnings: () => wanted.flatMap(({ id, file }) => listSyncWarnings(id, tracks.get(file)!)),
     close: line.close,
   };
 }
 
-function newTrack(): Track {
+function createSyncState(): SyncState {
   const own = { stamp: "", digest: null, size: 0 };
   return { own, row: null, isApart: false, failures: 0, error: "", retryAt: 0, isRunning: false };
 }
 
-function warningOf(id: string, { failures, error, isApart }: Track): readonly string[] {
+function listSyncWarnings(id: string, { failures, error, isApart }: SyncState): readonly string[] {
   if (failures >= FAILURES_MIN)
     return [`database ${id} could not be synchronised with the cluster: ${error}`];
   if (!isApart) return [];
@@ -165,46 +177,49 @@ function warningOf(id: string, { failures, error, isApart }: Track): readonly st
 
 type Context = SharingOptions & { readonly ask: (question: DatabaseQuestion) => Promise<unknown> };
 
-/** Rejects with the reason of a failure. */
-async function converge(context: Context, database: DatabaseConfig, track: Track): Promise<void> {
+/** Publishes the local version or adopts the cluster's, if they differ. Rejects on failure. */
+async function syncDatabase(
+  context: Context,
+  database: DatabaseConfig,
+  track: SyncState,
+): Promise<void> {
   const { file } = database;
   const row = readRow(context, database);
   track.row = row;
+
   const stamp = databaseStamp(file);
-  if (track.own.stamp !== stamp) track.own = { stamp, ...(await measure(file)) };
+  if (track.own.stamp !== stamp) track.own = { stamp, ...(await measureFile(file)) };
   const { own } = track;
   const note = readNote(file);
   const agreed = readAgreement(database);
   if (databaseStamp(file) !== stamp) return;
+
   let step = nextStep(database, row, { digest: own.digest, note, agreed });
-  if (step === "publish" && own.digest !== row?.digest) {
-    own.isDamaged ??= isCut(file, own, note, row) || (await isDamaged(context, database));
+  const hasClusterVersion = own.digest === row?.digest;
+  if (step === "publish" && !hasClusterVersion) {
+    own.isDamaged ??= isTruncatedFeed(file, own, note, row) || (await isDamaged(context, database));
     if (own.isDamaged) step = row === null ? "keep" : "take";
   }
-  // A download that failed before the row came would never be tried again, and its error would stay.
-  if (
-    step === "keep" &&
-    own.digest === row?.digest &&
-    note.error !== "" &&
-    leavesPolls(context, database, row)
-  )
-    step = "take";
-  track.isApart =
-    step === "publish" &&
-    row !== null &&
-    own.digest !== row.digest &&
-    leavesPolls(context, database, row);
-  if (step === "take") await take(context, database, row!, track);
+
+  // A download that failed before the row arrived is never retried. Adopting the row's note clears its error.
+  const hasStaleError = step === "keep" && hasClusterVersion && note.error !== "";
+  if (hasStaleError && leavesPollsToOthers(context, database, row)) step = "take";
+
+  const hasUnpublishedVersion = step === "publish" && row !== null && !hasClusterVersion;
+  track.isApart = hasUnpublishedVersion && leavesPollsToOthers(context, database, row);
+
+  if (step === "take") await adoptClusterVersion(context, database, row!, track);
   else if (step === "publish" && context.canPublish() && databaseStamp(file) === stamp) {
     const shared = { ...note, by: note.by ?? context.name, error: "", failures: 0 };
     const { digest, size, hasLineEnd } = own;
     const version = { digest: digest!, size, ...(hasLineEnd && { hasLineEnd }), note: shared };
     const next = successorOf(row, version);
-    await publish(context, database, row, next);
+    await publishVersion(context, database, row, next);
   }
 }
 
-function leavesPolls(
+/** Whether this server cannot publish, while some voter still polls the vendor. */
+function leavesPollsToOthers(
   { canPublish, now }: SharingOptions,
   database: DatabaseConfig,
   row: SharedVersion,
@@ -213,10 +228,11 @@ function leavesPolls(
 }
 
 /**
- * A truncated feed is a sound one by itself, so it is compared with the row, by the rule of src/reconciler/compile/lists.ts.
- * A command has made that comparison already.
+ * A truncated geofeed is still valid by itself, so it is compared with the row, by the rule of
+ * src/reconciler/compile/lists.ts. If a command installed it, the note has changed, and the command
+ * has made that check already.
  */
-function isCut(
+function isTruncatedFeed(
   file: string,
   own: Measured,
   note: DatabaseNote,
@@ -232,7 +248,8 @@ async function isDamaged({ run }: Context, database: DatabaseConfig): Promise<bo
   return result === "refused";
 }
 
-async function publish(
+/** Writes the row, unless it has changed since it was read as `before`. */
+async function publishVersion(
   context: Context,
   database: DatabaseConfig,
   before: SharedVersion | null,
@@ -244,15 +261,16 @@ async function publish(
       ? { transaction: { reads: [], writes: [write] } }
       : { declined: null },
   );
+
   if (result.kind === "unavailable") throw new Error(result.reason);
   if (result.kind === "done") writeAgreement(database, next);
 }
 
-async function take(
+async function adoptClusterVersion(
   context: Context,
   database: DatabaseConfig,
   row: SharedVersion,
-  track: Track,
+  track: SyncState,
 ): Promise<void> {
   const { file } = database;
   if (track.own.digest !== row.digest) {
@@ -272,6 +290,7 @@ async function take(
       await rm(fetched, { force: true });
     }
   }
+
   const { by, lookedAt, ...note } = row.note;
   const author = by !== undefined && by !== context.name && { by };
   // A clock that is ahead must not put off the polls of others.
@@ -279,65 +298,87 @@ async function take(
   writeAgreement(database, row);
 }
 
-/** whole-or-nothing. After a rollback the version is mostly here already. */
+/**
+ * Writes the cluster's version to `target`, and verifies its digest (whole-or-nothing). After a
+ * rollback it is usually copied from the local previous version.
+ */
 async function fetchVersion(
   { ask }: Context,
   file: string,
   { digest, size }: SharedVersion,
   target: string,
 ): Promise<void> {
-  // It would fill the disk again and again. A folder that is missing is made below.
+  // Without this check every retry would fill the disk. A missing folder is created below.
   const disk = await statfs(dirname(file)).catch(() => null);
   if (disk !== null && disk.bavail * disk.bsize < size + sizeOf(file)) {
     throw new Error(`${dirname(file)} has no room for the cluster's version (${size} bytes)`);
   }
+
   const previous = previousOf(file);
-  const isHere = sizeOf(previous) === size && (await measure(previous)).digest === digest;
-  async function* pieces(): AsyncGenerator<Uint8Array> {
-    for (let at = 0; at < size; ) {
-      const piece = await ask({ kind: "database", digest, at });
+  const isPreviousVersion =
+    sizeOf(previous) === size && (await measureFile(previous)).digest === digest;
+  async function* fetchPieces(): AsyncGenerator<Uint8Array> {
+    for (let offset = 0; offset < size; ) {
+      const piece = await ask({ kind: "database", digest, at: offset });
       if (!(piece instanceof Uint8Array) || piece.length === 0)
         throw new Error("no reachable server has the cluster's version");
-      at += piece.length;
+      offset += piece.length;
       yield piece;
     }
   }
-  const wrong = await receiveFile(isHere ? createReadStream(previous) : pieces(), target, digest);
-  if (wrong !== null) throw new Error(wrong);
+
+  const failure = await receiveFile(
+    isPreviousVersion ? createReadStream(previous) : fetchPieces(),
+    target,
+    digest,
+  );
+  if (failure !== null) throw new Error(failure);
 }
 
+/**
+ * Serves another server's request for a piece of the version with this digest; null if this server
+ * does not have it.
+ */
 async function readPiece(
-  tracks: ReadonlyMap<string, Track>,
-  { digest, at }: DatabaseQuestion,
+  tracks: ReadonlyMap<string, SyncState>,
+  { digest, at: offset }: DatabaseQuestion,
 ): Promise<DatabasePiece> {
   const [file] =
     tracks
       .entries()
       .find(([file, { own }]) => own.digest === digest && own.stamp === databaseStamp(file)) ?? [];
-  if (file === undefined || !Number.isSafeInteger(at) || at < 0) return null;
+  if (file === undefined || !Number.isSafeInteger(offset) || offset < 0) return null;
+
   const handle = await open(file, "r");
   const { buffer, bytesRead } = await handle
-    .read(new Uint8Array(PIECE_SIZE), 0, PIECE_SIZE, at)
+    .read(new Uint8Array(PIECE_SIZE), 0, PIECE_SIZE, offset)
     .finally(() => handle.close());
   return buffer.subarray(0, bytesRead);
 }
 
 function sizeOf(file: string): number {
-  const found = statSync(file, { throwIfNoEntry: false });
-  return found?.isFile() ? found.size : 0;
+  const stats = statSync(file, { throwIfNoEntry: false });
+  return stats?.isFile() ? stats.size : 0;
 }
 
-/** In parts, so that the thread does its other work meanwhile. */
-async function measure(file: string): Promise<Measured> {
+/**
+ * Computes the size and the digest of a file. It reads in pieces, so as not to block the thread.
+ */
+async function measureFile(file: string): Promise<Measured> {
   const size = sizeOf(file);
   if (size === 0) return { digest: null, size };
+
   const sum = createHash("sha256");
-  let last = "";
+  let lastCharacter = "";
   for await (const part of createReadStream(file, { highWaterMark: PIECE_SIZE })) {
     sum.update(part);
-    last = String.fromCharCode(part.at(-1));
+    lastCharacter = String.fromCharCode(part.at(-1));
   }
-  return { digest: sum.digest("hex"), size, ...(/[\r\n]/.test(last) && { hasLineEnd: true }) };
+  return {
+    digest: sum.digest("hex"),
+    size,
+    ...(/[\r\n]/.test(lastCharacter) && { hasLineEnd: true }),
+  };
 }
 
 function readRow({ store }: Context, database: DatabaseConfig): SharedVersion | null {
@@ -345,15 +386,23 @@ function readRow({ store }: Context, database: DatabaseConfig): SharedVersion | 
   return value && decodeVersion(value);
 }
 
-/** The first line is the key of the row: with another URL the server begins as a newcomer. */
-const headOf = (database: DatabaseConfig): Buffer => Buffer.from(`${rowKey(database).key}\n`);
+/**
+ * The first line of the agreement file is the key of the row. So after a change of the URL the
+ * server behaves as if it had just joined.
+ */
+const buildAgreementHeader = (database: DatabaseConfig): Buffer =>
+  Buffer.from(`${rowKey(database).key}\n`);
 
 function readAgreement(database: DatabaseConfig): SharedVersion | null {
-  const [head, octets] = [headOf(database), readRegular(agreementOf(database.file))];
+  const [head, octets] = [buildAgreementHeader(database), readRegular(agreementOf(database.file))];
   if (typeof octets === "string" || !head.equals(octets.subarray(0, head.length))) return null;
   return decodeVersion(octets.subarray(head.length));
 }
 
 function writeAgreement(database: DatabaseConfig, row: SharedVersion): void {
-  writePieces(agreementOf(database.file), [headOf(database), encodeVersion(row)], 0o644);
+  writePieces(
+    agreementOf(database.file),
+    [buildAgreementHeader(database), encodeVersion(row)],
+    0o644,
+  );
 }

@@ -46,7 +46,7 @@ export interface TakeOrder {
   readonly kind: "take";
   readonly file: string;
   readonly stamp: string;
-  /** False if the one in use is damaged, and so no version to return to. */
+  /** False if the version in use is damaged, and so is not kept for a rollback. */
   readonly keepsPrevious: boolean;
 }
 
@@ -59,7 +59,7 @@ export interface DatabaseThread {
 /** Half an hour for the download, and as much for unpacking and comparing. Milliseconds. */
 const DEADLINE_MS = 3_600_000;
 
-/** The thread starts when the budget of memory allows it. */
+/** The thread starts when the memory budget allows it. */
 export function startDatabaseThread(
   entry: URL,
   job: DatabaseJob,
@@ -74,8 +74,8 @@ export function startDatabaseThread(
     return outcome;
   };
 
-  const outcome = runStoppable({ ...orderJob(job), signal: stopped.signal }, run).catch((error) =>
-    stopped.signal.aborted ? null : failure(job, reasonOf(error)),
+  const outcome = runStoppable({ ...buildWorkOrder(job), signal: stopped.signal }, run).catch(
+    (error) => (stopped.signal.aborted ? null : recordFailure(job, reasonOf(error))),
   );
   return {
     outcome,
@@ -86,10 +86,13 @@ export function startDatabaseThread(
   };
 }
 
-/** Only the updates that the server begins by itself can repeat a failure. Their input counts as new each day. */
-function orderJob({ database, order }: DatabaseJob): WorkOrder {
-  const isUnasked = order.kind === "update" && !order.force && !order.dryRun;
-  const input = isUnasked ? new Date().toDateString() : String(Date.now());
+/**
+ * Describes the job for the memory budget, which recognises work that failed before by its `input`.
+ * Only scheduled updates repeat by themselves, and their input changes once a day.
+ */
+function buildWorkOrder({ database, order }: DatabaseJob): WorkOrder {
+  const isScheduled = order.kind === "update" && !order.force && !order.dryRun;
+  const input = isScheduled ? new Date().toDateString() : String(Date.now());
   const name = { kind: "the update of the database", subject: database.id, input };
   return { name, stage: "job", need: estimateMap(sizeOf(database.file)) };
 }
@@ -100,16 +103,18 @@ function startThread(entry: URL, job: DatabaseJob, deadlineMs: number): Database
     workerData: job,
     resourceLimits: sizeHeap("job"),
   });
+
   const { promise, resolve } = Promise.withResolvers<DatabaseOutcome | null>();
   let outcome: DatabaseOutcome | null = null;
   worker.on("message", (reply: DatabaseOutcome) => {
     outcome = reply;
   });
   worker.on("error", (error) => {
-    outcome ??= failure(job, reasonOf(error));
+    outcome ??= recordFailure(job, reasonOf(error));
   });
+
   const deadline = setTimeout(() => {
-    outcome ??= failure(job, `it was not done after ${deadlineMs / 1000} s, and was stopped`);
+    outcome ??= recordFailure(job, `it was not done after ${deadlineMs / 1000} s, and was stopped`);
     // A thread that hangs in a system call does not end, so its end is not awaited.
     resolve(outcome);
     void worker.terminate();
@@ -118,11 +123,15 @@ function startThread(entry: URL, job: DatabaseJob, deadlineMs: number): Database
     clearTimeout(deadline);
     resolve(outcome);
   });
+
   return { outcome: promise, stop: () => worker.terminate() };
 }
 
-/** The thread could not note its own failure. Without a note the update would be repeated at once. */
-function failure({ database, order }: DatabaseJob, detail: string): DatabaseOutcome {
+/**
+ * Records a failure that the thread could not record itself. Otherwise the update would be retried
+ * at once.
+ */
+function recordFailure({ database, order }: DatabaseJob, detail: string): DatabaseOutcome {
   if (order.kind === "update" && !order.dryRun) noteFailure(database.file, detail);
   return { result: "failed", detail, report: null };
 }
