@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Ends the hold of a source, on any server: marks it in the store, and waits for the server that looks up. */
+/**
+ * Implements `azimuth source accept`. When the list of a source suddenly shrinks, the missing
+ * targets are held: they stay in service. This file ends that hold. If another server makes the
+ * lookup, it marks the hold as accepted in the store, and waits for that server.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { headWrite } from "../../state/store/lookup-rows.ts";
@@ -9,7 +13,7 @@ import type { Looker } from "./looker.ts";
 const WAIT_MS = 15_000;
 const POLL_MS = 50;
 
-/** Resolves with the reason if the hold goes on; null if there is none any more. */
+/** Resolves with null once nothing is held any more, and otherwise with the reason. */
 export async function acceptList(
   { store, now }: Pick<Host, "store" | "now">,
   answers: Answers,
@@ -18,6 +22,7 @@ export async function acceptList(
 ): Promise<string | null> {
   const isHeld = (): boolean => answers.known(key)?.state.hold !== undefined;
   if (!isHeld()) return null;
+
   if (looker?.own(key)) looker.accept(key);
   else {
     const result = await store.commit(() => {
@@ -28,6 +33,7 @@ export async function acceptList(
     });
     if (result.kind === "unavailable") return result.reason;
   }
+
   const until = now() + WAIT_MS;
   while ((isHeld() || answers.isWaiting()) && now() < until)
     await pause(POLL_MS, null, { ref: false });

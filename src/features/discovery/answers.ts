@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The answers of lookups in the control thread: reads their rows, and brings changes into force.
+ * Keeps the results of discovery lookups (host names and sources of endpoints) in the control
+ * thread. It reads them from their rows in the store, and applies the configuration again when they
+ * change.
  *
  * Invariants
  *   A1  The rows are read before the first configuration is applied, so a restart serves what was
  *       served before, without any source.
- *   A2  A lone change is applied at once, and a stream of them about once a second.
+ *   A2  A single change is applied at once, and a stream of changes about once a second.
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import type { StoreChanges } from "../../reconciler/desired/store.ts";
@@ -25,52 +27,73 @@ import { createPace } from "./pace.ts";
 
 export interface Answers {
   readonly expander: Expander;
+  /** The lookups as they are in the store. */
   book(): LookupBook;
-  /** What is served of a lookup, or will be in a moment. Also one that has only failed. */
+  /**
+   * The result of a lookup that is being served, or is about to be. It may consist only of a
+   * failure.
+   */
   known(key: string): Known | null;
-  /** Returns what `LookupBook.take` does; null if all rows were read again. */
+  /**
+   * Reads changed rows of the store. Returns the result of `LookupBook.take`, or null if all rows
+   * were read again.
+   */
   take(changes: StoreChanges): ReadonlyMap<string, readonly string[]> | null;
-  /** These lookups may have other answers. */
+  /** Marks these lookups as possibly changed, for the next `apply`. */
   changed(keys: Iterable<string>): void;
-  /** Applies changes if it is time, or else later by itself. `isForced`: also without any. */
+  /**
+   * Applies the marked changes, or schedules that if the rate limit requires it. `isForced` applies
+   * even without changes, and `isAtOnce` ignores the limit.
+   */
   apply(isForced?: boolean, isAtOnce?: boolean): void;
-  /** Changes wait for their turn. */
+  /** Whether marked changes are not applied yet. */
   isWaiting(): boolean;
-  /** Another number after each change. */
+  /** A counter that rises each time changes are applied. */
   generation(): number;
-  /** `isLate`: what is served is not all that was applied. */
+  /**
+   * Reports the first version of the store that is not served yet. `isLate` means that applied
+   * changes are not all served.
+   */
   lags(isLate: boolean): readonly Lag[];
   /** Why the rows cannot be read; null if they can. */
   trouble(): string | null;
   close(): void;
 }
 
-/** A little faster than the writer, so that its batches do not wait twice. Milliseconds. */
+/**
+ * Period of the rate limit. It is a little shorter than that of the store's writer, so that a batch
+ * does not wait twice. Milliseconds.
+ */
 const PERIOD_MS = 900;
 const BURST = 4;
 
 export function createAnswers(
   host: Host,
-  ownOf: (key: string) => Known | null,
+  getLocalResult: (key: string) => Known | null,
   keep: (state: DesiredState) => DesiredState,
 ): Answers {
   const { store, configuration, now } = host;
   let book = createLookupBook();
   let trouble: string | null = null;
-  const known = (key: string) => ownOf(key) ?? book.answered(key) ?? book.lookups.get(key) ?? null;
+  const known = (key: string) =>
+    getLocalResult(key) ?? book.answered(key) ?? book.lookups.get(key) ?? null;
   const expander = createExpander(known, () => signingOf(configuration.state.loaded.node), keep);
+
   const pace = createPace(PERIOD_MS, BURST);
   const waiting = new Set<string>();
   let [isDue, generation] = [false, 0];
   let timer: NodeJS.Timeout | undefined;
   /** The first version of the store that is not served. */
   let lagSince: number | null = null;
+
   const changed: Answers["changed"] = (keys) => {
     for (const key of keys) waiting.add(key);
   };
+
   const apply: Answers["apply"] = (isForced = false, isAtOnce = false) => {
     isDue ||= isForced || waiting.size > 0;
     if (!isDue || (timer !== undefined && !isAtOnce)) return;
+
     const waitMs = isAtOnce ? 0 : pace.waitMs(now());
     if (waitMs > 0) {
       timer = setTimeout(() => {
@@ -79,11 +102,13 @@ export function createAnswers(
       }, waitMs);
       return;
     }
-    const keys = withEdited([...waiting], expander);
+
+    const keys = addLookupsOfSameSources([...waiting], expander);
     waiting.clear();
     [isDue, generation] = [false, generation + 1];
-    if (bringIntoForce(host, expander, keys) && !isAtOnce) pace.taken(now());
+    if (applyChangedLookups(host, expander, keys) && !isAtOnce) pace.taken(now());
   };
+
   const take: Answers["take"] = (changes) => {
     if (changes !== null && trouble === null) {
       const rows = changes.filter(({ scope }) => scope === LOOKUP_SCOPE);
@@ -92,6 +117,7 @@ export function createAnswers(
       changed(taken.keys());
       return taken;
     }
+
     try {
       [book, trouble] = [store.reader.consistently(() => readLookups(store.reader)), null];
       changed(expander.wanted().keys());
@@ -101,6 +127,7 @@ export function createAnswers(
     }
     return null;
   };
+
   take(null);
   return {
     expander,
@@ -120,34 +147,45 @@ export function createAnswers(
   };
 }
 
-/** Steering that waits for another answer does not count: the writer must go on to store it. */
+/**
+ * Whether new steering is about to be served. Steering that waits for another lookup does not
+ * count, since the writer must continue in order to store that one.
+ */
 function isSteeringComing({ loop: { serving } }: Host): boolean {
   return !serving.awaitsSources() && serving.ofSteering().kind === "pending";
 }
 
-/** An edited source is served from the rows of its earlier form. */
-function withEdited(keys: readonly string[], expander: Expander): readonly string[] {
+/**
+ * Adds the wanted lookups of the same sources, because an edited source is served from the rows of
+ * its earlier form.
+ */
+function addLookupsOfSameSources(keys: readonly string[], expander: Expander): readonly string[] {
   const sources = new Set(keys.flatMap((key) => sourceOfKey(key) ?? []));
   const wanted = sources.size === 0 ? [] : [...expander.wanted().keys()];
   return [...new Set([...keys, ...wanted.filter((key) => sources.has(sourceOfKey(key) ?? ""))])];
 }
 
-/** False if nothing has changed, as when a source has begun to fail. */
-function bringIntoForce(host: Host, expander: Expander, keys: readonly string[]): boolean {
+/**
+ * Recomputes the endpoints of these lookups, and applies them. Returns false if nothing has
+ * changed, as when a source has merely begun to fail.
+ */
+function applyChangedLookups(host: Host, expander: Expander, keys: readonly string[]): boolean {
   const { configuration, loop, now } = host;
   if (!configuration.state.isConfigured) {
     expander.renew(keys);
     return false;
   }
-  const present = () => {
+
+  const takeSnapshot = () => {
     configuration.desired();
     return [expander.state(), expander.wanted()];
   };
-  const before = present();
+  const before = takeSnapshot();
   expander.renew(keys);
-  if (present().every((part, i) => part === before[i])) return false;
+  if (takeSnapshot().every((part, i) => part === before[i])) return false;
+
   configuration.apply();
-  // A drain changes plans alone, which would wait for the next tick.
+  // A drain changes only the plans, which would otherwise wait for the next tick.
   if (!loop.serving.hasNewSteering()) loop.feed({ kind: "tick", now: now() });
   return true;
 }

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Adds the answers of lookups to each desired state, and notes which lookups that takes.
+ * Expands the desired state with the results of lookups: pools get the endpoints that host names
+ * and sources yield. It also records which lookups the state needs, so that they can be started.
  *
- * The state is asked for often, so it is made again only after `renew`. Until then each lookup keeps
- * the answer that it was first given, whatever arrives meanwhile.
+ * The state is requested often, so the expansion is cached until its input changes or `renew` is
+ * called. Each lookup keeps the result with which it was first used until it is renewed, even if a
+ * newer one has arrived.
  */
 import { sameValue } from "../../base/common/same-value.ts";
 import { type Cut, createLimiter, type Limits } from "../../reconciler/desired/outside-limits.ts";
@@ -13,68 +15,81 @@ import { expandPools, keepUnanswered } from "../../steering/discovery/pools.ts";
 import type { FindLookup, Found, Lookup } from "../../steering/discovery/types.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 
-/** It asks `find` for all that it wants at each call, and keeps the objects that do not change. */
+/**
+ * A further step of expansion. At each call it must pass every lookup that it needs to `find`, and
+ * it must reuse unchanged objects.
+ */
 export type Expansion = (state: DesiredState, find: FindLookup) => DesiredState;
 
 export interface Expander {
+  /** Adds a step that runs after the expansion of pools. */
   use(expansion: Expansion): void;
+  /** Returns the expanded state. */
   extend(state: DesiredState): DesiredState;
-  /** The pools of a state that is not in force, with the answers that are known. It starts no watch. */
+  /**
+   * Expands the pools of a state that is not in force, from the known results. It starts no lookup.
+   */
   preview(state: DesiredState): DesiredState;
-  /** What the last state has no room for. */
+  /** The endpoints that were cut from the last state because they exceed a limit. */
   cuts(): readonly Cut[];
   /** The last result of `extend`. */
   state(): DesiredState | undefined;
-  /** The answer that is served, before addresses are filtered. */
+  /** The result of a lookup that is being served, before addresses are filtered. */
   found(key: string): Found | null;
-  /** What the last state needs, by key. */
+  /** The lookups that the last state needs, by key. */
   wanted(): ReadonlyMap<string, Lookup>;
-  /** Lookups of the last state beyond the limit, which get no answer. */
+  /** How many requests for lookups exceeded LOOKUPS_MAX in the last state. They get no result. */
   excess(): number;
-  /** Takes the present answers of these lookups, and has the state made again. */
+  /** Adopts the current results of these lookups, and drops the cached state. */
   renew(keys: Iterable<string>): void;
 }
 
 export const LOOKUPS_MAX = 200_000;
 
 export function createExpander(
-  knownOf: (key: string) => Known | null,
+  getKnown: (key: string) => Known | null,
   limits: () => Limits,
   keep: (state: DesiredState) => DesiredState = (state) => state,
 ): Expander {
   const expansions: Expansion[] = [];
-  const founds = new Map<string, Found | null>();
+  const servedResults = new Map<string, Found | null>();
   let wanted: ReadonlyMap<string, Lookup> = new Map();
   let excess = 0;
   let cuts: readonly Cut[] = [];
-  const limit = createLimiter();
+  const applyLimits = createLimiter();
   let last: { readonly from: DesiredState; readonly to: DesiredState } | null = null;
   let poolsBefore: DesiredState["pools"] = [];
+
   const found = (key: string): Found | null => {
-    if (!founds.has(key)) founds.set(key, answerOf(knownOf(key)));
-    return founds.get(key)!;
+    if (!servedResults.has(key)) servedResults.set(key, knownToFound(getKnown(key)));
+    return servedResults.get(key)!;
   };
+
   const expand = (from: DesiredState): DesiredState => {
-    const asked = new Map<string, Lookup>();
+    const needed = new Map<string, Lookup>();
     const find: FindLookup = (lookup) => {
       const key = lookupKey(lookup);
-      if (asked.size < LOOKUPS_MAX && !asked.has(key)) asked.set(key, lookup);
-      if (asked.has(key)) return found(key);
+      if (needed.size < LOOKUPS_MAX && !needed.has(key)) needed.set(key, lookup);
+      if (needed.has(key)) return found(key);
       excess += 1;
       return null;
     };
+
     excess = 0;
     const allowed = onlyAllowed(find, from.allowAddresses);
     const expanded = keepUnanswered(expandPools(from, find), poolsBefore);
     poolsBefore = expanded.pools;
-    const to = expansions.reduce((state, one) => one(state, allowed), expanded);
-    for (const key of founds.keys()) if (!asked.has(key)) founds.delete(key);
+    const extended = expansions.reduce((state, expansion) => expansion(state, allowed), expanded);
+
+    for (const key of servedResults.keys()) if (!needed.has(key)) servedResults.delete(key);
     const isSame = ([key, lookup]: [string, Lookup]) => sameValue(wanted.get(key), lookup);
-    if (asked.size !== wanted.size || !asked.entries().every(isSame)) wanted = asked;
-    const limited = limit(to, limits());
+    if (needed.size !== wanted.size || !needed.entries().every(isSame)) wanted = needed;
+
+    const limited = applyLimits(extended, limits());
     ({ cuts } = limited);
     return keep(limited.state);
   };
+
   return {
     use: (expansion) => void expansions.push(expansion),
     extend(from) {
@@ -90,15 +105,15 @@ export function createExpander(
     renew(keys) {
       last = null;
       for (const key of keys) {
-        const before = founds.get(key);
-        const next = before === undefined ? null : answerOf(knownOf(key));
-        if (before !== undefined && !isSameAnswer(before, next)) founds.set(key, next);
+        const before = servedResults.get(key);
+        const next = before === undefined ? null : knownToFound(getKnown(key));
+        if (before !== undefined && !isSameAnswer(before, next)) servedResults.set(key, next);
       }
     },
   };
 }
 
-const answerOf = (known: Known | null): Found | null => known && foundOf(known);
+const knownToFound = (known: Known | null): Found | null => known && foundOf(known);
 
 function isSameAnswer(a: Found | null, b: Found | null): boolean {
   if (a === null || b === null) return a === b;

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Gives the holds of sources their rules, and what the probes of this server find. */
+/**
+ * Supplies the inputs for holds. When the list of a source suddenly shrinks, the missing targets
+ * are held: they stay in service (src/steering/discovery/watch.ts). This file provides each
+ * source's rules for starting a hold, and the probe results by which held targets are released.
+ */
 
 import { sameValue } from "../../base/common/same-value.ts";
 import type { CoreView } from "../../reconciler/core/state.ts";
@@ -12,63 +16,75 @@ import { type Guard, type Probed, reviewHold, type Watch } from "../../steering/
 import type { DiscoverySource } from "../../steering/resource/types-sources.ts";
 
 export interface Holds {
-  /** Of the lookups of all sources. */
+  /** The keys of the lookups of all sources. */
   keys(): readonly string[];
-  /** Null for a host name, whose source has rules of its own. The same object while the rules are the same. */
+  /**
+   * The rules for starting a hold; the same object while they are unchanged. Null for a host name,
+   * which has its own rules.
+   */
   guardOf(key: string): Guard | null;
-  /** True if held targets were removed. */
+  /** Reviews a hold against the probe results. Returns true if held targets were removed. */
   review(key: string, watch: Watch | undefined): boolean;
 }
 
-/** A held target that is down for so long is gone. Milliseconds. */
+/** A held target counts as gone once it has been down for this long. Milliseconds. */
 export const DOWN_MS = 30_000;
 
 export function createHolds({ loop: { core }, now }: Pick<Host, "loop" | "now">): Holds {
-  let listed: readonly DiscoverySource[] | undefined;
+  let indexedSources: readonly DiscoverySource[] | undefined;
   let byKey = new Map<string, DiscoverySource>();
-  const sources = (): ReadonlyMap<string, DiscoverySource> => {
-    if (core.desired.sources !== listed) {
-      listed = core.desired.sources;
-      byKey = new Map(listed?.map((one) => [lookupKey(one.lookup), one]));
+  const getSourcesByKey = (): ReadonlyMap<string, DiscoverySource> => {
+    if (core.desired.sources !== indexedSources) {
+      indexedSources = core.desired.sources;
+      byKey = new Map(indexedSources?.map((source) => [lookupKey(source.lookup), source]));
     }
     return byKey;
   };
+
   const guards = new WeakMap<DiscoverySource, Guard & { readonly rules: unknown }>();
-  /** Since when targets are down, by id. */
-  const downs = new WeakMap<Watch, ReadonlyMap<string, number>>();
+  /** For each watch, since when each of its targets is down, by id. */
+  const downSinceByWatch = new WeakMap<Watch, ReadonlyMap<string, number>>();
+
   return {
-    keys: () => [...sources().keys()],
+    keys: () => [...getSourcesByKey().keys()],
     guardOf(key) {
-      const source = sources().get(key);
+      const source = getSourcesByKey().get(key);
       if (source === undefined) return null;
+
       const { pops, allowAddresses } = core.desired;
-      const known = guards.get(source);
-      if (known && sameValue([pops, allowAddresses], known.rules)) return known;
+      const cached = guards.get(source);
+      if (cached && sameValue([pops, allowAddresses], cached.rules)) return cached;
+
       const isUsable = (target: Target): boolean =>
         isAllowed(target, allowAddresses) && hasMember(source, target, pops);
       guards.set(source, { ratio: source.holdBelowRatio, isUsable, rules: [pops, allowAddresses] });
       return guards.get(source)!;
     },
     review(key, watch) {
-      const source = sources().get(key);
+      const source = getSourcesByKey().get(key);
       if (source === undefined || watch === undefined) return false;
-      const [before, down] = [downs.get(watch), new Map<string, number>()];
-      downs.set(watch, down);
+
+      const [before, downSince] = [downSinceByWatch.get(watch), new Map<string, number>()];
+      downSinceByWatch.set(watch, downSince);
       if (watch.state.hold === undefined) return false;
-      const found = probedIn(core, source, watch);
-      const lasting: Probed = (id) => {
-        const status = found(id);
+
+      const getProbeStatus = createProbeLookup(core, source, watch);
+      const getLastingStatus: Probed = (id) => {
+        const status = getProbeStatus(id);
         if (status !== "down") return status;
-        down.set(id, before?.get(id) ?? now());
-        return now() >= down.get(id)! + DOWN_MS ? "down" : "unknown";
+        downSince.set(id, before?.get(id) ?? now());
+        return now() >= downSince.get(id)! + DOWN_MS ? "down" : "unknown";
       };
-      return reviewHold(watch, source, lasting, Date.now());
+      return reviewHold(watch, source, getLastingStatus, Date.now());
     },
   };
 }
 
-/** Up in one pool is up. A pool without probes knows nothing against a target, so there it is up too. */
-function probedIn(
+/**
+ * Returns a function for the probe status of a target. A target is up if it is up in any pool,
+ * which it always is in a pool without probes.
+ */
+function createProbeLookup(
   { desired, endpoints, byProbes }: CoreView,
   source: DiscoverySource,
   watch: Watch,
@@ -76,10 +92,12 @@ function probedIn(
   const pools = desired.pools.filter(({ discover }) => discover?.includes(source.id));
   return (id) => {
     const statuses = pools.flatMap((pool) => {
-      const at = endpoints.at.get(`${pool.id}/${endpointIdOf(source, watch.targets.get(id)!)}`);
-      return at === undefined ? [] : [byProbes[at]?.status];
+      const index = endpoints.at.get(`${pool.id}/${endpointIdOf(source, watch.targets.get(id)!)}`);
+      return index === undefined ? [] : [byProbes[index]?.status];
     });
-    if (statuses.some((one) => one === "up" || one === "degraded")) return "up";
-    return statuses.length > 0 && statuses.every((one) => one === "down") ? "down" : "unknown";
+    if (statuses.some((status) => status === "up" || status === "degraded")) return "up";
+    return statuses.length > 0 && statuses.every((status) => status === "down")
+      ? "down"
+      : "unknown";
   };
 }

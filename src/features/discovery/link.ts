@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The control thread's end of the thread `discovery`, which runs only while there are lookups. */
+/**
+ * Starts, instructs and restarts the worker thread `discovery` from the control thread. The worker
+ * runs only while there are lookups.
+ */
 import { Worker } from "node:worker_threads";
 import { reasonOf } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
@@ -9,7 +12,7 @@ import type { SourceReport } from "../../steering/discovery/watch.ts";
 import type { WatchOrder } from "./thread.ts";
 
 export interface Link {
-  /** All lookups that are to be made, by key. `again`: those that run begin anew. */
+  /** Sets the complete list of lookups to run, by key. With `again`, running ones are restarted. */
   want(lookups: ReadonlyMap<string, Lookup>, again?: boolean): void;
   close(): Promise<void>;
 }
@@ -18,15 +21,21 @@ export interface LinkOptions {
   readonly entry: URL;
   readonly contextOf: (key: string) => SourceContext;
   readonly onReports: (reports: readonly SourceReport[]) => void;
-  /** The thread has ended by itself, so many times in a row. It is started again. */
+  /**
+   * Called when the thread has ended unexpectedly, with the number of such ends in a row. The
+   * thread is restarted.
+   */
   readonly onDeath: (reason: string, count: number) => void;
 }
 
 const RESTART_MS_MIN = 250;
 const RESTART_MS_MAX = 30_000;
-/** A thread that has run for so long is healthy. Milliseconds. */
+/**
+ * After a thread has run for this long, the delay of restarts begins at its minimum again.
+ * Milliseconds.
+ */
 const STABLE_MS = 60_000;
-/** A source that is too large ends this thread, and not the process. */
+/** With this limit, an oversized source ends only this thread and not the process. */
 const HEAP_MIB_MAX = 1024;
 
 export function createLink({ entry, contextOf, onReports, onDeath }: LinkOptions): Link {
@@ -35,31 +44,36 @@ export function createLink({ entry, contextOf, onReports, onDeath }: LinkOptions
   let restart: NodeJS.Timeout | undefined;
   let deaths = 0;
   const withContext = ([key, lookup]: [string, Lookup]) => [key, lookup, contextOf(key)] as const;
+
   const start = (): void => {
     const resourceLimits = { ...sizeHeap("light"), maxOldGenerationSizeMb: HEAP_MIB_MAX };
-    const own = new Worker(entry, { name: "discovery", resourceLimits });
+    const thread = new Worker(entry, { name: "discovery", resourceLimits });
     const startedAt = performance.now();
     let reason = "it exited without an error message";
-    [worker, restart] = [own, undefined];
-    own.on("message", (reports) => worker === own && onReports(reports));
-    own.on("error", (error) => {
+    [worker, restart] = [thread, undefined];
+
+    thread.on("message", (reports) => worker === thread && onReports(reports));
+    thread.on("error", (error) => {
       reason = reasonOf(error);
     });
-    own.on("exit", () => {
-      if (worker !== own) return;
+    thread.on("exit", () => {
+      if (worker !== thread) return;
       worker = null;
       deaths = performance.now() - startedAt > STABLE_MS ? 1 : deaths + 1;
       restart = setTimeout(start, Math.min(RESTART_MS_MIN * 2 ** (deaths - 1), RESTART_MS_MAX));
       onDeath(reason, deaths);
     });
-    own.postMessage({ start: [...wanted].map(withContext), stop: [] } satisfies WatchOrder);
+
+    thread.postMessage({ start: [...wanted].map(withContext), stop: [] } satisfies WatchOrder);
   };
+
   const close = async (): Promise<void> => {
-    const own = worker;
+    const thread = worker;
     clearTimeout(restart);
     [worker, restart] = [null, undefined];
-    await own?.terminate();
+    await thread?.terminate();
   };
+
   return {
     close,
     want(lookups, again = false) {
@@ -69,6 +83,7 @@ export function createLink({ entry, contextOf, onReports, onDeath }: LinkOptions
           .map(withContext),
         stop: [...wanted.keys().filter((key) => !lookups.has(key))],
       };
+
       wanted = lookups;
       if (lookups.size === 0) void close();
       else if (worker === null && restart === undefined) start();

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The lookups that this server makes itself, by its duty (duty.ts), and the way of their results into
- * the store. A server without lookups does not load this file.
+ * Runs the lookups that this server must make itself according to its role in the cluster
+ * (duty.ts), and has their results written to rows of the store. A watch is the state of one
+ * running lookup. A server without lookups does not load this file.
  *
  * Invariant
- *   K1  A server serves its own results only while the rows cannot follow them. It goes back to the
- *       rows when they have caught up, so no client is moved back and forth.
+ *   K1  A server serves its own results only while the store cannot keep up with them. It returns
+ *       to the stored rows when they have caught up, so no client is moved back and forth.
  */
 import { sameValue } from "../../base/common/same-value.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
@@ -24,15 +25,20 @@ import { createLink, type Link } from "./link.ts";
 import { createRowWriter, type RowWriter } from "./writer.ts";
 
 export interface Looker {
-  /** A configuration has come into force, which needs these lookups. */
+  /** Sets the lookups that the configuration in force needs. */
   want(lookups: ReadonlyMap<string, Lookup>): void;
-  /** Rows have changed: ids of targets by key; null: any. */
+  /**
+   * Handles changed rows. `changed` has the ids of changed targets by lookup key; null means that
+   * any may have changed.
+   */
   stored(changed: ReadonlyMap<string, readonly string[]> | null): void;
-  /** What is served instead of the rows; null: the rows are. */
+  /**
+   * The local result that is served instead of the stored one; null if the stored one is served.
+   */
   own(key: string): Known | null;
   /** Why this server serves its own results; null if it does not. */
   whyOwn(): string | null;
-  /** Accepts the list of a watch that is held. */
+  /** Accepts the shrunken list of a source, which ends its hold. */
   accept(key: string): void;
   tick(): void;
   close(): Promise<void>;
@@ -41,19 +47,22 @@ export interface Looker {
 export interface LookerOptions {
   readonly host: Host;
   readonly book: () => LookupBook;
-  /** What the cluster makes of this server at the moment. */
+  /** The current role of this server in its cluster. */
   readonly duty: () => Duty;
-  /** `own` may give something else for these keys. */
+  /** Called with the keys for which `Looker.own` may return something new. */
   readonly onOwn: (keys: Iterable<string>) => void;
   /** For tests. */
   readonly connect?: typeof createLink;
 }
 
-/** All in milliseconds. An election is over sooner. */
+/**
+ * How long a server must be cut off before it looks up for itself. An election takes less. All
+ * times are in milliseconds.
+ */
 export const ALONE_AFTER_MS = 5000;
-/** For the leader to write what has changed while there was none. */
+/** Time for a new leader to write what has changed while there was no leader. */
 export const CATCH_UP_MS = 10_000;
-/** A rollback finds the rows of its lookups for so long. */
+/** How long the rows of an unused lookup are kept, so that a rollback still finds them. */
 export const UNWANTED_MS = 3_600_000;
 const REVIEW_MS = 1000;
 const SWEEP_MS = 60_000;
@@ -63,13 +72,20 @@ interface State extends LookerOptions {
   readonly writer: RowWriter;
   readonly holds: Holds;
   readonly watches: Map<string, Watch>;
-  /** Since when wanted lookups need help; infinity in the past for those that this server stands in for. */
+  /**
+   * Since when each wanted lookup has had no working result in the store. It is minus infinity if
+   * this server is its stand-in already, or if its rows are foreign.
+   */
   readonly needy: Map<string, number>;
+  /** Since when each stored lookup has not been needed. */
   unwanted: ReadonlyMap<string, number>;
   wanted: ReadonlyMap<string, Lookup>;
   resolvers: readonly string[];
   role: Duty;
-  /** When the cluster was last there, and when the last role began. */
+  /**
+   * When the server was last in contact with its cluster, when its role began, and when the last
+   * review and sweep were.
+   */
   readonly times: { joined: number; role: number; review: number; sweep: number };
   whyOwn: string | null;
 }
@@ -77,15 +93,15 @@ interface State extends LookerOptions {
 export function createLooker(options: LookerOptions): Looker {
   const { host, book, connect = createLink } = options;
   const watches = new Map<string, Watch>();
-  const self = () => ({ name: host.data.node.name, duty: s.role, nowMs: Date.now() });
-  const s: State = {
+  const self = () => ({ name: host.data.node.name, duty: looker.role, nowMs: Date.now() });
+  const looker: State = {
     ...options,
     watches,
     link: connect({
       entry: host.entries.discovery,
-      contextOf: (key) => ({ resolvers: s.resolvers, last: foundOf(watches.get(key)!) }),
-      onReports: (reports) => take(s, reports),
-      onDeath: (reason, count) => died(s, reason, count),
+      contextOf: (key) => ({ resolvers: looker.resolvers, last: foundOf(watches.get(key)!) }),
+      onReports: (reports) => handleReports(looker, reports),
+      onDeath: (reason, count) => handleThreadDeath(looker, reason, count),
     }),
     writer: createRowWriter({ host, book, watches, self }),
     holds: createHolds(host),
@@ -97,59 +113,74 @@ export function createLooker(options: LookerOptions): Looker {
     times: { joined: host.now(), role: host.now(), review: 0, sweep: 0 },
     whyOwn: null,
   };
+
   return {
     want(lookups) {
       const { resolvers = [] } = host.configuration.state.loaded.node;
-      const again = !sameValue(resolvers, s.resolvers);
-      if (lookups === s.wanted && !again) return;
-      [s.wanted, s.resolvers] = [lookups, resolvers];
-      for (const key of s.needy.keys()) if (!lookups.has(key)) s.needy.delete(key);
-      for (const key of lookups.keys()) noteNeed(s, key);
-      choose(s, again);
+      const again = !sameValue(resolvers, looker.resolvers);
+      if (lookups === looker.wanted && !again) return;
+
+      [looker.wanted, looker.resolvers] = [lookups, resolvers];
+      for (const key of looker.needy.keys()) if (!lookups.has(key)) looker.needy.delete(key);
+      for (const key of lookups.keys()) updateStandInNeed(looker, key);
+      syncWatches(looker, again);
     },
     stored(changed) {
-      for (const key of (changed ?? s.wanted).keys()) takeRows(s, key, changed?.get(key));
+      for (const key of (changed ?? looker.wanted).keys())
+        handleChangedRows(looker, key, changed?.get(key));
     },
     own(key) {
       const watch = watches.get(key);
-      return watch?.hasReported && servesOwn(s, key) ? watch : null;
+      return watch?.hasReported && servesOwn(looker, key) ? watch : null;
     },
-    whyOwn: () => s.whyOwn,
-    accept: (key) => accept(s, key),
-    tick: () => tick(s),
+    whyOwn: () => looker.whyOwn,
+    accept: (key) => acceptHeldList(looker, key),
+    tick: () => tick(looker),
     close() {
-      s.writer.close();
-      return s.link.close();
+      looker.writer.close();
+      return looker.link.close();
     },
   };
 }
 
-const isForeign = (s: State, key: string): boolean => s.book().lookups.get(key)?.isForeign === true;
-const servesOwn = (s: State, key: string): boolean => s.whyOwn !== null || isForeign(s, key);
+/**
+ * Whether a later version of Azimuth wrote the rows, so that this server can neither read nor
+ * change them.
+ */
+const isForeign = (looker: State, key: string): boolean =>
+  looker.book().lookups.get(key)?.isForeign === true;
+const servesOwn = (looker: State, key: string): boolean =>
+  looker.whyOwn !== null || isForeign(looker, key);
 
-function noteNeed(s: State, key: string): void {
-  const stored = s.book().lookups.get(key);
-  if (standsIn(stored, s.host.data.node.name) || stored?.isForeign) {
-    s.needy.set(key, Number.NEGATIVE_INFINITY);
-  } else if (!needsHelp(stored)) s.needy.delete(key);
-  else if (!s.needy.has(key)) s.needy.set(key, s.host.now());
+/** Updates since when a lookup has needed a stand-in. */
+function updateStandInNeed(looker: State, key: string): void {
+  const stored = looker.book().lookups.get(key);
+  if (standsIn(stored, looker.host.data.node.name) || stored?.isForeign) {
+    looker.needy.set(key, Number.NEGATIVE_INFINITY);
+  } else if (!needsHelp(stored)) looker.needy.delete(key);
+  else if (!looker.needy.has(key)) looker.needy.set(key, looker.host.now());
 }
 
-/** Starts and ends watches. */
-function choose(s: State, again = false): void {
-  const { watches, wanted, role } = s;
-  const dueSince = s.host.now() - STAND_IN_AFTER_MS;
+/**
+ * Starts and stops watches, so that exactly the lookups run that this server is responsible for.
+ */
+function syncWatches(looker: State, again = false): void {
+  const { watches, wanted, role } = looker;
+  const dueSince = looker.host.now() - STAND_IN_AFTER_MS;
   const isChosen = (key: string): boolean =>
-    role === "member" ? s.needy.get(key)! <= dueSince : isForeign(s, key);
-  const isAll = role === "leader" || s.whyOwn !== null;
-  const keys = isAll ? [] : [...s.needy.keys().filter(isChosen)];
-  const chosen = isAll ? wanted : new Map(keys.map((key) => [key, wanted.get(key)!]));
+    role === "member" ? looker.needy.get(key)! <= dueSince : isForeign(looker, key);
+  const runsAll = role === "leader" || looker.whyOwn !== null;
+  const keys = runsAll ? [] : [...looker.needy.keys().filter(isChosen)];
+  const chosen = runsAll ? wanted : new Map(keys.map((key) => [key, wanted.get(key)!]));
+
   for (const key of watches.keys()) if (!chosen.has(key)) watches.delete(key);
-  for (const key of chosen.keys()) if (!watches.has(key)) watches.set(key, fromRows(s, key));
-  s.link.want(chosen, again);
+  for (const key of chosen.keys())
+    if (!watches.has(key)) watches.set(key, createWatchFromRows(looker, key));
+  looker.link.want(chosen, again);
 }
 
-function fromRows({ book }: State, key: string): Watch {
+/** Creates a watch that continues from the stored result. */
+function createWatchFromRows({ book }: State, key: string): Watch {
   const stored = book().lookups.get(key);
   const watch = createWatch(book().answered(key) ?? (stored?.isForeign ? null : (stored ?? null)));
   watch.isOutdated = book().isOutdated(key);
@@ -157,106 +188,139 @@ function fromRows({ book }: State, key: string): Watch {
   return watch;
 }
 
-/** `ids`: not given, any may have changed. */
-function takeRows(s: State, key: string, ids: readonly string[] | undefined): void {
-  if (s.wanted.has(key)) noteNeed(s, key);
-  const [watch, stored] = [s.watches.get(key), s.book().lookups.get(key)];
+/**
+ * Updates a watch after its rows have changed. `ids` are the changed targets; if absent, any may
+ * have changed.
+ */
+function handleChangedRows(looker: State, key: string, ids: readonly string[] | undefined): void {
+  if (looker.wanted.has(key)) updateStandInNeed(looker, key);
+  const [watch, stored] = [looker.watches.get(key), looker.book().lookups.get(key)];
   if (watch === undefined) return;
-  const isOfOther = stored !== undefined && stored.writer.by !== s.host.data.node.name;
-  // The other server knows better than a source that fails here.
-  if (isOfOther && stored.state.isAnswered && (!watch.hasReported || watch.state.failure)) {
+
+  const isByOtherServer = stored !== undefined && stored.writer.by !== looker.host.data.node.name;
+  // Another server's result is preferred while the lookup has not reported here, or fails here.
+  if (isByOtherServer && stored.state.isAnswered && (!watch.hasReported || watch.state.failure)) {
     const { failure = stored.state.failure } = watch.state;
     const state = { ...stored.state, failure };
-    s.watches.set(key, { ...createWatch({ ...stored, state }), hasReported: watch.hasReported });
+    looker.watches.set(key, {
+      ...createWatch({ ...stored, state }),
+      hasReported: watch.hasReported,
+    });
   } else {
     const changed = ids ?? [...watch.targets.keys(), ...(stored?.targets.keys() ?? [])];
     for (const id of changed) watch.changed.add(id);
   }
+
   const { hold } = stored?.state ?? {};
-  if (hold?.isAccepted && hold.sinceMs === watch.state.hold?.sinceMs) accept(s, key);
-  s.writer.note(key);
+  if (hold?.isAccepted && hold.sinceMs === watch.state.hold?.sinceMs) acceptHeldList(looker, key);
+  looker.writer.note(key);
 }
 
-function accept(s: State, key: string): void {
-  const watch = s.watches.get(key);
+function acceptHeldList(looker: State, key: string): void {
+  const watch = looker.watches.get(key);
   if (watch?.state.hold === undefined) return;
   watch.state = { ...watch.state, hold: { ...watch.state.hold, isAccepted: true } };
-  s.holds.review(key, watch);
-  changed(s, [key]);
+  looker.holds.review(key, watch);
+  propagateChanges(looker, [key]);
 }
 
-function take(s: State, reports: readonly SourceReport[]): void {
-  const known = reports.filter(({ key }) => s.watches.has(key));
-  for (const report of known) {
-    takeReport(s.watches.get(report.key)!, report, s.holds.guardOf(report.key), Date.now());
+function handleReports(looker: State, reports: readonly SourceReport[]): void {
+  const watchedReports = reports.filter(({ key }) => looker.watches.has(key));
+  for (const report of watchedReports) {
+    takeReport(
+      looker.watches.get(report.key)!,
+      report,
+      looker.holds.guardOf(report.key),
+      Date.now(),
+    );
   }
-  changed(
-    s,
-    known.map(({ key }) => key),
+  propagateChanges(
+    looker,
+    watchedReports.map(({ key }) => key),
   );
 }
 
-function changed(s: State, keys: readonly string[]): void {
-  for (const key of keys) s.writer.note(key);
-  s.onOwn(keys.filter((key) => servesOwn(s, key)));
+function propagateChanges(looker: State, keys: readonly string[]): void {
+  for (const key of keys) looker.writer.note(key);
+  looker.onOwn(keys.filter((key) => servesOwn(looker, key)));
 }
 
-/** One death is no failure of the lookups: the next thread reports within a moment. */
-function died(s: State, reason: string, count: number): void {
-  s.host.log.error({ reason }, "the discovery thread stopped, and is being restarted");
+/**
+ * A single crash does not count as a failure of the lookups, since the restarted thread reports
+ * within a moment.
+ */
+function handleThreadDeath(looker: State, reason: string, count: number): void {
+  looker.host.log.error({ reason }, "the discovery thread stopped, and is being restarted");
   const about = { kind: "worker", subject: "discovery", from: "running", to: "restarted" } as const;
-  s.host.transitions.record({ atMs: Date.now(), ...about, reason });
+  looker.host.transitions.record({ atMs: Date.now(), ...about, reason });
   if (count < 2) return;
+
   const failure = `the discovery thread keeps stopping: ${reason}`;
   const report = { isWhole: false, put: [], removed: [], failure };
-  take(s, [...s.watches.keys().map((key) => ({ key, ...report }))]);
+  handleReports(looker, [...looker.watches.keys().map((key) => ({ key, ...report }))]);
 }
 
-function tick(s: State): void {
-  const now = s.host.now();
-  const { times, watches } = s;
-  const duty = s.duty();
+function tick(looker: State): void {
+  const now = looker.host.now();
+  const { times, watches } = looker;
+
+  const duty = looker.duty();
   if (duty !== "alone") times.joined = now;
-  const role = duty !== "alone" || now >= times.joined + ALONE_AFTER_MS ? duty : s.role;
-  const isNewRole = role !== s.role;
+  const role = duty !== "alone" || now >= times.joined + ALONE_AFTER_MS ? duty : looker.role;
+  const isNewRole = role !== looker.role;
   if (isNewRole) {
-    [s.role, times.role] = [role, now];
-    for (const key of watches.keys()) s.writer.note(key);
+    [looker.role, times.role] = [role, now];
+    for (const key of watches.keys()) looker.writer.note(key);
   }
-  const whyOwn = reasonForOwn(s, now);
-  const isSwitched = (whyOwn === null) !== (s.whyOwn === null);
-  s.whyOwn = whyOwn;
-  if (isSwitched) s.onOwn(watches.keys());
-  const isReview = now >= times.review + REVIEW_MS;
-  if (isNewRole || isSwitched || (isReview && role === "member" && whyOwn === null)) choose(s);
-  if (!isReview) return;
+
+  const whyOwn = findReasonToServeOwn(looker, now);
+  const isSwitched = (whyOwn === null) !== (looker.whyOwn === null);
+  looker.whyOwn = whyOwn;
+  if (isSwitched) looker.onOwn(watches.keys());
+
+  const isReviewDue = now >= times.review + REVIEW_MS;
+  if (isNewRole || isSwitched || (isReviewDue && role === "member" && whyOwn === null))
+    syncWatches(looker);
+  if (!isReviewDue) return;
+
   times.review = now;
-  const held = s.holds.keys().filter((key) => s.holds.review(key, watches.get(key)));
-  changed(s, held);
-  // A stand-in renews its heads. The leader's sweep notices when it does not.
-  if (role === "member") for (const key of watches.keys()) s.writer.note(key);
-  if (now >= times.sweep + SWEEP_MS) sweep(s, now);
+  const releasedKeys = looker.holds
+    .keys()
+    .filter((key) => looker.holds.review(key, watches.get(key)));
+  propagateChanges(looker, releasedKeys);
+  // A stand-in rewrites its head rows regularly. The leader's sweep notices when it stops.
+  if (role === "member") for (const key of watches.keys()) looker.writer.note(key);
+  if (now >= times.sweep + SWEEP_MS) sweepStoredLookups(looker, now);
 }
 
-/** K1. */
-function reasonForOwn({ role, writer, whyOwn, times }: State, now: number): string | null {
+/**
+ * Returns why this server serves its own results, or null. It keeps doing so until the store has
+ * caught up (K1).
+ */
+function findReasonToServeOwn({ role, writer, whyOwn, times }: State, now: number): string | null {
   if (role === "alone") return "it receives no changes from its cluster";
   if (role !== "leader") return now < times.role + CATCH_UP_MS ? whyOwn : null;
   return writer.trouble() ?? (writer.isIdle() ? null : whyOwn);
 }
 
-/** Walks all lookups, so it is done rarely. */
-function sweep(s: State, now: number): void {
-  s.times.sweep = now;
-  const { isConfigured, isRefused } = s.host.configuration.state;
+/**
+ * On the leader, rechecks failing lookups and those of stand-ins, and removes unused ones. It
+ * visits all lookups, so it runs rarely.
+ */
+function sweepStoredLookups(looker: State, now: number): void {
+  looker.times.sweep = now;
+  const { isConfigured, isRefused } = looker.host.configuration.state;
   const unwanted = new Map<string, number>();
-  for (const [key, { isForeign, writer, state }] of s.book().lookups) {
-    if (s.role !== "leader" || !isConfigured || isRefused) break;
-    // A new reason of a failure waits before it is written, and its source does not repeat it.
-    if (writer.isStandIn || state.failure !== undefined) s.writer.note(key);
-    if (s.wanted.has(key) || isForeign) continue;
-    unwanted.set(key, s.unwanted.get(key) ?? now);
-    if (now >= unwanted.get(key)! + UNWANTED_MS) s.writer.remove(key);
+
+  for (const [key, { isForeign, writer, state }] of looker.book().lookups) {
+    if (looker.role !== "leader" || !isConfigured || isRefused) break;
+    // A changed reason of a failure is written only after a delay, and the source does not report
+    // it again.
+    if (writer.isStandIn || state.failure !== undefined) looker.writer.note(key);
+
+    if (looker.wanted.has(key) || isForeign) continue;
+    unwanted.set(key, looker.unwanted.get(key) ?? now);
+    if (now >= unwanted.get(key)! + UNWANTED_MS) looker.writer.remove(key);
   }
-  s.unwanted = unwanted;
+  looker.unwanted = unwanted;
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Lets a few steps happen at once, and a stream of them at a fixed rate. */
+/** A rate limiter: allows a burst of steps at once, and after that one step in each period. */
 
 export interface Pace {
   /** Milliseconds until the next step may be taken. */

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Sources and lookups as documents, warnings, metrics and transitions. */
+/**
+ * Turns the state of discovery (sources of endpoints, and lookups of host names) into API
+ * documents, warnings, metrics and transitions.
+ */
 
 import type { Cut } from "../../reconciler/desired/outside-limits.ts";
 import type { MetricName } from "../../runtime/telemetry/metric-rows/index.ts";
@@ -15,7 +18,7 @@ import type { DesiredState } from "../../steering/resource/types.ts";
 import type { DiscoverySource } from "../../steering/resource/types-sources.ts";
 import type { LookupStatus, SourceStatus } from "./schemas.ts";
 
-/** What is served at one moment. */
+/** A snapshot of the lookups as they are served. */
 export interface View {
   readonly state: Pick<DesiredState, "sources" | "pools" | "pops" | "allowAddresses">;
   readonly wanted: ReadonlyMap<string, Lookup>;
@@ -27,30 +30,38 @@ export interface View {
 
 export interface Report {
   readonly sources: readonly SourceStatus[];
-  /** Of host names. */
+  /**
+   * Counts of host names: all, those whose lookup fails, and their addresses that `allowAddresses`
+   * refuses.
+   */
   readonly hosts: { readonly total: number; readonly failing: number; readonly refused: number };
   readonly warnings: readonly string[];
   /** Those of `warnings` that are not about a source. */
   readonly hostWarnings: readonly string[];
 }
 
-/** Examples in one line, and lines of one kind. */
+/** The most examples that one warning lists. */
 const NAMED_MAX = 3;
 
-function someOf(lines: readonly string[]): string {
+function joinExamples(lines: readonly string[]): string {
   const more = lines.length > NAMED_MAX ? `; and ${lines.length - NAMED_MAX} more` : "";
   return lines.slice(0, NAMED_MAX).join("; ") + more;
 }
 
 const timeText = (ms: number | undefined) => (ms === undefined ? null : new Date(ms).toISOString());
 
-function conditionOf(view: View, key: string) {
+/** Builds the status fields that the documents of sources and of lookups share. */
+function describeCondition(view: View, key: string) {
   const { failure, hold, facts } = view.known(key)?.state ?? {};
   const found = view.found(key);
   const { refusals = [] } = found ? allowedPart(found, view.state.allowAddresses) : {};
-  const refused = `allowAddresses does not allow ${refusals.length === 1 ? "1 address" : `${refusals.length} addresses`}: ${someOf(refusals)}`;
+  const refused = `allowAddresses does not allow ${refusals.length === 1 ? "1 address" : `${refusals.length} addresses`}: ${joinExamples(refusals)}`;
   const shrunk = hold && `the list has shrunk from ${hold.before} to ${hold.listed} usable targets`;
-  const status = failure ? "failing" : hold ? "held" : found ? "ok" : "pending";
+
+  let status: LookupStatus["status"] = found ? "ok" : "pending";
+  if (failure) status = "failing";
+  else if (hold) status = "held";
+
   return {
     status,
     since: timeText((failure ?? hold)?.sinceMs),
@@ -69,10 +80,16 @@ export function lookupStatus(view: View, key: string): LookupStatus {
     }),
   );
   const { kind } = view.wanted.get(key)!;
-  return { key, kind, ...conditionOf(view, key), isAnswered: view.found(key) !== null, targets };
+  return {
+    key,
+    kind,
+    ...describeCondition(view, key),
+    isAnswered: view.found(key) !== null,
+    targets,
+  };
 }
 
-function sourceStatus(view: View, source: DiscoverySource, pools: string[]): SourceStatus {
+function buildSourceStatus(view: View, source: DiscoverySource, pools: string[]): SourceStatus {
   const { state } = view;
   const key = lookupKey(source.lookup);
   const found = view.found(key) ?? { targets: new Map() };
@@ -82,8 +99,9 @@ function sourceStatus(view: View, source: DiscoverySource, pools: string[]): Sou
     state.pops,
   );
   const cuts = view.cuts.filter(({ from }) => "source" in from && from.source === source.id);
-  const condition = conditionOf(view, key);
+  const condition = describeCondition(view, key);
   const { size } = found.targets;
+
   return {
     source: source.id,
     kind: source.lookup.kind,
@@ -91,7 +109,7 @@ function sourceStatus(view: View, source: DiscoverySource, pools: string[]): Sou
     ...condition,
     warnings: [
       ...condition.warnings,
-      ...(leftOut.length > 0 ? [`targets are left out: ${someOf(leftOut)}`] : []),
+      ...(leftOut.length > 0 ? [`targets are left out: ${joinExamples(leftOut)}`] : []),
       ...cuts.map(cutText),
     ],
     targets: size,
@@ -105,14 +123,15 @@ const cutText = ({ pool, count, why }: Cut): string =>
   `pool ${pool} cannot take ${count} of this source's endpoints, because ${why}`;
 
 export function reportOf(view: View): Report {
-  const { sources: all = [], pools } = view.state;
-  const users = Map.groupBy(
+  const { sources: configuredSources = [], pools } = view.state;
+  const poolsBySource = Map.groupBy(
     pools.flatMap(({ id, discover = [] }) => discover.map((source) => ({ id, source }))),
     ({ source }) => source,
   );
-  const sources = all.map((source) =>
-    sourceStatus(view, source, users.get(source.id)?.map(({ id }) => id) ?? []),
+  const sources = configuredSources.map((source) =>
+    buildSourceStatus(view, source, poolsBySource.get(source.id)?.map(({ id }) => id) ?? []),
   );
+
   const hosts = [...view.wanted].flatMap(([key, { kind }]) => (kind === "host" ? key : []));
   const failing = hosts.flatMap((key) => {
     const failure = view.known(key)?.state.failure;
@@ -121,31 +140,37 @@ export function reportOf(view: View): Report {
   const refused = hosts.flatMap((key) => {
     const found = view.found(key);
     const { refusals = [] } = found ? allowedPart(found, view.state.allowAddresses) : {};
-    return refusals.map((one) => `${lookupText(key)}: ${one}`);
+    return refusals.map((refusal) => `${lookupText(key)}: ${refusal}`);
   });
   const cuts = view.cuts.flatMap((cut) =>
     "endpoint" in cut.from ? `endpoint ${cut.from.endpoint}: ${cutText(cut)}` : [],
   );
-  const ofSources = sources.flatMap(sourceWarnings);
+
+  const allSourceWarnings = sources.flatMap(listSourceWarnings);
   const hostWarnings = [
     failing.length > 0
-      ? `lookups fail, and their last addresses stay in use: ${someOf(failing)}`
+      ? `lookups fail, and their last addresses stay in use: ${joinExamples(failing)}`
       : [],
-    refused.length > 0 ? `allowAddresses does not allow these addresses: ${someOf(refused)}` : [],
-    cuts.length > 0 ? someOf(cuts) : [],
+    refused.length > 0
+      ? `allowAddresses does not allow these addresses: ${joinExamples(refused)}`
+      : [],
+    cuts.length > 0 ? joinExamples(cuts) : [],
   ].flat();
   const warnings = [
-    ...ofSources.slice(0, 3 * NAMED_MAX),
-    ofSources.length > 3 * NAMED_MAX ? "more sources have warnings: see `azimuth sources`" : [],
+    ...allSourceWarnings.slice(0, 3 * NAMED_MAX),
+    allSourceWarnings.length > 3 * NAMED_MAX
+      ? "more sources have warnings: see `azimuth sources`"
+      : [],
     ...hostWarnings,
   ].flat();
+
   const counts = { total: hosts.length, failing: failing.length, refused: refused.length };
   return { sources, hosts: counts, warnings, hostWarnings };
 }
 
-function sourceWarnings({ source, status, reason, warnings, targets, held }: SourceStatus) {
+function listSourceWarnings({ source, status, reason, warnings, targets, held }: SourceStatus) {
   const kept = targets === 0 ? "it has no targets" : `its ${targets} targets stay in use`;
-  const own = {
+  const statusWarnings = {
     failing: [`source ${source} fails, and ${kept}: ${reason}`],
     held: [
       `source ${source}: ${reason}, and ${held} missing targets are still served. If this is right, run \`azimuth source accept ${source}\``,
@@ -153,32 +178,38 @@ function sourceWarnings({ source, status, reason, warnings, targets, held }: Sou
     pending: [],
     ok: [],
   }[status];
-  return [...own, ...warnings.map((one) => `source ${source}: ${one}`)];
+  return [...statusWarnings, ...warnings.map((warning) => `source ${source}: ${warning}`)];
 }
 
-export function sourceSymptoms(one: SourceStatus): readonly Symptom[] {
-  const { source: subject, status, reason, since, warnings: details } = one;
-  const all: Symptom[] =
+export function sourceSymptoms(source: SourceStatus): readonly Symptom[] {
+  const { source: subject, status, reason, since, warnings: details } = source;
+  const incomplete: Symptom[] =
     details.length > 0 ? [{ kind: "source-incomplete", subject, details }] : [];
-  if (status !== "failing" && status !== "held") return all;
+  if (status !== "failing" && status !== "held") return incomplete;
   const sinceMs = since === null ? undefined : Date.parse(since);
-  return [{ kind: `source-${status}`, subject, details: [reason], sinceMs }, ...all];
+  return [{ kind: `source-${status}`, subject, details: [reason], sinceMs }, ...incomplete];
 }
 
 export function familiesOf({ sources, hosts }: Report, isOwn: boolean): readonly Family[] {
   const used = sources.filter(({ pools }) => pools.length > 0);
   const bySource = (
     name: Extract<MetricName, `azimuth_source_${string}`>,
-    of: (one: SourceStatus) => number,
+    getValue: (source: SourceStatus) => number,
   ): Family => {
-    const samples = used.map((one) => ({ labels: { source: one.source }, value: of(one) }));
+    const samples = used.map((status) => ({
+      labels: { source: status.source },
+      value: getValue(status),
+    }));
     return family(name, samples);
   };
+
   return [
-    bySource("azimuth_source_up", (one) => Number(one.status === "ok" || one.status === "held")),
-    bySource("azimuth_source_targets", (one) => one.targets),
-    bySource("azimuth_source_held_targets", (one) => one.held),
-    bySource("azimuth_source_left_out_targets", (one) => one.leftOut),
+    bySource("azimuth_source_up", (source) =>
+      Number(source.status === "ok" || source.status === "held"),
+    ),
+    bySource("azimuth_source_targets", (source) => source.targets),
+    bySource("azimuth_source_held_targets", (source) => source.held),
+    bySource("azimuth_source_left_out_targets", (source) => source.leftOut),
     single("azimuth_host_lookups", hosts.total),
     single("azimuth_host_lookups_failing", hosts.failing),
     single("azimuth_host_addresses_refused", hosts.refused),
@@ -186,18 +217,22 @@ export function familiesOf({ sources, hosts }: Report, isOwn: boolean): readonly
   ];
 }
 
-/** Between two transitions about the size of one source. Milliseconds. */
+/** Least time between two transitions about the size of one source. Milliseconds. */
 const SIZE_MS = 60_000;
 
-/** Gives the transitions since the last report: of status at once, of size now and then. */
+/**
+ * Returns a function that lists the transitions since the previous report. Changes of status appear
+ * at once, and changes of size at most every SIZE_MS.
+ */
 export function createTransitions(): (report: Report, atMs: number) => TransitionInput[] {
   let before: Map<string, { status: string; targets: number; atMs: number }> | undefined;
   let wereFailing = false;
   return ({ sources, hosts }, atMs) => {
-    const found: TransitionInput[] = [];
+    const transitions: TransitionInput[] = [];
     const add = (subject: string, from: string, to: string, reason: string): void => {
-      if (from !== to) found.push({ atMs, kind: "source", subject, from, to, reason });
+      if (from !== to) transitions.push({ atMs, kind: "source", subject, from, to, reason });
     };
+
     const entries = sources.map(({ source, status, targets, reason }) => {
       const isFirst = before === undefined;
       const old = before?.get(source) ?? { status: isFirst ? status : "pending", targets, atMs: 0 };
@@ -207,15 +242,17 @@ export function createTransitions(): (report: Report, atMs: number) => Transitio
       add(source, `${old.targets} targets`, `${targets} targets`, "its list has changed");
       return [source, { status, targets, atMs }] as const;
     });
-    const word = (isFailing: boolean): string => (isFailing ? "failing" : "ok");
+
+    const statusText = (isFailing: boolean): string => (isFailing ? "failing" : "ok");
     const areFailing = hosts.failing > 0;
     add(
       "host names",
-      word(wereFailing),
-      word(areFailing),
+      statusText(wereFailing),
+      statusText(areFailing),
       `${hosts.failing} of ${hosts.total} lookups fail`,
     );
+
     [before, wereFailing] = [new Map(entries), areFailing];
-    return found;
+    return transitions;
   };
 }

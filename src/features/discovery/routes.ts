@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Routes for sources of endpoints, and for all that is looked up. */
+/**
+ * The API of discovery: lists sources of endpoints and all lookups, and accepts a shrunken list.
+ */
 import { pageQuery, pageReply } from "../../runtime/http/paging.ts";
 import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
 import { list, noQuery, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";

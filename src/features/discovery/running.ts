@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The parts of discovery that only a server with lookups loads: the looker, and all that reports. */
+/**
+ * Assembles the parts of discovery that are loaded only on a server with lookups: the looker, which
+ * runs them, the keeper for signed zones, and all status reporting.
+ */
 
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { Family } from "../../runtime/telemetry/metrics.ts";
@@ -30,9 +33,12 @@ export interface Running {
   readonly signed: Pick<SignedKeeper, "keep" | "isLate">;
   sources(): readonly SourceStatus[];
   lookups(): readonly LookupStatus[];
-  /** Of a source that exists. Resolves with the reason if its hold goes on. */
+  /**
+   * Accepts the shrunken list of an existing source. Resolves with the reason if its targets are
+   * still held.
+   */
   accept(source: string): Promise<string | null>;
-  /** Those that concern only this server. */
+  /** The warnings that concern only this server. */
   ownWarnings(): readonly string[];
   warnings(): readonly string[];
   symptoms(): readonly Symptom[];
@@ -54,6 +60,7 @@ export function createRunning(host: Host, answers: Answers, duty: () => Duty): R
     answers.apply();
   };
   const looker = createLooker({ host, book: answers.book, duty, onOwn });
+
   const signed = createSignedKeeper({
     core: loop.core,
     hasNewSteering: loop.serving.hasNewSteering,
@@ -64,7 +71,8 @@ export function createRunning(host: Host, answers: Answers, duty: () => Duty): R
     isCutOff: (apex) => loop.received.lagOf(apex, 0) !== null,
     now,
   });
-  const view = (): View => ({
+
+  const buildView = (): View => ({
     state: loop.core.desired,
     wanted: expander.wanted(),
     cuts: expander.cuts(),
@@ -72,25 +80,29 @@ export function createRunning(host: Host, answers: Answers, duty: () => Duty): R
     found: expander.found,
     writer: (key) => (looker.own(key) ? null : (answers.book().lookups.get(key)?.writer ?? null)),
   });
-  let last: { readonly of: readonly unknown[]; readonly report: Report } | undefined;
-  const report = (): Report => {
+
+  let cached: { readonly of: readonly unknown[]; readonly report: Report } | undefined;
+  const getReport = (): Report => {
     const { pools, sources } = loop.core.desired;
-    const of = [pools, sources, expander.wanted(), answers.generation()];
-    if (!last?.of.every((one, i) => one === of[i])) last = { of, report: reportOf(view()) };
-    return last.report;
+    const inputs = [pools, sources, expander.wanted(), answers.generation()];
+    if (!cached?.of.every((input, i) => input === inputs[i]))
+      cached = { of: inputs, report: reportOf(buildView()) };
+    return cached.report;
   };
+
   const whyOwn = () => (expander.wanted().size > 0 ? looker.whyOwn() : null);
-  const ownWarnings = () => warningsOf(whyOwn(), signed);
+  const ownWarnings = () => listLocalWarnings(whyOwn(), signed);
   const excess = () => (expander.excess() > 0 ? [EXCESS] : []);
   const transitions = createTransitions();
-  const endGone = createEnder(host, duty);
+  const endGoneStates = createGoneStateEnder(host, duty);
   let reportAt = 0;
+
   return {
     looker,
     signed,
-    sources: () => report().sources,
+    sources: () => getReport().sources,
     lookups() {
-      const present = view();
+      const present = buildView();
       return [...present.wanted.keys().map((key) => lookupStatus(present, key))];
     },
     accept(id) {
@@ -98,46 +110,55 @@ export function createRunning(host: Host, answers: Answers, duty: () => Duty): R
       return acceptList(host, answers, looker, lookupKey(lookup));
     },
     ownWarnings,
-    warnings: () => [...ownWarnings(), ...report().warnings, ...excess()],
+    warnings: () => [...ownWarnings(), ...getReport().warnings, ...excess()],
     symptoms: () => [
-      ...warned("lookups", [...ownWarnings(), ...report().hostWarnings, ...excess()]),
-      ...report().sources.flatMap(sourceSymptoms),
+      ...warned("lookups", [...ownWarnings(), ...getReport().hostWarnings, ...excess()]),
+      ...getReport().sources.flatMap(sourceSymptoms),
     ],
-    metrics: () => familiesOf(report(), whyOwn() !== null),
+    metrics: () => familiesOf(getReport(), whyOwn() !== null),
     tick() {
       looker.tick();
       if (signed.tick()) answers.apply(true);
-      endGone();
+      endGoneStates();
+
       if (now() < reportAt) return;
       reportAt = now() + REPORT_MS;
-      for (const one of transitions(report(), Date.now())) host.transitions.record(one);
+      for (const transition of transitions(getReport(), Date.now()))
+        host.transitions.record(transition);
     },
   };
 }
 
-/** A smaller zone is signed within a second or two. */
+/** A zone with fewer owner names than this is signed within a second or two. */
 const LARGE_OWNERS_MIN = 5000;
 
-function warningsOf(whyOwn: string | null, signed: SignedKeeper): readonly string[] {
-  const own = `this server serves the results of its own lookups of sources and host names instead of the stored ones, because ${whyOwn}`;
-  const some = ([apex, ...more]: readonly string[]): string =>
+function listLocalWarnings(whyOwn: string | null, signed: SignedKeeper): readonly string[] {
+  const servesOwnWarning = `this server serves the results of its own lookups of sources and host names instead of the stored ones, because ${whyOwn}`;
+  const describeZones = ([apex, ...more]: readonly string[]): string =>
     more.length > 0 ? `${apex} and ${more.length} more` : `${apex}`;
   const [zones, sharing] = [signed.zones(), signed.sharing()];
   const others =
-    sharing.length > 0 ? `zones that use the same pools (${some(sharing)}), and to ` : "";
-  const kept =
-    `newly discovered endpoints are not served in ${some(zones)}: their signatures have not arrived. ` +
+    sharing.length > 0 ? `zones that use the same pools (${describeZones(sharing)}), and to ` : "";
+  const unsignedWarning =
+    `newly discovered endpoints are not served in ${describeZones(zones)}: their signatures have not arrived. ` +
     `This also applies to ${others}zones with the same ALIAS records`;
-  return [...(whyOwn === null ? [] : [own]), ...(zones.length === 0 ? [] : [kept])];
+  return [
+    ...(whyOwn === null ? [] : [servesOwnWarning]),
+    ...(zones.length === 0 ? [] : [unsignedWarning]),
+  ];
 }
 
-/** One server ends the states that all have. */
-function createEnder({ loop, services, now }: Host, duty: () => Duty): () => void {
+/**
+ * Returns a function that ends the forced states of endpoints that are gone. Only the leader ends
+ * those that the cluster shares.
+ */
+function createGoneStateEnder({ loop, services, now }: Host, duty: () => Duty): () => void {
   const findGone = createGoneFinder();
   let checkAt = 0;
   return () => {
     if (now() < checkAt) return;
     checkAt = now() + GONE_CHECK_MS;
+
     const drains = services.get(drainService);
     for (const { id, shared } of findGone(loop.core, now())) {
       const order = { action: "auto", subject: id, forMs: null, reason: "" } as const;

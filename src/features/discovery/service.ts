@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Discovery in the control thread: adds what is looked up to the desired state, and has it looked up. */
+/**
+ * The discovery service of the control thread. It adds the results of lookups (host names and
+ * sources of endpoints) to the desired state, and has the necessary lookups run.
+ */
 import { getCluster } from "../../cluster/access.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import { onlyAllowed } from "../../steering/discovery/addresses.ts";
@@ -11,15 +14,21 @@ import type { Expansion } from "./expander.ts";
 import type { Running } from "./running.ts";
 
 export interface Discovery extends Service {
-  /** Adds a step after the expansion of pools. Its `find` gives only addresses that are allowed. */
+  /** Adds a step after the expansion of pools. Its `find` returns only allowed addresses. */
   use(expansion: Expansion): void;
-  /** An expansion has other inputs: makes the state again, and applies it. `isAwaited`: by a reply, so at once. */
+  /**
+   * Rebuilds and applies the state, after the inputs of an expansion have changed. `isAwaited`
+   * skips the rate limit, because a reply waits for it.
+   */
   refresh(isAwaited?: boolean): void;
-  /** What is served of a lookup. Unlike the `find` of an expansion, it starts no watch. */
+  /**
+   * Returns the served result of a lookup. Unlike the `find` of an expansion, it does not start the
+   * lookup.
+   */
   readonly find: FindLookup;
-  /** Also of a lookup that has never had an answer. Null if it works, or was not tried yet. */
+  /** Why a lookup fails, even if it never had a result. Null if it works, or was not tried yet. */
   failureOf(lookup: Lookup): Failure | null;
-  /** This is a single server, or the one that looks up for its cluster. */
+  /** Whether this is a single server, or the one that looks up for its cluster. */
   isWriter(): boolean;
   /** Null on a server without lookups. */
   running(): Promise<Running | null>;
@@ -35,14 +44,16 @@ export const service = defineService("discovery", (host): Discovery => {
     (state) => running?.signed.keep(state) ?? state,
   );
   const { expander } = answers;
-  const duty = (): Duty => dutyOf(host, answers);
+  const duty = (): Duty => determineDuty(host, answers);
   let wanted = expander.wanted();
-  const load = async (): Promise<void> => {
+
+  const loadRunningParts = async (): Promise<void> => {
     const { createRunning } = await import("./running.ts");
     if (!isStopping) running = createRunning(host, answers, duty);
     running?.looker.want(wanted);
   };
-  const served: FindLookup = (lookup) => expander.found(lookupKey(lookup));
+  const findServed: FindLookup = (lookup) => expander.found(lookupKey(lookup));
+
   host.composer.use("lookups", {
     extend: expander.extend,
     preview: expander.preview,
@@ -53,16 +64,18 @@ export const service = defineService("discovery", (host): Discovery => {
       return false;
     },
   });
+
   return {
     use: expander.use,
     refresh: (isAwaited) => answers.apply(true, isAwaited),
-    find: (lookup) => onlyAllowed(served, expander.state()?.allowAddresses)(lookup),
+    find: (lookup) => onlyAllowed(findServed, expander.state()?.allowAddresses)(lookup),
     failureOf: (lookup) => answers.known(lookupKey(lookup))?.state.failure ?? null,
     isWriter: () => duty() === "leader",
     running: async () => (await loading) ?? running,
     configured(_, { sources = [] }) {
       wanted = expander.wanted();
-      if (wanted.size + sources.length + answers.book().lookups.size > 0) loading ??= load();
+      if (wanted.size + sources.length + answers.book().lookups.size > 0)
+        loading ??= loadRunningParts();
       running?.looker.want(wanted);
     },
     onStore: () => answers.apply(),
@@ -88,7 +101,7 @@ export const service = defineService("discovery", (host): Discovery => {
   };
 });
 
-function dutyOf({ services, store, joining }: Host, answers: Answers): Duty {
+function determineDuty({ services, store, joining }: Host, answers: Answers): Duty {
   const isReadable = store.trouble() === "" && answers.trouble() === null && !joining.isHolding();
   return isReadable ? getCluster(services).standing() : "alone";
 }

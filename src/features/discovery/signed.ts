@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the endpoints from outside of signed names as they are signed, while signatures for
- * others take long or do not come. Steering is published as a whole, so all of it would wait otherwise.
+ * Keeps newly discovered endpoints from blocking steering in DNSSEC-signed zones. A new address can
+ * be served only once its signature exists, and steering is published as a whole, so all changes
+ * would wait for it. While signatures are late or do not come, this file keeps the affected pools
+ * at their earlier, signed endpoints.
  *
  * Invariants
- *   S1  Only what was looked up is kept. A change of the configuration waits or is refused, as always.
- *   S2  The states that are held back stay known to the core, so that zones are signed for them, and taken.
+ *   S1  Only the results of lookups are kept. A change of the configuration waits or is refused as
+ *       usual.
+ *   S2  The core still knows the states that are held back, so that zones are signed for them and
+ *       such zones are accepted.
  */
 
 import { isHidden } from "../../base/common/alias-id.ts";
@@ -21,37 +25,46 @@ import { policiesIn } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, Endpoint, Pool } from "../../steering/resource/types.ts";
 
 export interface SignedKeeper {
-  /** The last step of making a state. */
+  /**
+   * The last step of building a desired state. Returns it with the earlier endpoints where
+   * signatures are missing.
+   */
   keep(state: DesiredState): DesiredState;
-  /** True if `keep` may give something else by now. */
+  /** Returns true if `keep` should run again, because its result may have changed. */
   tick(): boolean;
   /** The zones whose endpoints are kept. */
   zones(): readonly string[];
   /** Other zones with steered names that get the kept endpoints too. */
   sharing(): readonly string[];
-  /** Some are kept, and their signatures may only be late. */
+  /** Whether endpoints are kept, and the missing signatures are still expected. */
   isLate(): boolean;
 }
 
 export interface SignedKeeperOptions {
   readonly core: CoreView;
   readonly hasNewSteering: () => boolean;
-  /** S2 */
+  /** Passes the states that are held back to the core (S2). */
   readonly holdBack: (states: readonly DesiredState[]) => void;
   /** Another server signs the zone. */
   readonly isReceived: (apex: string) => boolean;
-  /** It has a job that may take many seconds. */
+  /** The zone has a running job that may take many seconds. */
   readonly isBusy: (apex: string) => boolean;
-  /** Its signatures are known not to come. */
+  /** The zone's signatures are known not to arrive. */
   readonly isCutOff: (apex: string) => boolean;
   readonly now: () => number;
 }
 
-/** Signatures usually come sooner, and new endpoints are probed meanwhile. Milliseconds. */
+/**
+ * How long to wait before endpoints are kept. Signatures usually arrive sooner, and new endpoints
+ * are probed meanwhile. Milliseconds.
+ */
 export const SIGNATURES_WAIT_MS = 10_000;
-/** A job that signs only the new endpoints has ended by then. Milliseconds. */
+/**
+ * The wait for a busy zone. A job that signs only the new endpoints has ended by then.
+ * Milliseconds.
+ */
 const BUSY_WAIT_MS = 400;
-/** A signer may be some changes behind this server. */
+/** How many states are held back, since the signing server may be a few changes behind this one. */
 const HELD_BACK_MAX = 4;
 
 export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
@@ -61,28 +74,32 @@ export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
   let isKeeping = false;
   let zones: readonly string[] = [];
   let sharing: readonly string[] = [];
-  let seen = "";
-  const isOutOfReach = (apex: string): boolean =>
+  let lastCoverage = "";
+
+  const cannotSignSoon = (apex: string): boolean =>
     isReceived(apex) ||
     isBusy(apex) ||
     core.signingFaults.get(apex)?.key.startsWith("DNSSEC_KEY_") === true;
-  const lacking = (state: DesiredState): string[] => [
-    ...new Set(uncoveredZones(core, state).filter(isOutOfReach)),
+  const listUnsignedZones = (state: DesiredState): string[] => [
+    ...new Set(uncoveredZones(core, state).filter(cannotSignSoon)),
   ];
-  const coverage = (): string => JSON.stringify(core.heldBack.map(lacking));
+  const describeCoverage = (): string => JSON.stringify(core.heldBack.map(listUnsignedZones));
+
   return {
     keep(state) {
-      const waiting = isKeeping ? lacking(state) : [];
-      const earlier = core.heldBack.filter((one) => one !== state);
+      const waiting = isKeeping ? listUnsignedZones(state) : [];
+      const earlier = core.heldBack.filter((heldState) => heldState !== state);
       isKeeping = waiting.length > 0;
       holdBack(isKeeping ? [state, ...earlier].slice(0, HELD_BACK_MAX) : []);
-      [zones, sharing, seen] = [[], [], coverage()];
-      const ids = waiting.flatMap((apex) => uncoveredPolicies(core, apex, state));
+      [zones, sharing, lastCoverage] = [[], [], describeCoverage()];
+
+      const policyIds = waiting.flatMap((apex) => uncoveredPolicies(core, apex, state));
+      // Use the endpoints of the most recent state for which all signatures exist.
       for (const old of isKeeping
         ? new Set([...earlier, core.desired, served(core).desired])
         : []) {
-        const kept = withEndpointsOf(old, state, ids);
-        if (lacking(kept).length > 0) continue;
+        const kept = restoreDiscoveredEndpoints(old, state, policyIds);
+        if (listUnsignedZones(kept).length > 0) continue;
         zones = waiting;
         sharing = zonesWithOtherPools(state, kept).filter((apex) => !waiting.includes(apex));
         return kept;
@@ -90,10 +107,12 @@ export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
       return state;
     },
     tick() {
-      if (isKeeping) return coverage() !== seen;
-      const apex = hasNewSteering() ? uncoveredZones(core).find(isOutOfReach) : undefined;
+      if (isKeeping) return describeCoverage() !== lastCoverage;
+
+      const apex = hasNewSteering() ? uncoveredZones(core).find(cannotSignSoon) : undefined;
       waitsSince = apex === undefined ? null : (waitsSince ?? now());
       if (apex === undefined) return false;
+
       const waitMs = isBusy(apex) ? BUSY_WAIT_MS : SIGNATURES_WAIT_MS;
       isKeeping = isHopeless(apex) || now() >= waitsSince! + waitMs;
       if (isKeeping) waitsSince = null;
@@ -105,67 +124,87 @@ export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
   };
 }
 
+/** Lists the zones whose steered names use a pool that differs between the two states. */
 export function zonesWithOtherPools(state: DesiredState, kept: DesiredState): string[] {
-  const others = kept.pools.filter((pool) => !sameValue(pool, resourceOf(state.pools, pool.id)));
-  const byId = new Map(state.policies.map((one) => [one.id, one]));
-  const users = state.policies.filter((policy) => {
+  const changedPools = kept.pools.filter(
+    (pool) => !sameValue(pool, resourceOf(state.pools, pool.id)),
+  );
+  const byId = new Map(state.policies.map((policy) => [policy.id, policy]));
+  const affectedPolicies = state.policies.filter((policy) => {
     const { pools } = reachOf(policy, byId);
-    return others.some(({ id }) => pools.has(id));
+    return changedPools.some(({ id }) => pools.has(id));
   });
-  const ids = new Set(users.map(({ id }) => id));
+
+  const ids = new Set(affectedPolicies.map(({ id }) => id));
   return Iterator.from(state.zones)
     .filter(({ steered }) => policiesIn(steered).some((policy) => ids.has(policy)))
     .map(({ apex }) => apex)
     .toArray();
 }
 
-/** `state`, in which these policies have the endpoints from outside that they have in `old`. */
-function withEndpointsOf(
+/**
+ * Returns `state`, but with the discovered endpoints that the policies `ids` have in `old`. Pools
+ * whose configuration has changed are left alone (S1).
+ */
+function restoreDiscoveredEndpoints(
   old: DesiredState,
   state: DesiredState,
   ids: readonly string[],
 ): DesiredState {
   const rules = ["pops", "probes", "sources", "allowAddresses"] as const;
   if (rules.some((key) => !sameValue(old[key], state[key]))) return state;
-  const before = new Map(old.policies.map((one) => [one.id, one]));
-  const twins = ids.flatMap((id) => before.get(id)?.staged?.policy ?? []);
-  const reaches = [...new Set([...ids, ...twins])].flatMap((id) =>
-    before.has(id) ? reachOf(before.get(id)!, before) : [],
+
+  const oldPolicies = new Map(old.policies.map((policy) => [policy.id, policy]));
+  const stagedIds = ids.flatMap((id) => oldPolicies.get(id)?.staged?.policy ?? []);
+  const reaches = [...new Set([...ids, ...stagedIds])].flatMap((id) =>
+    oldPolicies.has(id) ? reachOf(oldPolicies.get(id)!, oldPolicies) : [],
   );
-  const pools = new Map(state.pools.map((one) => [one.id, one]));
+
+  const pools = new Map(state.pools.map((pool) => [pool.id, pool]));
   for (const id of new Set(reaches.flatMap((reach) => [...reach.pools]))) {
-    const [was, is] = [resourceOf(old.pools, id), pools.get(id)];
-    if (was === undefined) continue;
-    if (isHidden(id)) pools.set(id, was);
-    else if (is && sameValue(writtenOf(was), writtenOf(is))) pools.set(id, withDrainsOf(is, was));
+    const [oldPool, newPool] = [resourceOf(old.pools, id), pools.get(id)];
+    if (oldPool === undefined) continue;
+    if (isHidden(id)) pools.set(id, oldPool);
+    else if (newPool && sameValue(stripLookupResults(oldPool), stripLookupResults(newPool)))
+      pools.set(id, applyCurrentDrains(newPool, oldPool));
   }
-  // The policy of an ALIAS is made from its lookups too.
+
+  // The hidden policy of an ALIAS record is also derived from lookups.
   const aliases = new Set(ids.filter(isHidden));
-  const policies = state.policies.map((one) => (aliases.has(one.id) && before.get(one.id)) || one);
+  const policies = state.policies.map(
+    (policy) => (aliases.has(policy.id) && oldPolicies.get(policy.id)) || policy,
+  );
   const sorted = [...pools.values()].sort((a, b) => byCode(a.id, b.id));
   return { ...state, pools: sorted, policies: markPending({ ...state, policies }, sorted) };
 }
 
-function writtenOf({ isPending: _pending, endpoints, ...pool }: Pool): Pool {
+/** Returns a pool as it is configured, without anything that lookups have added. */
+function stripLookupResults({ isPending: _pending, endpoints, ...pool }: Pool): Pool {
   const written = endpoints.filter(({ from }) => from === undefined);
   const plain = ({ probeAddresses: _found, unresolved: _why, ...rest }: Endpoint) => rest;
   return { ...pool, endpoints: written.map(plain) };
 }
 
-/** A drain needs no signature: those that a source has dropped get no clients, if others stay. */
-function withDrainsOf(present: Pool, kept: Pool): Pool {
+/**
+ * Applies the current drains to a kept pool, since a drain needs no signature. An endpoint that its
+ * source has dropped is drained, if others of its address families remain.
+ */
+function applyCurrentDrains(present: Pool, kept: Pool): Pool {
   const listed = new Set(present.endpoints.flatMap(({ id, drain }) => (drain ? [] : id)));
   const phases = new Map(present.endpoints.map(({ id, phase }) => [id, phase]));
   const isFromSource = ({ from }: Endpoint): boolean => from !== undefined && "source" in from;
   const staying = kept.endpoints.filter(({ id }) => listed.has(id));
-  const isReplaced = (one: Endpoint): boolean =>
+  const isReplaced = (endpoint: Endpoint): boolean =>
     staying.length > 0 &&
-    (["v4", "v6"] as const).every((family) => !one[family] || staying.some((by) => by[family]));
-  const endpoints = kept.endpoints.map((one): Endpoint => {
-    const isGone = !listed.has(one.id) && isReplaced(one);
-    const phase = isGone ? (phases.get(one.id) ?? "leaving") : undefined;
-    if (!isFromSource(one) || phase === one.phase) return one;
-    const { drain: _drain, phase: _phase, ...rest } = one;
+    (["v4", "v6"] as const).every(
+      (family) => !endpoint[family] || staying.some((other) => other[family]),
+    );
+
+  const endpoints = kept.endpoints.map((endpoint): Endpoint => {
+    const isGone = !listed.has(endpoint.id) && isReplaced(endpoint);
+    const phase = isGone ? (phases.get(endpoint.id) ?? "leaving") : undefined;
+    if (!isFromSource(endpoint) || phase === endpoint.phase) return endpoint;
+    const { drain: _drain, phase: _phase, ...rest } = endpoint;
     return phase ? { ...rest, drain: true, phase } : rest;
   });
   return { ...kept, endpoints };

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Sources as text for the terminal. */
+/** Formats the output of `azimuth sources` and `azimuth source try`. */
 import { cell, printable, tableText } from "../../runtime/terminal/table.ts";
 import type { SourceStatus } from "./schemas.ts";
 import type { Tried } from "./try.ts";
@@ -14,13 +14,16 @@ export function sourcesText(sources: readonly SourceStatus[], colour: boolean): 
     ...numbers.map((heading) => ({ heading, right: true })),
     ...["POOLS", "BY", "CHANGED"].map((heading) => ({ heading })),
   ];
-  const rows = sources.map((one) => [
-    cell(one.source, "bold"),
-    cell(one.kind),
-    one.pools.length === 0 ? cell("unused", "dim") : cell(one.status, STYLES[one.status]),
-    ...[one.targets, one.draining, one.held, one.leftOut].map((count) => cell(count)),
-    ...[one.pools.join(", "), one.lookedUpBy, one.changedAt].map((text) => cell(text || "-")),
+  const rows = sources.map((source) => [
+    cell(source.source, "bold"),
+    cell(source.kind),
+    source.pools.length === 0 ? cell("unused", "dim") : cell(source.status, STYLES[source.status]),
+    ...[source.targets, source.draining, source.held, source.leftOut].map((count) => cell(count)),
+    ...[source.pools.join(", "), source.lookedUpBy, source.changedAt].map((text) =>
+      cell(text || "-"),
+    ),
   ]);
+
   const notes = sources.flatMap(({ source, status, since, reason, warnings }) =>
     [...(reason === "" ? [] : [`${status} since ${since}: ${reason}`]), ...warnings].map(
       (line) => `${printable(`${source}: ${line}`)}\n`,
@@ -33,11 +36,12 @@ export function triedText({ endpoints, warnings }: Tried, colour: boolean): stri
   const headings = ["ENDPOINT", "POP", "ADDRESS", "WEIGHT", "CAPACITY", "DRAINING"];
   const rows = endpoints.map(({ id, pop, v4, v6, host, weight, capacity, drain }) => [
     cell(id, "bold"),
-    ...[pop, [v4, v6, host].filter(Boolean).join(", "), weight, capacity || "-"].map((one) =>
-      cell(one),
+    ...[pop, [v4, v6, host].filter(Boolean).join(", "), weight, capacity || "-"].map((value) =>
+      cell(value),
     ),
     cell(drain ? "yes" : "-"),
   ]);
+
   const columns = headings.map((heading) => ({ heading }));
   const table =
     rows.length === 0 ? "The source yields no endpoints.\n" : tableText(columns, rows, colour);

@@ -1,12 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The work of the thread `discovery`: runs a source for each lookup, and sends what they report. */
+/**
+ * The work of the thread `discovery`: runs each lookup with the source code of its kind, and sends
+ * the reports to the control thread.
+ */
 import { reasonOf } from "../../base/common/reason.ts";
 import type { Sources } from "../../runtime/sources/index.ts";
 import type { Lookup, Source, SourceContext } from "../../steering/discovery/types.ts";
 import type { SourceReport } from "../../steering/discovery/watch.ts";
 import { type Collector, createCollector } from "./sink.ts";
 
-/** Lookups by key, each with its context. One that runs already begins again. */
+/**
+ * The lookups to start, each with its key and context, and the keys of those to stop. Starting a
+ * running lookup restarts it.
+ */
 export interface WatchOrder {
   readonly start: readonly (readonly [string, Lookup, SourceContext])[];
   readonly stop: readonly string[];
@@ -25,6 +31,7 @@ export function createWatcher(
 ): Watcher {
   const running = new Map<string, AbortController>();
   const waiting = new Map<string, Collector>();
+
   const flush = (): void => {
     const reports = [...waiting].flatMap(([key, collector]) => {
       const report = collector.report();
@@ -33,32 +40,36 @@ export function createWatcher(
     waiting.clear();
     if (reports.length > 0) send(reports);
   };
+
   const stop = (key: string): void => {
     running.get(key)?.abort();
     running.delete(key);
     waiting.delete(key);
   };
+
   const start = async (key: string, lookup: Lookup, context: SourceContext): Promise<void> => {
     stop(key);
-    const end = new AbortController();
-    running.set(key, end);
+    const controller = new AbortController();
+    running.set(key, controller);
     const collector: Collector = createCollector(lookup, () => {
-      if (end.signal.aborted) return;
+      if (controller.signal.aborted) return;
       if (waiting.size === 0) setTimeout(flush, GATHER_MS);
       waiting.set(key, collector);
     });
+
     try {
       const source = (await sources[lookup.kind]?.()) as Source | undefined;
       if (source === undefined) throw new Error(`there is no source of the kind ${lookup.kind}`);
-      if (!end.signal.aborted) source(lookup, collector, end.signal, context);
+      if (!controller.signal.aborted) source(lookup, collector, controller.signal, context);
     } catch (error) {
       collector.fail(reasonOf(error));
     }
   };
+
   return {
     order(order) {
       order.stop.forEach(stop);
-      for (const one of order.start) void start(...one);
+      for (const startArgs of order.start) void start(...startArgs);
     },
   };
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Asks one source once from this machine, without a server. */
+/**
+ * Implements `azimuth source try`: queries one source once from this machine, without a server, and
+ * returns the endpoints that it would yield.
+ */
 import { resolve } from "node:path";
 import { defaultCountryFile } from "../../base/system/default-country.ts";
 import { sources } from "../../runtime/sources/index.ts";
@@ -24,23 +27,31 @@ export async function trySource(config: string, id: string): Promise<Tried | Ref
   const options = { defaultCountryFile: defaultCountryFile(), anywhere: true };
   const { value, faults } = loadConfig(resolve(config), options);
   if (value === null) return { error: `${config} has errors`, faults };
+
   const { state, node } = value;
   const source = resourceOf(state.sources ?? [], id);
   if (source === undefined) return { error: `${config} has no source ${id}` };
-  const first = Promise.withResolvers<Pick<SourceReport, "put" | "failure" | "facts">>();
-  const timer = setTimeout(first.resolve, WAIT_MS, { put: [], failure: "it does not answer" });
+
+  const firstReport = Promise.withResolvers<Pick<SourceReport, "put" | "failure" | "facts">>();
+  const timer = setTimeout(firstReport.resolve, WAIT_MS, {
+    put: [],
+    failure: "it does not answer",
+  });
   const watcher = createWatcher(sources, ([report]) => {
-    if (report!.isWhole || report!.failure !== null) first.resolve(report!);
+    if (report!.isWhole || report!.failure !== null) firstReport.resolve(report!);
   });
   watcher.order({ start: [[id, source.lookup, { resolvers: node.resolvers ?? [] }]], stop: [] });
-  const { put, failure, facts } = await first.promise;
+  const { put, failure, facts } = await firstReport.promise;
   clearTimeout(timer);
   watcher.order({ start: [], stop: [id] });
   if (failure !== null) return { error: `source ${id} fails: ${failure}` };
-  const targets = new Map(put.map((one) => [one.id, one]));
+
+  const targets = new Map(put.map((target) => [target.id, target]));
   const allowed = allowedPart({ targets }, state.allowAddresses);
   const { endpoints, leftOut, idle } = membersOf(source, allowed, state.pops);
-  const refused = (allowed.refusals ?? []).map((one) => `${one}, and not in allowAddresses`);
+  const refused = (allowed.refusals ?? []).map(
+    (refusal) => `${refusal}, and not in allowAddresses`,
+  );
   const unready =
     idle === 0 ? [] : `targets that are not shown, because they are starting or gone: ${idle}`;
   return {

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes to the store what the watches of this server know and the rows do not.
+ * Writes the results of this server's lookups (its watches) to the store, wherever the stored rows
+ * differ from them.
  *
- * One transaction is under way at a time, and each is small, so changes of records do not wait behind
- * a long list. The next one waits until all servers serve the last: where signing is slower than the
- * source, new steering would otherwise never come into force.
+ * Only one transaction runs at a time, and each is small, so that changes of records do not wait
+ * behind a long list. The next one waits until all servers serve the previous one. Otherwise new
+ * steering would never come into force where the source changes faster than zones are signed.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../../base/common/reason.ts";
@@ -24,11 +25,11 @@ import { mayWrite, type Self, STAND_IN_RENEWAL_MS } from "./duty.ts";
 import { createPace } from "./pace.ts";
 
 export interface RowWriter {
-  /** The watch of this key may differ from its rows. */
+  /** Queues a lookup whose watch may differ from its rows. */
   note(key: string): void;
   /** Removes the rows of a lookup, unless it is watched by then. */
   remove(key: string): void;
-  /** Nothing waits to be written. */
+  /** Whether no lookup waits to be written. */
   isIdle(): boolean;
   /** Why the rows are behind; null if they are not. */
   trouble(): string | null;
@@ -43,14 +44,20 @@ export interface RowWriterOptions {
 }
 
 const WRITES_MAX = 2000;
-/** A source may name a host, whose addresses are the next step. */
+/**
+ * Transactions allowed at once. A source may list a host name, whose addresses then follow
+ * immediately.
+ */
 const BURST = 3;
 /** All in milliseconds. */
 const PERIOD_MS = 1000;
 const SERVED_MS_MAX = 10_000;
 const SLOW_MS = 3000;
 const RETRY_MS = 2000;
-/** Some reasons differ at each attempt. */
+/**
+ * Least time between writes that change only the reason of a failure, since some reasons differ at
+ * each attempt.
+ */
 const REASON_MS = 30_000;
 
 export function createRowWriter(options: RowWriterOptions): RowWriter {
@@ -62,41 +69,48 @@ export function createRowWriter(options: RowWriterOptions): RowWriter {
   let failure: string | null = null;
   let sentAt: number | null = null;
   let isRunning = false;
-  const write = async (writes: readonly Write[]): Promise<void> => {
+
+  const submitWrites = async (writes: readonly Write[]): Promise<void> => {
     const transaction = { base: store.head().version, reads: [], writes };
     sentAt = now();
     const result = await transfer.store({ method: "submit", transaction }).finally(() => {
       sentAt = null;
     });
     if (stop.signal.aborted) return;
+
     store.poll();
     failure = null;
+    // The rest of a long list follows without a pause.
     if (result.kind === "done" && writes.length >= WRITES_MAX) return;
     pace.taken(now());
     if (result.kind === "conflict") return;
+
     const change = { version: result.version, scopes: [LOOKUP_SCOPE] };
     const served = transfer.store({ method: "served", change }).catch(() => {});
     await Promise.race([served, wait(SERVED_MS_MAX)]);
   };
-  const run = async (): Promise<void> => {
+
+  const writeUntilDone = async (): Promise<void> => {
     while (!stop.signal.aborted) {
       await wait(failure === null ? pace.waitMs(now()) : RETRY_MS);
-      const writes = stop.signal.aborted ? [] : nextWrites(options, pending, unwanted);
+      const writes = stop.signal.aborted ? [] : collectNextWrites(options, pending, unwanted);
       if (writes.length === 0) break;
-      await write(writes).catch((error) => {
+      await submitWrites(writes).catch((error) => {
         failure = reasonOf(error);
       });
     }
     [isRunning, failure] = [false, null];
   };
-  const adding = (keys: Set<string>) => (key: string) => {
+
+  const createEnqueuer = (keys: Set<string>) => (key: string) => {
     keys.add(key);
-    if (!isRunning) void run();
+    if (!isRunning) void writeUntilDone();
     isRunning = true;
   };
+
   return {
-    note: adding(pending),
-    remove: adding(unwanted),
+    note: createEnqueuer(pending),
+    remove: createEnqueuer(unwanted),
     isIdle: () => pending.size === 0,
     trouble: () =>
       failure ?? (sentAt !== null && now() > sentAt + SLOW_MS ? "the store does not answer" : null),
@@ -104,24 +118,31 @@ export function createRowWriter(options: RowWriterOptions): RowWriter {
   };
 }
 
-/** A key stays in `pending` until its rows are seen to be right. */
-function nextWrites(
+/**
+ * Collects the writes of the next transaction. A key stays in `pending` until its rows are seen to
+ * be right.
+ */
+function collectNextWrites(
   { book, watches, self: selfNow }: RowWriterOptions,
   pending: Set<string>,
   unwanted: Set<string>,
 ): Write[] {
   const self = selfNow();
   const writes: Write[] = [];
+
   for (const key of [...pending]) {
     if (writes.length >= WRITES_MAX) break;
     const [watch, stored] = [watches.get(key), book().lookups.get(key)];
     const isDue = watch !== undefined && mayWrite(self, watch, stored);
-    const own = isDue ? writesOf(key, watch, stored, self, WRITES_MAX - writes.length) : [];
-    writes.push(...own);
-    // To the end of the line, so that a busy lookup does not keep others waiting.
+    const lookupWrites = isDue
+      ? buildLookupWrites(key, watch, stored, self, WRITES_MAX - writes.length)
+      : [];
+    writes.push(...lookupWrites);
+    // The key moves to the end of the queue, so that a busy lookup does not starve others.
     pending.delete(key);
-    if (own.length > 0) pending.add(key);
+    if (lookupWrites.length > 0) pending.add(key);
   }
+
   for (const key of unwanted) {
     const size = book().lookups.get(key)?.targets.size;
     if (size === undefined || watches.has(key) || self.duty !== "leader") unwanted.delete(key);
@@ -130,7 +151,11 @@ function nextWrites(
   return writes;
 }
 
-function writesOf(
+/**
+ * Returns the writes that bring the rows of one lookup up to date, with at most `limit` for its
+ * targets.
+ */
+function buildLookupWrites(
   key: string,
   watch: Watch,
   stored: Readonly<StoredLookup> | undefined,
