@@ -53,7 +53,8 @@ const dryRun: OptionRow = {
   flags: "--dry-run",
   doc: "Change nothing, only show which regions would move where.",
 };
-const begins: readonly OptionRow[] = [
+/** Options of the verbs that set a forced state. */
+const setOptions: readonly OptionRow[] = [
   {
     flags: "--for <duration>",
     check: durationCheck,
@@ -68,11 +69,11 @@ const begins: readonly OptionRow[] = [
   dryRun,
   ...ofServer,
 ];
-const ends: readonly OptionRow[] = [force, dryRun, ...ofServer];
+const endOptions: readonly OptionRow[] = [force, dryRun, ...ofServer];
 
 const refused =
   "there is no such POP, pool or endpoint, or some clients would have no endpoint in service";
-const remains = `${refused}, or another forced state still applies`;
+const refusedOrStillForced = `${refused}, or another forced state still applies`;
 
 const verbs: readonly Verb[] = [
   {
@@ -101,7 +102,7 @@ const verbs: readonly Verb[] = [
         check: must((text) => parseRate(text) !== null, `It must be a rate ${RATE_WORDS}.`),
         doc: "Move clients away gradually, such as 5%/min or 20%/h, and return at the same pace. Without it they leave at once.",
       },
-      ...begins,
+      ...setOptions,
     ],
     negative: refused,
     examples: [
@@ -114,37 +115,37 @@ const verbs: readonly Verb[] = [
       { line: "azimuth drain 192.0.2.11", doc: "drain a machine in all pools" },
       { line: "azimuth drain fra --dry-run", doc: "show which regions would move where" },
     ],
-    run: forcing("drain"),
+    run: createForceHandler("drain"),
   },
   {
     name: "undrain",
     summary: "put a drained POP, pool or endpoint back into service",
     doc: "Its clients come back gradually, during `slowStartSecs` of their policy.",
     arguments: [subjectArgument],
-    options: ends,
-    negative: remains,
+    options: endOptions,
+    negative: refusedOrStillForced,
     examples: [{ line: "azimuth undrain fra", doc: "end the maintenance" }],
-    run: forcing("undrain"),
+    run: createForceHandler("undrain"),
   },
   {
     name: "resume",
     summary: "return recovered endpoints to service without further delay",
     doc: "In pools with `manualResume` or `failbackDelaySecs`, an endpoint that was down gets no clients at first when it is healthy again. This command ends the wait.",
     arguments: [subjectArgument],
-    options: ends,
+    options: endOptions,
     negative: refused,
     examples: [
       { line: "azimuth resume edge/fra1", doc: "one endpoint gets clients again" },
       { line: "azimuth resume fra --dry-run", doc: "show which regions would move back" },
     ],
-    run: forcing("resume"),
+    run: createForceHandler("resume"),
   },
   {
     name: "force down",
     summary: "force a POP, pool or endpoint down",
     doc: "Use it if the probes pass although the service does not work.",
     arguments: [subjectArgument],
-    options: begins,
+    options: setOptions,
     negative: refused,
     examples: [
       {
@@ -152,14 +153,14 @@ const verbs: readonly Verb[] = [
         doc: "take one endpoint out for half an hour",
       },
     ],
-    run: forcing("down"),
+    run: createForceHandler("down"),
   },
   {
     name: "force up",
     summary: "force a POP, pool or endpoint up",
     doc: "Use it if the probes fail although the service works.",
     arguments: [subjectArgument],
-    options: begins,
+    options: setOptions,
     negative: refused,
     examples: [
       {
@@ -167,7 +168,7 @@ const verbs: readonly Verb[] = [
         doc: "keep a pool up while you repair its probes",
       },
     ],
-    run: forcing("up"),
+    run: createForceHandler("up"),
   },
   {
     name: "force auto",
@@ -179,20 +180,20 @@ const verbs: readonly Verb[] = [
         flags: "--all",
         doc: "End all states that commands have forced. Used instead of a subject.",
       },
-      ...ends,
+      ...endOptions,
     ],
-    negative: remains,
+    negative: refusedOrStillForced,
     examples: [
       { line: "azimuth force auto edge/fra1", doc: "let the probes decide again" },
       { line: "azimuth force auto --all", doc: "end all drains and forced states at once" },
     ],
-    run: forcing("auto"),
+    run: createForceHandler("auto"),
   },
 ];
 
 export const commands: Commands = { heading: "Clients and endpoints", groups: [group], verbs };
 
-/** A summary; with `all` or the name of something a list. */
+/** Prints a summary of all endpoints, or a full list if `all` is set or `name` selects some. */
 async function runEndpoints(
   context: ServerContext,
   name: string | undefined,
@@ -205,18 +206,21 @@ async function runEndpoints(
       read: ({ endpoints }) => endpoints,
       print: all ? endpointsListText : summaryText,
     });
+
   const { terminal } = context;
   const reply = await fetchDocument(context, path);
   if ("code" in reply) return reply.code;
   const endpoints = (await context.actions.readers()).endpoints(reply.document);
   if (endpoints === null) return printUnreadable(context);
-  const own = selectEndpoints(endpoints, name);
-  if ("refusal" in own) {
-    terminal.err(`azimuth: ${printable(own.refusal)}\n`);
+
+  const selected = selectEndpoints(endpoints, name);
+  if ("refusal" in selected) {
+    terminal.err(`azimuth: ${printable(selected.refusal)}\n`);
     return exitCodes.NEGATIVE;
   }
+
   const colour = isColoured(terminal, "out", context.color);
-  terminal.out(context.json ? jsonText(own) : endpointsListText(own, colour));
+  terminal.out(context.json ? jsonText(selected) : endpointsListText(selected, colour));
   return exitCodes.GOOD;
 }
 
@@ -224,26 +228,29 @@ function selectEndpoints(
   endpoints: readonly EndpointStatus[],
   name: string,
 ): readonly EndpointStatus[] | { readonly refusal: string } {
-  const subject = findSubject(name, subjectsOf(endpoints));
+  const subject = findSubject(name, listDistinctSubjects(endpoints));
   if ("refusal" in subject) {
     const address = subject.unknown ? normaliseAddress(name) : null;
     if (address === null) return subject;
 
-    const found = endpoints.filter(({ v4, v6 }) => v4 === address || v6 === address);
-    return found.length > 0 ? found : { refusal: `no endpoint has the address ${address}` };
+    const matching = endpoints.filter(({ v4, v6 }) => v4 === address || v6 === address);
+    return matching.length > 0 ? matching : { refusal: `no endpoint has the address ${address}` };
   }
 
   const wanted = subjectText(subject);
   return endpoints.filter(
-    (one) =>
-      plainId(one.memberOf ?? "") === wanted ||
-      subjectsOf([one]).some((each) => subjectText(each) === wanted),
+    (endpoint) =>
+      plainId(endpoint.memberOf ?? "") === wanted ||
+      listDistinctSubjects([endpoint]).some((candidate) => subjectText(candidate) === wanted),
   );
 }
 
-function subjectsOf(endpoints: readonly EndpointStatus[]): readonly ForcedSubject[] {
+function listDistinctSubjects(endpoints: readonly EndpointStatus[]): readonly ForcedSubject[] {
   return (["pop", "pool", "endpoint"] as const).flatMap((scope) =>
-    [...new Set(endpoints.map((one) => plainId(one[scope])))].map((id) => ({ scope, id })),
+    [...new Set(endpoints.map((endpoint) => plainId(endpoint[scope])))].map((id) => ({
+      scope,
+      id,
+    })),
   );
 }
 
@@ -256,7 +263,7 @@ interface ForcedOptions {
   readonly all?: true;
 }
 
-function forcing(action: ForcedAction): Verb["run"] {
+function createForceHandler(action: ForcedAction): Verb["run"] {
   return (call: Call<ForcedOptions>) => {
     const { args, options } = call;
     if (action === "auto" && (args[0] === undefined) !== (options.all === true)) {
@@ -269,7 +276,7 @@ function forcing(action: ForcedAction): Verb["run"] {
 function runForced(
   context: ServerContext,
   action: ForcedAction,
-  /** Null: all that commands have forced. */
+  /** Null means all states that commands have forced. */
   subject: string | null,
   options: ForcedOptions,
 ): Promise<number> {
@@ -283,7 +290,8 @@ function runForced(
     ...(force === undefined ? {} : { force: "true" }),
     ...(dryRun === undefined ? {} : { dryRun: "true" }),
   });
-  const ends = action === "undrain" || action === "auto";
+
+  const endsState = action === "undrain" || action === "auto";
   return ask(context, {
     method: "POST",
     path: `/api/v1/forced/${action}?${query}`,
@@ -291,8 +299,8 @@ function runForced(
     print: forcedResultText,
     code: ({ done, saved, shared = true, forced, lastLiving }) => {
       const isRefused = !done && force === undefined && lastLiving.length > 0;
-      const remains = ends && forced !== null;
-      return isRefused || remains || !saved || !shared ? exitCodes.NEGATIVE : exitCodes.GOOD;
+      const isStillForced = endsState && forced !== null;
+      return isRefused || isStillForced || !saved || !shared ? exitCodes.NEGATIVE : exitCodes.GOOD;
     },
   });
 }

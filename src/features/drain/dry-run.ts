@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Adds to the reply of a dry run what applies to its subject now, and the effect on the traffic. */
+/**
+ * Completes the reply to a dry run of `drain` or `force`. It adds the forced states that already
+ * apply to the subject (the POP, pool or endpoint), and the predicted effect on the traffic.
+ */
 
 import type { CoreView } from "../../reconciler/core/state.ts";
 import { impactService } from "../../reconciler/impact/service.ts";
@@ -18,38 +21,47 @@ import type { EndpointIndex, IndexedEndpoint } from "../../steering/rules/endpoi
 
 const PRESENT_MAX = 5;
 
-/** `statuses`: all forced states in force. */
+/** `statuses` are all forced states in force. */
 export async function completeDryRun(
   { loop: { core }, services, now }: Host,
   request: ForcedRequest,
   reply: ForcedReply,
   statuses: readonly ForcedStatus[],
 ): Promise<ForcedReply> {
-  const judged = served(core);
-  const decided = decideForced(judged.desired, core.forced, request, Date.now(), core.drains);
+  const servedCore = served(core);
+  const decided = decideForced(servedCore.desired, core.forced, request, Date.now(), core.drains);
   if ("refusal" in reply || "refusal" in decided) return reply;
+
   const { subject, states: forced } = decided;
-  // Where the clients of an anycast address go is decided by routers.
+  // The server itself is drained by withdrawing its anycast routes. Routers decide where its
+  // clients go, so nothing can be predicted.
   if (subject?.scope === "server") return reply;
-  const waiting = listSubjects(decided).flatMap((own) => waitingOf(judged, own));
-  const deciding = decidingFor(core, decided);
-  const present = statuses.filter((one) => deciding.has(one.subject)).slice(0, PRESENT_MAX);
+
+  const waiting = listSubjects(decided).flatMap((target) => waitingOf(servedCore, target));
+  const governing = findGoverningSubjects(core, decided);
+  const present = statuses.filter((status) => governing.has(status.subject)).slice(0, PRESENT_MAX);
+
   const resumed = request.action === "resume" ? waiting : [];
-  const delays = resumeEndpoints(judged.delays, resumed, now());
+  const delays = resumeEndpoints(servedCore.delays, resumed, now());
   const predicted = await services.get(impactService).predict({ forced, delays }, request.scope);
   const warnings = [...reply.result.warnings, ...predicted.warnings];
   return { result: { ...reply.result, ...predicted, warnings, present, waiting: waiting.length } };
 }
 
-/** The subjects whose states its endpoints go by. */
-function decidingFor(core: CoreView, decided: ForcedDecision): ReadonlySet<string> {
+/**
+ * Returns the subjects whose forced states currently govern the endpoints that the order covers.
+ */
+function findGoverningSubjects(core: CoreView, decided: ForcedDecision): ReadonlySet<string> {
   const { desired, endpoints, drains } = served(core);
   const table = forcedTable(desired, core.forced, drains);
-  const own = listEndpointsUnder(endpoints, decided);
-  return new Set(own.flatMap((one) => forcedFor(table, one) ?? []).map(subjectText));
+  const covered = listEndpointsUnder(endpoints, decided);
+  return new Set(covered.flatMap((endpoint) => forcedFor(table, endpoint) ?? []).map(subjectText));
 }
 
-/** Of an address, also those that the order skips. */
+/**
+ * Lists the endpoints that an order covers. For an IP address, this includes those that the order
+ * skips.
+ */
 export function listEndpointsUnder(
   { endpoints }: EndpointIndex,
   decided: ForcedDecision,

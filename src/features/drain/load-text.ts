@@ -1,19 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The load reports of endpoints, as a table below that of their health. */
+/**
+ * Formats the load reports of endpoints for `azimuth endpoints`, as a table below that of their
+ * health.
+ */
 
 import { type Cell, cell, tableText } from "../../runtime/terminal/table.ts";
 import type { EndpointStatus } from "../../state/documents/documents.ts";
 
-/** Unknown loads that a summary lists. */
+/** The most endpoints with an unknown load that a summary lists. */
 const UNKNOWN_SHOWN = 20;
 
-/** Every endpoint that is asked for its load; "" if none is. */
+/** Formats every endpoint that has a load report; "" if there is none. */
 export function loadLines(endpoints: readonly EndpointStatus[], colour: boolean): string {
-  const rows = endpoints.flatMap((one) => rowOf(one));
-  return rows.length === 0 ? "" : `\n${table(rows, colour)}`;
+  const rows = endpoints.flatMap((endpoint) => buildEndpointRows(endpoint));
+  return rows.length === 0 ? "" : `\n${formatLoadTable(rows, colour)}`;
 }
 
-/** Endpoints whose load is unknown or doubted, the first ones and their number; "" if there are none. */
+/**
+ * Formats the first endpoints whose load is unknown or doubted, and counts the rest; "" if there
+ * are none.
+ */
 export function unknownLoadLines(endpoints: readonly EndpointStatus[], colour: boolean): string {
   const unknown = endpoints.filter(
     ({ load }) =>
@@ -22,12 +28,13 @@ export function unknownLoadLines(endpoints: readonly EndpointStatus[], colour: b
       load?.resources?.some(({ value }) => value === null),
   );
   if (unknown.length === 0) return "";
-  const shown = unknown.slice(0, UNKNOWN_SHOWN).flatMap((one) => rowOf(one));
+
+  const shown = unknown.slice(0, UNKNOWN_SHOWN).flatMap((endpoint) => buildEndpointRows(endpoint));
   const more = unknown.length - UNKNOWN_SHOWN;
-  return `\n${table(shown, colour)}${more > 0 ? `  and ${more} more\n` : ""}`;
+  return `\n${formatLoadTable(shown, colour)}${more > 0 ? `  and ${more} more\n` : ""}`;
 }
 
-function table(rows: readonly (readonly Cell[])[], colour: boolean): string {
+function formatLoadTable(rows: readonly (readonly Cell[])[], colour: boolean): string {
   const columns = [
     { heading: "ENDPOINT" },
     { heading: "LOAD", right: true },
@@ -38,19 +45,22 @@ function table(rows: readonly (readonly Cell[])[], colour: boolean): string {
   return tableText(columns, rows, colour);
 }
 
-function rowOf({ endpoint, load }: EndpointStatus): readonly (readonly Cell[])[] {
+function buildEndpointRows({ endpoint, load }: EndpointStatus): readonly (readonly Cell[])[] {
   if (load === null || load === undefined) return [];
-  const further = (load.resources ?? []).flatMap((one) => amountRow(`  ${one.name}`, one));
-  return [...amountRow(endpoint, load), ...further];
+  const resourceRows = (load.resources ?? []).flatMap((resource) =>
+    buildLoadRow(`  ${resource.name}`, resource),
+  );
+  return [...buildLoadRow(endpoint, load), ...resourceRows];
 }
 
-function amountRow(
+function buildLoadRow(
   endpoint: string,
   load: Pick<NonNullable<EndpointStatus["load"]>, "value" | "capacity" | "reason" | "doubt">,
 ): readonly (readonly Cell[])[] {
   const { value, capacity, doubt } = load;
   const reason = load.reason || (doubt === undefined ? "" : `doubted: ${doubt}`);
   const used = value === null || capacity === null ? null : value / capacity;
+
   return [
     [
       cell(endpoint, "bold"),
@@ -62,7 +72,10 @@ function amountRow(
   ];
 }
 
-/** Three digits, or all before the point: more are hard to compare by eye. */
+/**
+ * Rounds to three significant digits, or to a whole number from 100 on. More digits are hard to
+ * compare by eye.
+ */
 function numberText(value: number): string {
   return value >= 100 ? String(Math.round(value)) : String(Number(value.toPrecision(3)));
 }

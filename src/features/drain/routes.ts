@@ -51,7 +51,7 @@ const endForcedQuery = deferStrictObject(() => ({
   ),
 }));
 
-/** `force auto` alone can end everything at once. */
+/** Only `force auto` can end all states at once. */
 const autoQuery = endForcedQuery.extend({
   subject: endForcedQuery.shape.subject.optional(),
   all: flagQuery.describe(
@@ -101,9 +101,16 @@ const drainQuery = forcedQuery.extend({
     .describe("With `rate`: continues a drain whose last clients leave, or left, at this time."),
 });
 
-type Terms = Partial<z.infer<typeof drainQuery>>;
+type OrderParameters = Partial<z.infer<typeof drainQuery>>;
 
-function termsOf({ for: duration, until, rate, emptyAt, reason = "", replace }: Terms) {
+function parseOrderParameters({
+  for: duration,
+  until,
+  rate,
+  emptyAt,
+  reason = "",
+  replace,
+}: OrderParameters) {
   return {
     forMs: duration === undefined ? null : parseDuration(duration),
     ...(until === undefined ? {} : { untilMs: Date.parse(until) }),
@@ -114,7 +121,12 @@ function termsOf({ for: duration, until, rate, emptyAt, reason = "", replace }: 
   } satisfies Partial<ForcedOrder>;
 }
 
-function refuseTerms({ for: duration, until, rate, emptyAt }: Terms): Reply | null {
+function refuseConflictingParameters({
+  for: duration,
+  until,
+  rate,
+  emptyAt,
+}: OrderParameters): Reply | null {
   if (duration !== undefined && until !== undefined) {
     return fieldReply("until", "Give either for or until, not both.");
   }
@@ -134,11 +146,11 @@ export const routes: readonly RouteRow[] = [
     replies: [list("ForcedState", "The forced states.")],
     handle: (drains) => jsonReply(drains.forced()),
   }),
-  ...forcedActions.map(forcedRoute),
+  ...forcedActions.map(buildForcedRoute),
 ];
 
-/** One route for each way to force something, or to end that. */
-function forcedRoute(action: ForcedAction): RouteRow {
+/** Builds the route of one action, which sets or ends a forced state. */
+function buildForcedRoute(action: ForcedAction): RouteRow {
   const rows = {
     drain: ["drain", "Takes a POP, a pool or an endpoint out of service. It gets no new clients."],
     undrain: ["undrain", "Ends a drain."],
@@ -152,6 +164,7 @@ function forcedRoute(action: ForcedAction): RouteRow {
   } as const;
   const [id, doc] = rows[action];
   const queries = { drain: drainQuery, down: forcedQuery, up: forcedQuery, auto: autoQuery };
+
   return route({
     id,
     tagOf: forcedTag,
@@ -167,26 +180,33 @@ function forcedRoute(action: ForcedAction): RouteRow {
       one("Problem", "The request was refused, see `reasons`. Nothing has changed.", 422),
     ],
     handle: async (drains, query, { peer, caller }) => {
-      const refusal = refuseTerms(query as Terms);
+      const refusal = refuseConflictingParameters(query as OrderParameters);
       if (refusal !== null) return refusal;
+
       const { subject = null, all = "false" } = query as Partial<z.infer<typeof autoQuery>>;
       if ((subject === null) !== (all === "true")) {
         return fieldReply("subject", "Give either subject or all=true, not both.");
       }
+
       // The name that the client gives is shown beside its verified identity.
-      const from = [caller, peer ?? ""].filter((one) => one !== "").join(", ");
+      const identity = [caller, peer ?? ""].filter((part) => part !== "").join(", ");
       const name = query.author === "" ? "an unnamed user" : query.author;
-      // A dry run takes a moment, and must not get the ETag of states that it has not seen.
+      let author = name;
+      if (identity !== "") author = query.author === "" ? identity : `${name} (${identity})`;
+
+      // A dry run takes a moment, so its ETag is computed first: it must not be that of states that
+      // the run has not seen.
       const tagged = query.dryRun === "true" && { headers: { etag: forcedTag(drains) } };
       const outcome = await drains.force({
         action,
         subject,
-        ...termsOf(query as Terms),
-        author: from === "" ? name : query.author === "" ? from : `${name} (${from})`,
+        ...parseOrderParameters(query as OrderParameters),
+        author,
         force: query.force === "true",
         dryRun: query.dryRun === "true",
         ...(query.scope === "cluster" && { scope: query.scope }),
       });
+
       if ("result" in outcome) return { ...jsonReply(outcome.result), ...tagged };
       const detail = outcome.refusal.endsWith("?") ? outcome.refusal : `${outcome.refusal}.`;
       if (!outcome.unknown) return problemReply(422, detail, outcome.reasons);

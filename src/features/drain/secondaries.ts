@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Names the zones whose secondaries keep an endpoint that an order takes out of service. */
+/**
+ * Warns when a drain or `force down` does not reach the secondary name servers of a zone. These get
+ * steered names as fixed records by zone transfer, and keep answering with the endpoint until the
+ * zone's serial rises.
+ */
 import { listText } from "../../base/common/list-text.ts";
 import { indexById } from "../../base/common/remembered.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
@@ -19,16 +23,17 @@ export function warnOfSecondaries(
 ): string[] {
   if (forced === null || forced.state === "up") return [];
 
-  // A dry run does not know yet whether the cluster can be reached.
+  // A state that holds on only one server of a cluster is not transferred. A dry run does not know
+  // yet whether that will be so.
   const isLocal = done && Boolean(data.node.cluster) && forced.shared !== true;
-  const isReached = (zone: Zone): boolean =>
+  const reachesSecondaries = (zone: Zone): boolean =>
     !isLocal && (isPrimary(zone) || loop.signing.factsOf(zone.apex) !== null);
 
   const { desired } = served(loop.core);
   const isConcerned = createPolicyTest(desired, new Map(endpoints.map((id) => [id, "down"])));
   const apexes = [...desired.zones]
     .filter((zone) => isFlattened(zone) && zone.transfer.allowTransfer.length > 0)
-    .filter((zone) => !isReached(zone) && [...policiesIn(zone.steered)].some(isConcerned))
+    .filter((zone) => !reachesSecondaries(zone) && [...policiesIn(zone.steered)].some(isConcerned))
     .map(({ apex }) => apex);
   if (apexes.length === 0) return [];
 
@@ -40,14 +45,16 @@ export function warnOfSecondaries(
   ];
 }
 
-/** The function says whether the orders change what a policy withholds from secondaries. */
+/**
+ * Returns a test for whether the orders change which endpoints a policy withholds from secondaries.
+ */
 function createPolicyTest({ pools, policies }: DesiredState, orders: Orders) {
-  const known = new Map<string, boolean>();
-  const listWithheld = (id: string, given?: Orders) =>
-    choiceOf({ pools, orders: given }, indexById(policies), id).listWithheld().join();
+  const results = new Map<string, boolean>();
+  const listWithheld = (id: string, appliedOrders?: Orders) =>
+    choiceOf({ pools, orders: appliedOrders }, indexById(policies), id).listWithheld().join();
 
   return (id: string): boolean => {
-    if (!known.has(id)) known.set(id, listWithheld(id, orders) !== listWithheld(id));
-    return known.get(id)!;
+    if (!results.has(id)) results.set(id, listWithheld(id, orders) !== listWithheld(id));
+    return results.get(id)!;
   };
 }

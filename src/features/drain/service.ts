@@ -1,18 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Forces the state of endpoints by command, saves these states, and ends them in time.
+ * The service behind `azimuth drain` and `azimuth force`. A forced state (draining, down or up)
+ * overrides the probes for a subject: a POP, a pool, an endpoint, or this server's anycast routes.
+ * The service checks each order, applies it, saves it to disk, and ends states when they expire.
  *
- * The clock. A state ends at a UNIX time, which survives a restart. But that clock can be set, and
+ * A state expires at a UNIX time, which survives a restart. But the system clock can be set, and
  * "for two hours" means two hours. So each tick compares it with the monotonic clock. If they have
- * diverged, the clock was set, and the ends of all states are moved. A suspended machine looks the
- * same: its states last longer. While the server is stopped, the UNIX time counts.
+ * diverged, the clock was set, and all expiry times are shifted. A suspended machine looks the
+ * same, so its states last longer. While the server is stopped, UNIX time counts.
  *
  * Invariants
  *   D1  A command takes effect at once, and is saved before it is confirmed. If the disk refuses
  *       it, it stays in effect, since traffic must be controllable with a full disk too. The reply
  *       reports it, and saving is tried again.
- *   D2  Without `force` no command takes the last endpoint in service from clients, nor the last
- *       one that still serves them for lack of a better one.
+ *   D2  Without `force`, no command takes away the last endpoint in service from any clients, nor
+ *       the last one that still serves them for lack of a better one.
  */
 
 import { firstLines } from "../../base/common/list-text.ts";
@@ -56,14 +58,20 @@ import { warnOfSecondaries } from "./secondaries.ts";
 import { forcedSymptoms } from "./symptoms.ts";
 
 export interface ForcedService {
-  /** Ends what is over, follows a clock that was set, saves what could not be saved. */
+  /** Ends expired states, adjusts to a change of the system clock, and retries a failed save. */
   tick(): void;
   order(change: ForcedRequest): ForcedReply;
-  /** What `order` would do; nothing changes. `complete` adds states that apply afterwards too. */
+  /**
+   * Computes what `order` would do, without doing it. `complete` may add states that will also
+   * apply afterwards.
+   */
   plan(change: ForcedRequest, complete?: (states: States) => States): ForcedPlan | Refused;
-  /** D2 for a server with other states than this one; null if the change is allowed there. */
+  /**
+   * Checks that a change leaves the clients an endpoint (D2) on another server, whose states differ
+   * from ours. Null if it does.
+   */
   guard(subject: string, before: States, after: States, server: string): Refused | null;
-  /** Puts this list in force and on the disk; `why` is the reason for states that end. */
+  /** Applies and saves this list of states. `why` is recorded as the reason for those that end. */
   replace(states: readonly ForcedState[], why: string): void;
 }
 
@@ -71,13 +79,16 @@ type States = readonly ForcedState[];
 type Refused = Extract<ForcedReply, { readonly refusal: string }>;
 
 export interface ForcedPlan {
-  /** As in a result; `all` for all states. */
+  /** The subject as the result names it; `all` for all states. */
   readonly subject: string;
-  /** Those whose states it sets or ends: `subject`, or the endpoints of an address. */
+  /**
+   * The subjects whose states are set or ended: `subject` itself, or the endpoints of an IP
+   * address.
+   */
   readonly subjects: readonly string[];
-  /** The whole list afterwards; the same one if nothing changes. */
+  /** The whole list afterwards; the same object if nothing changes. */
   readonly states: States;
-  /** To be called when they are in force. */
+  /** Builds the reply. To be called once the states are in force. */
   reply(): ForcedReply;
 }
 
@@ -86,17 +97,19 @@ export interface ForcedServiceOptions {
   readonly stateFolder: string;
   readonly log: Log;
   readonly transitions: TransitionRing;
-  /** The server has anycast prefixes, which go by a state of its own. */
+  /** Whether the server has anycast prefixes. Only then can the server itself be a subject. */
   readonly hasAnycast?: boolean;
-  /** Milliseconds of the monotonic clock, which the loop goes by. */
+  /** Milliseconds of the monotonic clock, which the loop uses. */
   readonly now: () => number;
   /** UNIX time in milliseconds. */
   readonly unixNow?: () => number;
 }
 
-/** The two clocks may differ by this much before one counts as set. Milliseconds. */
+/**
+ * If the two clocks diverge by this much, the system clock counts as having been set. Milliseconds.
+ */
 const CLOCK_STEP_MS = 2000;
-/** From one try to save to the next. Milliseconds. */
+/** Time between attempts to save. Milliseconds. */
 const RETRY_MS = 10_000;
 
 const NOBODY_LEFT = "some clients would have no endpoint in service";
@@ -112,25 +125,34 @@ export interface DrainService extends Service {
   forced(): readonly ForcedStatus[];
   /** Forces a state or ends it; a refused request changes nothing. */
   readonly force: Force;
-  /** From now on `force` calls this function: a cluster applies a request to all its servers. */
+  /**
+   * Routes all later calls of `force` to this function. A cluster uses it to apply a request to all
+   * its servers.
+   */
   delegate(force: Force): void;
 }
 
 export const service = defineService("drain", (host): DrainService => {
   const { data, loop, post } = host;
-  const local = openForced({ ...host, hasAnycast: Boolean(data.node.anycast) }, data.forced, post);
+  const local = createRestartableService(
+    { ...host, hasAnycast: Boolean(data.node.anycast) },
+    data.forced,
+    post,
+  );
   let force: Force = local.order;
-  // Sources drain endpoints by the hundred; `azimuth endpoints` shows these.
-  const listed = () => forcedStatuses(loop.core).filter(({ source }) => source !== "discovery");
+  // Sources of discovery drain endpoints by the hundred, so those are left to `azimuth endpoints`.
+  const listStatuses = () =>
+    forcedStatuses(loop.core).filter(({ source }) => source !== "discovery");
+
   return {
     tick: local.tick,
     stopping: local.close,
-    statusPart: () => ({ forced: listed() }),
-    symptoms: () => forcedSymptoms(host.loop.core, listed(), Date.now()),
+    statusPart: () => ({ forced: listStatuses() }),
+    symptoms: () => forcedSymptoms(host.loop.core, listStatuses(), Date.now()),
     local,
-    forced: listed,
+    forced: listStatuses,
     async force(request) {
-      const reply = withSecondaries(host, await force(request));
+      const reply = addSecondaryWarnings(host, await force(request));
       return request.dryRun
         ? completeDryRun(host, request, reply, forcedStatuses(loop.core))
         : reply;
@@ -141,7 +163,7 @@ export const service = defineService("drain", (host): DrainService => {
   };
 });
 
-function withSecondaries(host: Host, reply: ForcedReply): ForcedReply {
+function addSecondaryWarnings(host: Host, reply: ForcedReply): ForcedReply {
   if ("refusal" in reply) return reply;
 
   const warnings = [...reply.result.warnings, ...warnOfSecondaries(host, reply.result)];
@@ -149,10 +171,11 @@ function withSecondaries(host: Host, reply: ForcedReply): ForcedReply {
 }
 
 /**
- * Keeps forced states over a restart of this thread, also if the disk refuses them: the main thread
- * gets each new list, and gives the last one to the next control thread as `earlier`.
+ * Creates the service so that its states survive a restart of the control thread, even if they
+ * cannot be saved. Each new list is posted to the main thread, which passes the last one to the
+ * next control thread as `earlier`.
  */
-function openForced(
+function createRestartableService(
   options: ForcedServiceOptions,
   earlier: ControlData["forced"],
   post: (report: ControlReport) => void,
@@ -160,18 +183,20 @@ function openForced(
   const { core, feed } = options.loop;
   let isOpen = false;
   let hasChanged = false;
-  const report: typeof feed = (event) => {
+  const feedAndPost: typeof feed = (event) => {
     if (isOpen && event.kind === "forced") {
       hasChanged = true;
       post({ kind: "forced", states: event.states });
     }
     feed(event);
   };
-  const forced = createForcedService({ ...options, loop: { core, feed: report } });
+
+  const forced = createForcedService({ ...options, loop: { core, feed: feedAndPost } });
   isOpen = true;
   if (earlier !== undefined && !sameValue(earlier, core.forced)) {
     forced.replace(earlier, "it had ended, but that could not be saved");
   }
+
   return {
     ...forced,
     // Tries once more to save, for the next process.
@@ -181,36 +206,36 @@ function openForced(
   };
 }
 
-/** Reads the states that were kept, and puts them in force at once. */
+/** Reads the saved states, and applies them at once. */
 export function createForcedService(options: ForcedServiceOptions): ForcedService {
   const { loop, stateFolder, log, now, unixNow = Date.now } = options;
   const { core } = loop;
   let offsetMs = unixNow() - now();
-  let unsaved = false;
+  let isUnsaved = false;
   let savedAt = Number.NEGATIVE_INFINITY;
 
-  const put = (states: readonly ForcedState[], why: string | null): void =>
+  const applyStates = (states: readonly ForcedState[], why: string | null): void =>
     loop.feed({ kind: "forced", now: now(), unixMs: unixNow(), states, why });
 
   const save = (states: readonly ForcedState[]): void => {
     savedAt = now();
     try {
       writeForced(stateFolder, states);
-      unsaved = false;
+      isUnsaved = false;
     } catch (error) {
-      unsaved = true;
+      isUnsaved = true;
       log.error({ reason: reasonOf(error) }, "forced states could not be saved");
     }
   };
 
   const stored = readSavedStates(options, unixNow());
-  put(stored.states, null);
+  applyStates(stored.states, null);
   const resumed = resumeForced(stored.states, unixNow());
-  unsaved = stored.isDamaged || resumed.length < stored.states.length;
-  put(resumed, "it expired before the server started");
+  isUnsaved = stored.isDamaged || resumed.length < stored.states.length;
+  applyStates(resumed, "it expired before the server started");
 
   const replace = (states: readonly ForcedState[], why: string): void => {
-    put(states, why);
+    applyStates(states, why);
     save(states);
   };
 
@@ -221,18 +246,19 @@ export function createForcedService(options: ForcedServiceOptions): ForcedServic
       offsetMs += setByMs;
       if (core.forced.length > 0) {
         log.warn({ setByMs }, "the system clock changed; forced states keep their remaining time");
-        put(shiftOwn(core.forced, setByMs), null);
-        unsaved = true;
+        applyStates(shiftLocalStates(core.forced, setByMs), null);
+        isUnsaved = true;
       }
     }
-    const left = expireForced(core.forced, unixMs);
-    if (left !== core.forced) replace(left, "it has expired");
-    else if (unsaved && now() >= savedAt + RETRY_MS) save(left);
+
+    const unexpired = expireForced(core.forced, unixMs);
+    if (unexpired !== core.forced) replace(unexpired, "it has expired");
+    else if (isUnsaved && now() >= savedAt + RETRY_MS) save(unexpired);
   };
 
   const plan: ForcedService["plan"] = (change, complete) => {
     tick();
-    return planOrder(options, change, () => !unsaved, complete);
+    return planOrder(options, change, () => !isUnsaved, complete);
   };
 
   const order = (change: ForcedRequest): ForcedReply => {
@@ -240,6 +266,7 @@ export function createForcedService(options: ForcedServiceOptions): ForcedServic
       tick();
       return orderResume(options, change, unixNow());
     }
+
     const planned = plan(change);
     if ("refusal" in planned) return planned;
     const { states } = planned;
@@ -253,7 +280,9 @@ export function createForcedService(options: ForcedServiceOptions): ForcedServic
 function createGuard({ loop, now }: ForcedServiceOptions): ForcedService["guard"] {
   return (subject, before, after, server) => {
     const preview = previewForced({ ...loop.core, forced: before }, after, now());
-    return preview.lastLiving.length === 0 ? null : nobodyLeft(subject, preview, ` on ${server}`);
+    return preview.lastLiving.length === 0
+      ? null
+      : refuseLastEndpoint(subject, preview, ` on ${server}`);
   };
 }
 
@@ -262,9 +291,9 @@ function orderResume(
   change: ForcedRequest,
   unixMs: number,
 ): ForcedReply {
-  const decided = decide(options, change, unixMs);
-  if ("refusal" in decided) return { ...decided, reasons: [] };
-  return resume(options, decided, change);
+  const decision = decideOrder(options, change, unixMs);
+  if ("refusal" in decision) return { ...decision, reasons: [] };
+  return resumeWaiting(options, decision, change);
 }
 
 function planOrder(
@@ -275,60 +304,74 @@ function planOrder(
 ): ForcedPlan | Refused {
   const { loop, now, unixNow = Date.now } = options;
   const { core } = loop;
-  const decided = decide(options, change, unixNow());
-  if ("refusal" in decided) return { ...decided, reasons: [] };
-  const states = decided.states === core.forced ? core.forced : complete(decided.states);
-  const name = nameDecided(decided);
-  const subjects = decided.subject === null ? [name] : listSubjects(decided).map(subjectText);
+  const decision = decideOrder(options, change, unixNow());
+  if ("refusal" in decision) return { ...decision, reasons: [] };
+
+  const states = decision.states === core.forced ? core.forced : complete(decision.states);
+  const name = nameDecided(decision);
+  const subjects = decision.subject === null ? [name] : listSubjects(decision).map(subjectText);
+
   const preview = previewForced(core, states, now());
   if (preview.lastLiving.length > 0 && !change.force && !change.dryRun)
-    return nobodyLeft(name, preview);
-  const others = othersFor(core, states, decided, change.dryRun);
+    return refuseLastEndpoint(name, preview);
+
+  const otherStateLines = describeOtherStates(core, states, decision, change.dryRun);
   const warnings = [
-    ...warningsOn(core, states, decided, others, change),
+    ...listOrderWarnings(core, states, decision, otherStateLines, change),
     ...(preview.warnings ?? []),
   ];
-  const forced = findStatus(core, states, decided);
-  const byProbes = forced === null && others.length === 0;
-  const result = { ...describeSubject(decided), done: !change.dryRun, forced, byProbes };
+
+  const forced = findStatus(core, states, decision);
+  const byProbes = forced === null && otherStateLines.length === 0;
+  const result = { ...describeSubject(decision), done: !change.dryRun, forced, byProbes };
   const reply = () => ({ result: { ...result, saved: isSaved(), ...preview, warnings } });
   return { subject: name, subjects, states, reply };
 }
 
-function describeSubject(decided: ForcedDecision) {
-  const endpoints = decided.machine?.ordered.map(subjectText);
-  return { subject: nameDecided(decided), ...(endpoints && { endpoints }) };
+function describeSubject(decision: ForcedDecision) {
+  const endpoints = decision.machine?.ordered.map(subjectText);
+  return { subject: nameDecided(decision), ...(endpoints && { endpoints }) };
 }
 
-/** Of an address: that of the first of its endpoints that has one. */
-function findStatus(core: CoreView, states: States, decided: ForcedDecision): ForcedStatus | null {
-  const names = new Set(listSubjects(decided).map(subjectText));
+/**
+ * Returns the status of the subject's forced state. For an IP address it is that of the first
+ * endpoint that has one.
+ */
+function findStatus(core: CoreView, states: States, decision: ForcedDecision): ForcedStatus | null {
+  const names = new Set(listSubjects(decision).map(subjectText));
   return forcedStatuses(core, states).find(({ subject }) => names.has(subject)) ?? null;
 }
 
-function listWaiting(core: CoreView, decided: ForcedDecision): readonly string[] {
-  return listSubjects(decided).flatMap((subject) => waitingOf(served(core), subject));
+/**
+ * Lists the subject's endpoints that have recovered, but are still kept out of service by a delay.
+ */
+function listWaiting(core: CoreView, decision: ForcedDecision): readonly string[] {
+  return listSubjects(decision).flatMap((subject) => waitingOf(served(core), subject));
 }
 
-/** States of all servers keep their end, which is a time that the others know. */
-function shiftOwn(states: readonly ForcedState[], byMs: number): readonly ForcedState[] {
-  return states.map((one) => (one.shared === true ? one : shiftForced([one], byMs)[0]!));
+/**
+ * Shifts the expiry of local states. Those shared by a cluster keep theirs, since the other servers
+ * use the same time.
+ */
+function shiftLocalStates(states: readonly ForcedState[], byMs: number): readonly ForcedState[] {
+  return states.map((state) => (state.shared === true ? state : shiftForced([state], byMs)[0]!));
 }
 
-function decide(
+/** Resolves the subject of an order, and computes the new list of states, or a refusal. */
+function decideOrder(
   options: ForcedServiceOptions,
   change: ForcedRequest,
   unixMs: number,
 ): ForcedDecision | ForcedRefusal {
   const { core } = options.loop;
-  const decided = decideForced(served(core).desired, core.forced, change, unixMs, core.drains);
-  if ("refusal" in decided || decided.subject?.scope !== "server") return decided;
-  const refusal = serverRefusal(options, change);
-  return refusal === null ? decided : { refusal, unknown: false };
+  const decision = decideForced(served(core).desired, core.forced, change, unixMs, core.drains);
+  if ("refusal" in decision || decision.subject?.scope !== "server") return decision;
+  const refusal = findServerRefusal(options, change);
+  return refusal === null ? decision : { refusal, unknown: false };
 }
 
 /** Why an order about the server itself would have no effect; null if it has one. */
-function serverRefusal(
+function findServerRefusal(
   { hasAnycast = false }: ForcedServiceOptions,
   { action, leaveMs }: ForcedRequest,
 ): string | null {
@@ -340,50 +383,62 @@ function serverRefusal(
     : "a rate applies only to endpoints; the server withdraws its routes at once";
 }
 
-/** Lets endpoints of the subject return that wait after a failure. What is forced stays as it is. */
-function resume(
+/**
+ * Returns the subject's recovered endpoints to service without further delay. Forced states stay as
+ * they are.
+ */
+function resumeWaiting(
   { loop, transitions, now, unixNow = Date.now }: ForcedServiceOptions,
-  decided: ForcedDecision,
+  decision: ForcedDecision,
   { author, dryRun }: ForcedRequest,
 ): ForcedReply {
   const { core } = loop;
-  const name = nameDecided(decided);
-  // All delays are replaced, so this thread must have what the failover thread has seen.
+  const name = nameDecided(decision);
+
+  // All delays are replaced below, so a tick first catches up with what the failover thread has
+  // seen.
   loop.feed({ kind: "tick", now: now() });
-  const waiting = listWaiting(core, decided);
+  const waiting = listWaiting(core, decision);
   const delays = resumeEndpoints(served(core).delays, waiting, now());
   const preview = previewForced(core, core.forced, now(), delays);
+
   if (waiting.length > 0 && !dryRun) {
     const about = { kind: "forced", subject: name, from: "waiting", to: "resumed" } as const;
     transitions.record({ atMs: unixNow(), ...about, reason: `by ${author}` });
     loop.feed({ kind: "delays", now: now(), delays });
   }
-  const others = othersFor(core, core.forced, decided, dryRun);
-  const forced = findStatus(core, core.forced, decided);
-  const verb = dryRun ? "would get" : waiting.length === 1 ? "gets" : "get";
-  const reported =
+
+  const otherStateLines = describeOtherStates(core, core.forced, decision, dryRun);
+  const forced = findStatus(core, core.forced, decision);
+  const verbForCount = waiting.length === 1 ? "gets" : "get";
+  const verb = dryRun ? "would get" : verbForCount;
+  const summary =
     waiting.length === 0
       ? `there is nothing to resume: no endpoint of ${name} is being kept out of service after a recovery`
       : `${endpointsText(waiting.length)} of ${name} ${verb} clients again`;
-  const byProbes = forced === null && others.length === 0;
-  const result = { ...describeSubject(decided), done: !dryRun, forced, byProbes, saved: true };
-  return { result: { ...result, ...preview, warnings: [...others, reported] } };
+
+  const byProbes = forced === null && otherStateLines.length === 0;
+  const result = { ...describeSubject(decision), done: !dryRun, forced, byProbes, saved: true };
+  return { result: { ...result, ...preview, warnings: [...otherStateLines, summary] } };
 }
 
 function endpointsText(count: number): string {
   return count === 1 ? "1 endpoint" : `${count} endpoints`;
 }
 
-/** An operator who ends a drain may think that this was the reason. */
-function waitingText(
+/**
+ * Warns that endpoints stay out of service because of a delay, though the operator ends their
+ * drain.
+ */
+function warnOfWaiting(
   core: CoreView,
-  decided: ForcedDecision,
+  decision: ForcedDecision,
   { action }: ForcedRequest,
 ): readonly string[] {
   if (action !== "undrain" && action !== "auto") return [];
-  const { length } = listWaiting(core, decided);
+  const { length } = listWaiting(core, decision);
   if (length === 0) return [];
-  const name = nameDecided(decided);
+  const name = nameDecided(decision);
   const verb = length === 1 ? "is" : "are";
   return [
     `${endpointsText(length)} of ${name} ${verb} healthy again, but kept out of service by manualResume or failbackDelaySecs; \`azimuth resume ${name}\` ends that`,
@@ -393,20 +448,23 @@ function waitingText(
 /** Moves that a refusal lists; a dry run has all of them. */
 const MOVES_MAX = 5;
 
-/** D2. */
-function nobodyLeft(subject: string, { lastLiving, moves }: Preview, where = ""): Refused {
-  const stays = subject === "all" ? "no forced state was ended" : `${subject} was not changed`;
+/** Builds the refusal of an order that would leave clients without an endpoint (D2). */
+function refuseLastEndpoint(subject: string, { lastLiving, moves }: Preview, where = ""): Refused {
+  const unchangedText =
+    subject === "all" ? "no forced state was ended" : `${subject} was not changed`;
   const reasons = lastLiving.map(({ policy, why }) => `policy ${policy}: ${why}`);
-  const losers = new Set(lastLiving.map(({ policy }) => policy));
-  const lost = moves.filter(({ policy }) => losers.has(policy));
-  reasons.push(...lost.slice(0, MOVES_MAX).map(moveText));
-  const more = lost.length - MOVES_MAX;
+
+  const affectedPolicies = new Set(lastLiving.map(({ policy }) => policy));
+  const affectedMoves = moves.filter(({ policy }) => affectedPolicies.has(policy));
+  reasons.push(...affectedMoves.slice(0, MOVES_MAX).map(describeMove));
+  const more = affectedMoves.length - MOVES_MAX;
   if (more > 0) reasons.push(`and ${more} more moves, which a dry run shows`);
+
   const why = lastLiving.every(({ isRule }) => isRule === true) ? RULE_BROKEN : NOBODY_LEFT;
-  return { refusal: `${stays}: ${why}${where}. ${WAY_OUT}`, reasons, unknown: false };
+  return { refusal: `${unchangedText}: ${why}${where}. ${WAY_OUT}`, reasons, unknown: false };
 }
 
-function moveText({ policy, regions, ...move }: Preview["moves"][number]): string {
+function describeMove({ policy, regions, ...move }: Preview["moves"][number]): string {
   const isSame = move.from.join() === move.to.join();
   const [from, to] = isSame ? [move.fromPools, move.toPools] : [move.from, move.to];
   const place = (names: readonly string[]): string => names.join(", ") || "nobody";
@@ -439,29 +497,35 @@ function reportDamage(
   log.error({ reason: problem }, "the file of forced states is damaged");
 }
 
-/** The limits of an order that puts `states` in force; `others` decide beside it. */
-function warningsOn(
+/**
+ * Lists the warnings about an order that results in `states`. `otherStateLines` describe the states
+ * of other subjects that apply too.
+ */
+function listOrderWarnings(
   core: CoreView,
   states: readonly ForcedState[],
-  decided: ForcedDecision,
-  others: readonly string[],
+  decision: ForcedDecision,
+  otherStateLines: readonly string[],
   change: ForcedRequest,
 ): readonly string[] {
-  const warnings = [...others];
+  const warnings = [...otherStateLines];
   if (states === core.forced) {
-    if (decided.subject === null)
+    if (decision.subject === null)
       warnings.unshift("no drain or forced state had been set by a command");
-    // Beside the state that decides instead, this would sound like the contrary.
-    else if (others.length === 0) warnings.push(`${nameDecided(decided)} had no forced state`);
+    // This would be misleading next to a line about another state that does apply.
+    else if (otherStateLines.length === 0)
+      warnings.push(`${nameDecided(decision)} had no forced state`);
   }
-  const replaced = listSubjects(decided).flatMap((subject) =>
-    replacedText(core, states, subjectText(subject)),
+
+  const replaced = listSubjects(decision).flatMap((subject) =>
+    warnOfReplacedState(core, states, subjectText(subject)),
   );
   warnings.push(
-    ...waitingText(core, decided, change),
+    ...warnOfWaiting(core, decision, change),
     ...firstLines([...new Set(replaced)], OTHERS_MAX),
-    ...stillServingText(core, states, decided, change),
+    ...warnOfStillServing(core, states, decision, change),
   );
+
   if (core.policies.size < core.desired.policies.length) {
     warnings.push(
       "the server is still preparing its policies, so the effect on clients is not known",
@@ -470,83 +534,93 @@ function warningsOn(
   return warnings;
 }
 
-/** The machine of an endpoint is switched off next, although other names may still lead to it. */
-function stillServingText(
+/**
+ * Warns if the machine still serves clients as another endpoint, since the operator may switch it
+ * off next.
+ */
+function warnOfStillServing(
   core: CoreView,
   states: States,
-  decided: ForcedDecision,
+  decision: ForcedDecision,
   { action }: ForcedRequest,
 ): readonly string[] {
-  if (decided.subject?.scope !== "endpoint" || (action !== "drain" && action !== "down")) return [];
+  if (decision.subject?.scope !== "endpoint" || (action !== "drain" && action !== "down"))
+    return [];
 
   const { desired, endpoints, drains } = served(core);
-  const ids = new Set(listSubjects(decided).map(({ id }) => id));
+  const ids = new Set(listSubjects(decision).map(({ id }) => id));
   const verb = action === "drain" ? "drain" : "force down";
   const table = forcedTable(desired, states, drains);
-  const isByAddress = decided.machine !== undefined;
+  const isByAddress = decision.machine !== undefined;
   return [
     ...warnOfOtherEndpoints(endpoints, table, ids, verb),
     ...(isByAddress ? warnOfOtherFamily(endpoints, table, ids, verb) : []),
   ];
 }
 
-/** The end and the reason of a state go with it when another one takes its place. */
-function replacedText(
+/** Warns that the expiry and the reason of a state are lost because another state replaces it. */
+function warnOfReplacedState(
   core: CoreView,
   states: readonly ForcedState[],
   name: string,
 ): readonly string[] {
-  const [old, next] = [core.forced, states].map((all) =>
-    all.find((one) => subjectText(one) === name),
+  const [old, next] = [core.forced, states].map((list) =>
+    list.find((state) => subjectText(state) === name),
   );
   if (old === undefined || next === undefined || old.state === next.state) return [];
   if (old.until === null && old.reason === "") return [];
   return [`this replaces the earlier forced state ${old.state} (${forcedText(old)})`];
 }
 
-/** Lines of `othersFor`. */
+/** The most lines or names in one kind of warning. */
 const OTHERS_MAX = 5;
 
 /**
- * Endpoints of the subject that go by the state of something else, one line for each of these. Of all:
- * what no command can end.
+ * Describes the forced states of other subjects that govern endpoints of this one, such as the
+ * drain of their POP. Each gets one line. For an order on all states, it lists the drains that no
+ * command can end.
  */
-function othersFor(
+function describeOtherStates(
   core: CoreView,
   states: readonly ForcedState[],
-  decided: ForcedDecision,
+  decision: ForcedDecision,
   dryRun: boolean,
 ): readonly string[] {
-  const { subject, machine } = decided;
-  if (subject === null) return stillDrained(core);
+  const { subject, machine } = decision;
+  if (subject === null) return describeConfiguredDrains(core);
+
   const { desired, endpoints, drains } = served(core);
   const table = forcedTable(desired, states, drains);
-  const own = listEndpointsUnder(endpoints, decided);
-  const name = nameDecided(decided);
-  const ordered = new Set(listSubjects(decided).map(subjectText));
+  const covered = listEndpointsUnder(endpoints, decision);
+  const name = nameDecided(decision);
+  const ordered = new Set(listSubjects(decision).map(subjectText));
   const orderedState = states.find((state) => ordered.has(subjectText(state)))?.state;
+
   const counts = new Map<ForcedState, number>();
-  for (const one of own) {
-    const by = forcedFor(table, one);
-    if (by === null || ordered.has(subjectText(by))) continue;
-    counts.set(by, (counts.get(by) ?? 0) + 1);
+  for (const endpoint of covered) {
+    const governing = forcedFor(table, endpoint);
+    if (governing === null || ordered.has(subjectText(governing))) continue;
+    counts.set(governing, (counts.get(governing) ?? 0) + 1);
   }
-  const lines = [...counts].map(([by, count]) => {
+
+  const lines = [...counts].map(([governing, count]) => {
     const isSingle = subject.scope === "endpoint" && machine === undefined;
-    const who = isSingle ? name : `${count} of ${own.length} endpoints of ${name}`;
-    const verb = dryRun ? "would be" : count === 1 ? "is" : "are";
-    const cause = by.state === "draining" ? "drain" : "forced state";
+    const affected = isSingle ? name : `${count} of ${covered.length} endpoints of ${name}`;
+    const verbForCount = count === 1 ? "is" : "are";
+    const verb = dryRun ? "would be" : verbForCount;
+    const cause = governing.state === "draining" ? "drain" : "forced state";
     // "1 of 4 endpoints is draining" would suggest that the other three are not.
-    if (by.state === orderedState)
-      return `${who} ${verb} also under the ${cause} of ${subjectText(by)}`;
-    return `${who} ${verb} ${by.state}, because of the ${cause} of ${subjectText(by)}`;
+    if (governing.state === orderedState)
+      return `${affected} ${verb} also under the ${cause} of ${subjectText(governing)}`;
+    return `${affected} ${verb} ${governing.state}, because of the ${cause} of ${subjectText(governing)}`;
   });
+
   const more = lines.length - OTHERS_MAX;
   return more > 0 ? [...lines.slice(0, OTHERS_MAX), `and ${more} more such states`] : lines;
 }
 
-/** What no command can end, in one line. */
-function stillDrained(core: CoreView): string[] {
+/** Names, in one line, the drains in the configuration, which no command can end. */
+function describeConfiguredDrains(core: CoreView): string[] {
   const names = configuredDrains(served(core).desired)
     .filter(({ source }) => source === "configuration")
     .map(subjectText);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Forced states for the list of troubles. */
+/** Turns forced states, such as drains, into symptoms for the list of troubles. */
 
 import type { CoreView } from "../../reconciler/core/state.ts";
 import type { ForcedStatus } from "../../state/documents/documents.ts";
@@ -8,6 +8,7 @@ import { subjectText } from "../../steering/planning/forced.ts";
 import { listAnsweredEndpoints } from "../../steering/planning/in-service.ts";
 import { writtenId } from "../../steering/rules/endpoints.ts";
 
+/** A state without an expiry is reported as possibly forgotten after this time. */
 const LONG_MS = 86_400_000;
 
 const ORIGINS: Readonly<Record<ForcedStatus["source"], string>> = {
@@ -21,11 +22,14 @@ const STILL_ANSWERED = "Some clients still get drained endpoints. Do not switch 
 
 export function forcedSymptoms(
   core: CoreView,
-  all: readonly ForcedStatus[],
+  statuses: readonly ForcedStatus[],
   nowMs: number,
 ): readonly Symptom[] {
-  // Those without endpoints have no effect, except that of this server.
-  const effective = all.filter(({ subject, endpoints }) => endpoints > 0 || !/[:/]/.test(subject));
+  // A state without endpoints has no effect, unless its subject is this server, whose name has
+  // neither `:` nor `/`.
+  const effective = statuses.filter(
+    ({ subject, endpoints }) => endpoints > 0 || !/[:/]/.test(subject),
+  );
   const hasDrains = effective.some(({ state }) => state === "draining");
   const answered = hasDrains ? listAnsweredSubjects(core) : new Set();
 
@@ -50,7 +54,10 @@ export function forcedSymptoms(
   });
 }
 
-/** The endpoints that some client gets, and their pools and POPs, as subjects of forced states. */
+/**
+ * Returns the endpoints that are still in answers to some client, with their pools and POPs, named
+ * as subjects of forced states.
+ */
 function listAnsweredSubjects(core: CoreView): ReadonlySet<string> {
   const subjects = listAnsweredEndpoints(core).flatMap((endpoint) => [
     endpoint.id,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Text about forced states and their endpoints: the result of a command, how many endpoints of each
- * place are in service, and which ones are not and why.
+ * Formats the terminal output of `azimuth drain`, `force` and `endpoints`: the result of a command,
+ * how many endpoints are in service at each POP, and which ones are not and why.
  *
  * With hundreds of endpoints a full list hides what matters. So endpoints are counted by place, and
  * only those that are not up are named. A POP that is completely drained or down is one line, not
@@ -20,34 +20,50 @@ import { downForText } from "../../steering/health/endpoint-status.ts";
 import { SERVER, sourceText } from "../../steering/planning/forced.ts";
 import { loadLines, unknownLoadLines } from "./load-text.ts";
 
-/** Names of regions or policies that are shown before the rest is a number. */
+/** How many names of regions or policies are shown. The rest are only counted. */
 const NAMES_SHOWN = 6;
-/** Reasons of a POP that is dead as a whole. */
+/** How many reasons are shown for a POP that is completely down. */
 const REASONS_SHOWN = 3;
-/** The region `default` of a map. In a policy the same word is the row of all other clients. */
+/**
+ * The label of a map's region `default`. That word would be confusing, since in a policy it means
+ * all other clients.
+ */
 const UNLOCATED = "unknown location";
-/** Lines of moves; `--json` has all of them. */
+/** How many lines of moves are shown; `--json` has all of them. */
 const MOVES_SHOWN = 20;
 
 export function forcedResultText(result: ForcedResult, colour: boolean): string {
   const { done, saved, shared, warnings, moves, lastLiving } = result;
-  const [head, ...rest] = [...headOf(result), ...warnings.map((one) => printable(`${one}.`))];
+  const [head, ...rest] = [
+    ...describeResultingState(result),
+    ...warnings.map((warning) => printable(`${warning}.`)),
+  ];
   const lines = [paint(head ?? "", "bold", colour), ...rest];
   if (result.endpoints !== undefined)
     lines.push(printable(`Endpoints: ${namesCell(result.endpoints).text}.`));
   if (shared === true) lines.push("This applies to all servers of the cluster.");
   if (!saved)
     lines.push(paint("The state could not be saved and is lost at a restart.", "bad", colour));
+
   const losses = lastLiving.map(({ policy, why }) => `policy ${policy}: ${why}`);
-  if (losses.length > 0) lines.push("", ...losses.map((one) => paint(one, "bad", colour)));
+  if (losses.length > 0) lines.push("", ...losses.map((loss) => paint(loss, "bad", colour)));
   if (losses.length > 0 && !done) lines.push("Without --force this is refused.");
+
   const predicted = result.impact === undefined ? "" : impactText(result.impact, colour);
-  const table = predicted || (moves.length === 0 ? "" : movesText(moves, colour));
+  const table = predicted || (moves.length === 0 ? "" : formatMoves(moves, colour));
   return `${lines.join("\n")}\n${table && `\n${table}`}`;
 }
 
-/** The present state. If an endpoint follows the state of another subject, the warnings report that. */
-function headOf({ subject, done, forced, byProbes }: ForcedResult): readonly string[] {
+/**
+ * Describes the subject's state after the command. If an endpoint follows the state of another
+ * subject, the warnings report that.
+ */
+function describeResultingState({
+  subject,
+  done,
+  forced,
+  byProbes,
+}: ForcedResult): readonly string[] {
   const verb = done ? "is" : "would be";
   if (forced !== null) return [`${subject} ${verb} ${forced.state} (${whyText(forced)}).`];
   if (subject === "all") {
@@ -63,35 +79,47 @@ function headOf({ subject, done, forced, byProbes }: ForcedResult): readonly str
 
 type Move = ForcedResult["moves"][number];
 
-/** How much moves, and a line for each set of regions that moves alike. */
-function movesText(moves: readonly Move[], colour: boolean): string {
+/**
+ * Formats a summary of the clients that move, and a table with a line for each set of regions that
+ * move alike.
+ */
+function formatMoves(moves: readonly Move[], colour: boolean): string {
   const alike = Map.groupBy(moves, (move) => JSON.stringify({ ...move, policy: "" }));
-  const rows = [...alike.values()].map((same) => {
-    const { regions } = same[0]!;
-    const [from, to] = createPlaceCells(same[0]!);
-    const first = regions.filter((name) => name === "default");
-    const names = [...first.map(() => UNLOCATED), ...regions.filter((name) => name !== "default")];
-    const policies = same.map(({ policy }) => policy);
-    return { isFirst: first.length > 0, row: [namesCell(policies), from, to, namesCell(names)] };
+  const rows = [...alike.values()].map((equalMoves) => {
+    const { regions } = equalMoves[0]!;
+    const [from, to] = createPlaceCells(equalMoves[0]!);
+    const unlocated = regions.filter((name) => name === "default");
+    const names = [
+      ...unlocated.map(() => UNLOCATED),
+      ...regions.filter((name) => name !== "default"),
+    ];
+    const policies = equalMoves.map(({ policy }) => policy);
+    return {
+      isFirst: unlocated.length > 0,
+      row: [namesCell(policies), from, to, namesCell(names)],
+    };
   });
+
   const sorted = rows.toSorted((a, b) => Number(b.isFirst) - Number(a.isFirst));
   const table = tableText(
     [{ heading: "POLICY" }, { heading: "FROM" }, { heading: "TO" }, { heading: "REGIONS" }],
     sorted.slice(0, MOVES_SHOWN).map(({ row }) => row),
     colour,
   );
+
   const more = rows.length - MOVES_SHOWN;
   const rest = more > 0 ? `  and ${more} more; --json shows all\n` : "";
-  return `${movesSummary(moves)}\n\n${table}${rest}`;
+  return `${summarizeMoves(moves)}\n\n${table}${rest}`;
 }
 
 /** `Clients of 4 regions move from fra to ams, iad (2 policies).` */
-function movesSummary(moves: readonly Move[]): string {
+function summarizeMoves(moves: readonly Move[]): string {
   const regions = new Set(moves.flatMap((move) => move.regions)).size;
   const policies = new Set(moves.map(({ policy }) => policy)).size;
   const places = moves.map(listPlaces);
 
-  // Where clients share several POPs, only those that leave or come are named, if there are any.
+  // If clients share several POPs, only the POPs that are lost or gained are named, if there are
+  // any.
   const [from, to] = [0, 1].map((side) => {
     const changed = places.map((pair) =>
       pair[side]!.filter((name) => !pair[1 - side]!.includes(name)),
@@ -124,7 +152,10 @@ function createPlaceCells(move: Move): readonly [Cell, Cell] {
   return [createCell(move.from, from), createCell(move.to, to)];
 }
 
-/** Clients of an unknown location are spread over all POPs. A list that is cut keeps the `changed` ones. */
+/**
+ * Shortens a long list of places, with the `changed` ones first. Clients of an unknown location
+ * have all POPs, for example.
+ */
 function abridgePlaces(places: readonly string[], changed: ReadonlySet<string>): Cell {
   if (places.length <= NAMES_SHOWN) return namesCell(places);
   return namesCell(places.toSorted((a, b) => Number(changed.has(b)) - Number(changed.has(a))));
@@ -137,8 +168,8 @@ function namesCell(names: readonly string[]): Cell {
 }
 
 /** `1 endpoint`, `2 endpoints`. */
-function countText(count: number, one: string, many = `${one}s`): string {
-  return `${count} ${count === 1 ? one : many}`;
+function countText(count: number, singular: string, plural = `${singular}s`): string {
+  return `${count} ${count === 1 ? singular : plural}`;
 }
 
 /** `kernel update, until 14:00 UTC, by ops`. */
@@ -163,7 +194,7 @@ function momentText(time: string, now: number): string {
   return `${day === today ? "" : `${day} `}${clock.slice(0, "00:00".length)} UTC`;
 }
 
-/** `1 h 58 min`, `12 s`: what is left until `time`. */
+/** Formats the time left until `time`, such as `1 h 58 min` or `12 s`. */
 export function leftText(time: string, now: number): string {
   const secs = Math.max(0, Math.ceil((Date.parse(time) - now) / 1000));
   const parts = [
@@ -172,6 +203,7 @@ export function leftText(time: string, now: number): string {
     [Math.floor(secs / 60) % 60, "min"],
     [secs % 60, "s"],
   ] as const;
+
   const first = parts.findIndex(([count]) => count > 0);
   if (first < 0) return "0 s";
   const shown = parts.slice(first, first + 2).filter(([count]) => count > 0);
@@ -181,13 +213,14 @@ export function leftText(time: string, now: number): string {
 /** The forced states of a server under a heading; "" if there are none. */
 export function forcedLines(forced: readonly ForcedStatus[], now: number, colour: boolean): string {
   if (forced.length === 0) return "";
-  const rows = forced.map((one) => [
-    cell(one.subject, "bold"),
-    state(one.state),
-    cell(one.until === null ? "-" : leftText(one.until, now)),
-    cell(one.configured ? one.endpoints : "not configured"),
-    cell(whyText(one, now)),
+  const rows = forced.map((status) => [
+    cell(status.subject, "bold"),
+    state(status.state),
+    cell(status.until === null ? "-" : leftText(status.until, now)),
+    cell(status.configured ? status.endpoints : "not configured"),
+    cell(whyText(status, now)),
   ]);
+
   const headings = ["FORCED", "STATE", "TIME LEFT", "ENDPOINTS", "WHY"];
   return `\n${tableText(
     headings.map((heading) => ({ heading })),
@@ -196,15 +229,18 @@ export function forcedLines(forced: readonly ForcedStatus[], now: number, colour
   )}`;
 }
 
-/** What the delay of its pool does to an endpoint: `healthy again, gets clients at 14:00 UTC`. */
+/**
+ * Describes the delay that a pool imposes on an endpoint, such as `healthy again, gets clients at
+ * 14:00 UTC`.
+ */
 function delayText({ phase, until }: NonNullable<EndpointStatus["delay"]>, now: number): string {
-  const at = until === null ? "" : momentText(until, now);
-  if (phase === "failing") return `its POP keeps its clients until ${at}`;
-  return `healthy again, gets clients ${until === null ? "on `azimuth resume`" : `at ${at}`}`;
+  const untilText = until === null ? "" : momentText(until, now);
+  if (phase === "failing") return `its POP keeps its clients until ${untilText}`;
+  return `healthy again, gets clients ${until === null ? "on `azimuth resume`" : `at ${untilText}`}`;
 }
 
 /** Endpoints to which a delay of their pool applies, under a heading; "" if there are none. */
-function delayLines(endpoints: readonly EndpointStatus[], now: number, colour: boolean): string {
+function formatDelays(endpoints: readonly EndpointStatus[], now: number, colour: boolean): string {
   const rows = endpoints.flatMap(({ endpoint, status, delay = null }) => {
     if (delay === null) return [];
     const left = delay.until === null ? "-" : leftText(delay.until, now);
@@ -215,103 +251,128 @@ function delayLines(endpoints: readonly EndpointStatus[], now: number, colour: b
   return `\n${tableText(headings, rows, colour)}`;
 }
 
-/** Endpoints that some regions do not get, under a heading; "" if there are none. */
-function downForLines(endpoints: readonly EndpointStatus[], colour: boolean): string {
-  const rows = endpoints.flatMap((one) => {
-    const text = downForText(one.downFor ?? []);
-    return text === "" ? [] : [[cell(one.endpoint, "bold"), cell(one.pop), cell(text, "warn")]];
+/**
+ * Formats the endpoints that are down for some regions only, under a heading; "" if there are none.
+ */
+function formatRegionalOutages(endpoints: readonly EndpointStatus[], colour: boolean): string {
+  const rows = endpoints.flatMap((endpoint) => {
+    const text = downForText(endpoint.downFor ?? []);
+    return text === ""
+      ? []
+      : [[cell(endpoint.endpoint, "bold"), cell(endpoint.pop), cell(text, "warn")]];
   });
   if (rows.length === 0) return "";
   const headings = ["BY REGION", "POP", "STATUS"].map((heading) => ({ heading }));
   return `\n${tableText(headings, rows, colour)}`;
 }
 
-/** Every endpoint with its addresses, its load, and the forced states that some of them go by. */
+/**
+ * Formats the full list: every endpoint with its addresses and its load, and the forced states that
+ * apply.
+ */
 export function endpointsListText(endpoints: readonly EndpointStatus[], colour: boolean): string {
-  const forced = endpoints.flatMap((one) => one.forced ?? []);
-  const states = new Map(forced.map((one) => [one.subject, one]));
+  const forced = endpoints.flatMap((endpoint) => endpoint.forced ?? []);
+  const states = new Map(forced.map((status) => [status.subject, status]));
   return [
     endpointsText(endpoints, colour),
-    downForLines(endpoints, colour),
+    formatRegionalOutages(endpoints, colour),
     loadLines(endpoints, colour),
-    delayLines(endpoints, Date.now(), colour),
+    formatDelays(endpoints, Date.now(), colour),
     forcedLines([...states.values()], Date.now(), colour),
   ].join("");
 }
 
 /**
- * How many endpoints are up, in all and at each POP of each pool, the worst places first; and what is
- * not simply up.
+ * Formats the summary: how many endpoints are up, in total and for each pool at each POP with the
+ * worst first. Then it lists those that are not up.
  */
 export function summaryText(all: readonly EndpointStatus[], colour: boolean): string {
   const endpoints = all.filter(({ memberOf }) => memberOf === undefined);
-  const serving = new Set(endpoints.flatMap((one) => (one.status === "up" ? one.endpoint : [])));
-  // A member is listed only if its endpoint does not show its trouble.
-  const members = all.filter((one) => serving.has(one.memberOf ?? "") && one.status !== "unknown");
+  const serving = new Set(
+    endpoints.flatMap((endpoint) => (endpoint.status === "up" ? endpoint.endpoint : [])),
+  );
+  // A member, one address of an endpoint with a host name, is listed only if its endpoint is up and
+  // so hides its failure.
+  const members = all.filter(
+    (member) => serving.has(member.memberOf ?? "") && member.status !== "unknown",
+  );
   if (endpoints.length === 0) return "There are no endpoints.\n";
+
   const places = [...Map.groupBy(endpoints, ({ pop, pool }) => `${pop} ${pool}`)]
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([, own]) => ({ own, up: own.filter(({ status }) => status === "up").length }));
-  // None up, some up, all up: within each class the order of names stays.
-  const order = ({ own, up }: (typeof places)[number]): number =>
-    up === 0 ? 0 : up < own.length ? 1 : 2;
+    .map(([, group]) => ({ group, up: group.filter(({ status }) => status === "up").length }));
+
+  // The order is none up, some up, all up. Within each class it stays that of the names.
+  const rankHealth = ({ group, up }: (typeof places)[number]): number => {
+    if (up === 0) return 0;
+    return up < group.length ? 1 : 2;
+  };
   const rows = places
-    .toSorted((a, b) => order(a) - order(b))
-    .map(({ own }) => [cell(own[0]!.pop, "bold"), cell(own[0]!.pool), countsOf(own)]);
+    .toSorted((a, b) => rankHealth(a) - rankHealth(b))
+    .map(({ group }) => [cell(group[0]!.pop, "bold"), cell(group[0]!.pool), countByStatus(group)]);
+
   const headings = [{ heading: "POP" }, { heading: "POOL" }, { heading: "ENDPOINTS" }];
-  const { text, style } = countsOf(endpoints);
+  const { text, style } = countByStatus(endpoints);
   const table = tableText(headings, rows, colour);
   const trouble =
-    troubleText([...endpoints, ...members], colour) + unknownLoadLines(endpoints, colour);
+    formatNotUp([...endpoints, ...members], colour) + unknownLoadLines(endpoints, colour);
   return `${paint(text, style, colour)}\n\n${table}${trouble}`;
 }
 
-function countsOf(endpoints: readonly EndpointStatus[]): Cell {
+function countByStatus(endpoints: readonly EndpointStatus[]): Cell {
   const counts = Map.groupBy(endpoints, ({ status }) => status);
   return countsCell(endpoints.length, (status) => counts.get(status)?.length ?? 0);
 }
 
-/** A line for each forced state, each POP that is dead as a whole, and every other endpoint not up. */
-function troubleText(endpoints: readonly EndpointStatus[], colour: boolean): string {
+/**
+ * Formats a line for each forced state, each POP whose endpoints are all in the same bad state, and
+ * each other endpoint that is not up.
+ */
+function formatNotUp(endpoints: readonly EndpointStatus[], colour: boolean): string {
   const rows = new Map<string, readonly Cell[]>();
   const pops = Map.groupBy(endpoints, ({ pop }) => pop);
-  for (const one of endpoints) {
-    const { endpoint, status, forced, pop } = one;
+  for (const row of endpoints) {
+    const { endpoint, status, forced, pop } = row;
     if (forced !== null) {
       const { subject } = forced;
       const size = subject === endpoint ? "" : `, ${countText(forced.endpoints, "endpoint")}`;
       const why = `${forced.state} (${whyText(forced)})${size}`;
       rows.set(subject, [cell(subject, "bold"), cell(why, state(forced.state).style)]);
     } else if (status !== "up") {
-      const all = pops.get(pop)!;
-      const isWhole = all.length > 1 && all.every((e) => e.forced === null && e.status === status);
+      const popEndpoints = pops.get(pop)!;
+      const isWhole =
+        popEndpoints.length > 1 &&
+        popEndpoints.every((other) => other.forced === null && other.status === status);
       const subject = isWhole ? `pop:${pop}` : endpoint;
       if (rows.has(subject)) continue;
-      const why = reasonsText(isWhole ? all : [one]);
-      const size = isWhole ? `, all ${all.length} endpoints` : "";
+      const why = describeReasons(isWhole ? popEndpoints : [row]);
+      const size = isWhole ? `, all ${popEndpoints.length} endpoints` : "";
       const text = `${status}${why === "" ? "" : ` (${why})`}${size}`;
       rows.set(subject, [cell(subject, "bold"), cell(text, state(status).style)]);
     }
   }
+
   if (rows.size === 0) return "";
   return `\n${tableText([{ heading: "SUBJECT" }, { heading: "STATUS" }], [...rows.values()], colour)}`;
 }
 
 /**
- * Why these are not up: for which regions, each reason of the probes once, the most frequent first, and
- * the delay.
+ * Describes why these endpoints are not up: the regions concerned, each distinct reason of the
+ * probes with the most frequent first, and the delay.
  */
-function reasonsText(endpoints: readonly EndpointStatus[]): string {
+function describeReasons(endpoints: readonly EndpointStatus[]): string {
   const regions = [...new Set(endpoints.map(({ downFor = [] }) => downForText(downFor)))];
-  const addresses = endpoints.flatMap((one) => one.addresses);
+  const addresses = endpoints.flatMap((endpoint) => endpoint.addresses);
   const bad = addresses.filter(({ status, reason }) => status !== "up" && reason !== "");
   const unresolved = endpoints.flatMap(({ unresolved: reason }) => (reason ? [{ reason }] : []));
   const reasons = [...Map.groupBy([...bad, ...unresolved], ({ reason }) => reason)]
     .sort(([, a], [, b]) => b.length - a.length)
     .map(([reason]) => reason);
-  // The one that ends last stands for all.
+
+  // Only the delay that ends last is shown. One without an end sorts as "9", after any date.
   const delays = endpoints.flatMap(({ delay }) => delay ?? []);
   const last = delays.toSorted((a, b) => ((a.until ?? "9") < (b.until ?? "9") ? 1 : -1))[0];
+
   const more = reasons.length - REASONS_SHOWN;
   const shown = reasons.slice(0, REASONS_SHOWN).join("; ");
   const parts = [...regions, more > 0 ? `${shown} and ${more} more` : shown];
@@ -319,50 +380,60 @@ function reasonsText(endpoints: readonly EndpointStatus[]): string {
   return parts.filter((part) => part !== "").join("; ");
 }
 
-/** `web`, `web as x.cdn.example`. */
-function askedText({ probe = "", host }: EndpointStatus["addresses"][number]): string {
+/** Names the probe of an address, such as `web` or `web as x.cdn.example`. */
+function describeProbe({ probe = "", host }: EndpointStatus["addresses"][number]): string {
   return host === undefined ? probe : `${probe} as ${host}`;
 }
 
+/** Formats the table of endpoints, with a line for each probe of each address. */
 export function endpointsText(endpoints: readonly EndpointStatus[], colour: boolean): string {
   if (endpoints.length === 0) return "There are no endpoints.\n";
-  const probesOf = (one: EndpointStatus) => [...one.addresses, ...(one.observed ?? [])];
-  const all = endpoints.flatMap(probesOf);
-  const hasTls = all.some((each) => each.certificateExpiresAt);
-  // With one probe for all, the column would repeat it.
-  const hasNames = new Set(all.map(askedText)).size > 1 || endpoints.some((one) => one.observed);
+
+  const listProbes = (endpoint: EndpointStatus) => [
+    ...endpoint.addresses,
+    ...(endpoint.observed ?? []),
+  ];
+  const allProbes = endpoints.flatMap(listProbes);
+  const hasTls = allProbes.some((probe) => probe.certificateExpiresAt);
+  // The column of probe names is left out if it would be the same in every line.
+  const showsProbeNames =
+    new Set(allProbes.map(describeProbe)).size > 1 ||
+    endpoints.some((endpoint) => endpoint.observed);
+
   const rows = endpoints.flatMap((endpoint) => {
     const head = [cell(endpoint.endpoint, "bold"), cell(endpoint.pop), state(endpoint.status)];
-    // Only the first address stands beside the endpoint; the others belong to the line above.
-    const addresses = probesOf(endpoint).map((each, i) => [
-      cell(each.address),
-      ...(hasNames
-        ? [cell(askedText(each) + (i < endpoint.addresses.length ? "" : " (observes)"))]
+    // The endpoint's name is shown only beside its first address.
+    const addresses = listProbes(endpoint).map((probe, i) => [
+      cell(probe.address),
+      ...(showsProbeNames
+        ? [cell(describeProbe(probe) + (i < endpoint.addresses.length ? "" : " (observes)"))]
         : []),
-      state(each.status),
-      cell(each.rttMs === null ? "-" : each.rttMs.toFixed(1)),
-      cell(each.since ?? "-"),
-      ...(hasTls ? [cell(each.certificateExpiresAt?.slice(0, 10) ?? "-")] : []),
-      cell(each.reason),
+      state(probe.status),
+      cell(probe.rttMs === null ? "-" : probe.rttMs.toFixed(1)),
+      cell(probe.since ?? "-"),
+      ...(hasTls ? [cell(probe.certificateExpiresAt?.slice(0, 10) ?? "-")] : []),
+      cell(probe.reason),
     ]);
+
     const blank = [cell(""), cell(""), cell("")];
     const { host, memberOf, unresolved } = endpoint;
     if (unresolved !== undefined) {
       const dashes = Array.from({ length: hasTls ? 5 : 4 }, () => cell("-"));
       return [[...head, ...dashes, cell(unresolved, "warn")]];
     }
-    // Its addresses follow as members.
+    // The addresses of a host name follow as separate endpoints, its members.
     if (host !== undefined && memberOf === undefined) return [[...head, cell(host)]];
     if (addresses.length === 0) return [head];
-    return addresses.map((each, i) => [...(i === 0 ? head : blank), ...each]);
+    return addresses.map((cells, i) => [...(i === 0 ? head : blank), ...cells]);
   });
+
   return tableText(
     [
       { heading: "ENDPOINT" },
       { heading: "POP" },
       { heading: "STATUS" },
       { heading: "ADDRESS" },
-      ...(hasNames ? [{ heading: "ASKED BY" }] : []),
+      ...(showsProbeNames ? [{ heading: "ASKED BY" }] : []),
       { heading: "PROBE" },
       { heading: "RTT MS", right: true },
       { heading: "SINCE" },
