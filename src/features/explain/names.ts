@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds some steered names among all zones, in small steps: there may be a million. */
+/**
+ * Searches the steered names of all zones by text and by policy. It is a generator that yields
+ * often, since there may be a million names.
+ */
 import { isHidden } from "../../base/common/alias-id.ts";
 import { valuesOf } from "../../base/common/packed-map.ts";
 import type { FoundName } from "../../state/documents/documents.ts";
@@ -7,8 +10,9 @@ import { isPacked, namesIn } from "../../steering/resource/steered-names.ts";
 import type { SteeredNames, Zone } from "../../steering/resource/types.ts";
 
 export interface NamesQuery {
-  /** "" for all. */
+  /** Only names of this policy; "" for all. */
   readonly policy: string;
+  /** Only names that contain this text. */
   readonly find: string;
   readonly limit: number;
 }
@@ -18,22 +22,25 @@ export function* findNames(
   { policy, find, limit }: NamesQuery,
 ): Generator<void, readonly FoundName[]> {
   const wanted = find.toLowerCase();
-  const isOwn = (row: { policy: string }): boolean =>
+  const matchesPolicy = (row: { policy: string }): boolean =>
     policy === "" ? !isHidden(row.policy) : row.policy === policy;
-  // A page that cannot have such a name is not unpacked.
-  const mayHave = (part: SteeredNames): boolean =>
+  // A large zone keeps its names in packed pages. A page that cannot contain a match is not
+  // unpacked.
+  const mayContainMatch = (part: SteeredNames): boolean =>
     !isPacked(part) ||
-    (part[0]!.keys.includes(wanted) && [...valuesOf(part)].some((rows) => rows.some(isOwn)));
-  const found: FoundName[] = [];
+    (part[0]!.keys.includes(wanted) &&
+      [...valuesOf(part)].some((rows) => rows.some(matchesPolicy)));
+
+  const matches: FoundName[] = [];
   for (const { steered } of zones) {
     for (const part of isPacked(steered) ? steered.map((page) => [page]) : [steered]) {
       yield;
-      for (const row of mayHave(part) ? namesIn(part) : []) {
-        if (!isOwn(row) || !row.owner.includes(wanted)) continue;
-        if (found.push({ name: row.owner, types: row.types, policy: row.policy }) === limit)
-          return found;
+      for (const row of mayContainMatch(part) ? namesIn(part) : []) {
+        if (!matchesPolicy(row) || !row.owner.includes(wanted)) continue;
+        if (matches.push({ name: row.owner, types: row.types, policy: row.policy }) === limit)
+          return matches;
       }
     }
   }
-  return found;
+  return matches;
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The route that explains an answer, and the one that finds names to ask for. */
+/** The API route that explains the answer to a query, and the one that searches steered names. */
 
 import * as z from "zod";
 import { deferStrictObject } from "../../base/common/deferred-object.ts";
@@ -54,9 +54,9 @@ export const routes: readonly RouteRow[] = [
     query: explainQuery,
     replies: [one("Explanation", "The answer and its explanation.")],
     handle: (explainer, query) => {
-      const found = explainer.explain(query);
-      if (!("error" in found)) return jsonReply(found);
-      const { error, field } = found;
+      const explanation = explainer.explain(query);
+      if (!("error" in explanation)) return jsonReply(explanation);
+      const { error, field } = explanation;
       return problemReply(400, error, undefined, field && [{ field, detail: error }]);
     },
   }),
