@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth learning`: what measured latencies gain, and what trying costs. `azimuth relearn` forgets them. */
+/**
+ * The commands for policies that learn the fastest POP from measurements. `azimuth learning` shows
+ * the latency that clients gain, and the cost of trials, which send a few clients to another POP to
+ * measure it. `azimuth relearn` discards what was learned.
+ */
 import { describeGain, describeRegion, formatMs } from "../../base/common/learning-text.ts";
 import { type Call, type Commands, withServer } from "../../runtime/terminal/command.ts";
 import { ask } from "../../runtime/terminal/request.ts";
@@ -31,7 +35,7 @@ export const commands: Commands = {
           ask(server, {
             path: `/api/v1/learning?${new URLSearchParams({ policy: call.args[0] ?? "" })}`,
             read: () => (document) => document as Gains,
-            print: (gains, colour) => printGains(gains, call.options.all === true, colour),
+            print: (gains, colour) => formatGains(gains, call.options.all === true, colour),
           }),
         ),
     },
@@ -63,7 +67,7 @@ export const commands: Commands = {
             path: "/api/v1/learning/relearn",
             body,
             read: () => (document) => document as Forgotten,
-            print: printForgotten,
+            print: formatForgotten,
           }),
         );
       },
@@ -71,7 +75,7 @@ export const commands: Commands = {
   ],
 };
 
-function printForgotten({ count, results, pending }: Forgotten, colour: boolean): string {
+function formatForgotten({ count, results, pending }: Forgotten, colour: boolean): string {
   const columns = [
     { heading: "MAP" },
     { heading: "REGION" },
@@ -102,16 +106,16 @@ function printForgotten({ count, results, pending }: Forgotten, colour: boolean)
   return `${lines.join("\n")}\n`;
 }
 
-function printGains({ policies, omitted }: Gains, showsAll: boolean, colour: boolean): string {
+function formatGains({ policies, omitted }: Gains, showsAll: boolean, colour: boolean): string {
   if (policies.length === 0)
     return "No policy learns the fastest POPs from measurements. Add `learn: on` or `learn: preview` to one.\n";
 
-  const parts = policies.map((policy) => printPolicy(policy, showsAll, colour));
+  const parts = policies.map((policy) => formatPolicyGain(policy, showsAll, colour));
   if (omitted > 0) parts.push(`${omitted} less busy policies are left out. Name one to see it.\n`);
   return parts.join("\n");
 }
 
-function printPolicy(learning: Learning, showsAll: boolean, colour: boolean): string {
+function formatPolicyGain(learning: Learning, showsAll: boolean, colour: boolean): string {
   const { policy, learn, isInForce, regions, popsWithoutAgent } = learning;
   const lines = [paint(`policy ${policy}, learn: ${learn}`, "bold", colour)];
   if (regions.length > 0) lines.push(describeGain(learning));
@@ -121,6 +125,7 @@ function printPolicy(learning: Learning, showsAll: boolean, colour: boolean): st
     lines.push(
       "No region has enough measurements yet. They come from agents, browsers or the map's file.",
     );
+
   if (popsWithoutAgent.length > 0)
     lines.push(
       printable(
@@ -129,7 +134,7 @@ function printPolicy(learning: Learning, showsAll: boolean, colour: boolean): st
     );
 
   const shown = showsAll ? regions : regions.filter(isNotable).slice(0, ROWS_MAX);
-  if (shown.length > 0) lines.push("", printRegions(shown, isInForce, colour).trimEnd());
+  if (shown.length > 0) lines.push("", formatRegions(shown, isInForce, colour).trimEnd());
   if (shown.length < regions.length)
     lines.push(`Other measured regions: ${regions.length - shown.length}. --all lists them.`);
   return `${lines.join("\n")}\n`;
@@ -139,7 +144,7 @@ function isNotable({ mapPop, bestPop, triedPop, isSlow }: LearnedRegion): boolea
   return bestPop !== mapPop || triedPop !== null || isSlow;
 }
 
-function printRegions(regions: readonly LearnedRegion[], isInForce: boolean, colour: boolean) {
+function formatRegions(regions: readonly LearnedRegion[], isInForce: boolean, colour: boolean) {
   const columns = [
     { heading: "REGION" },
     { heading: "TRAFFIC", right: true },

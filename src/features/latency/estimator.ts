@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Turns measurements into what steering needs: latencies that may be compared, and the wanted trials. */
+/**
+ * Feeds the latency measurements of browsers and agents into the statistics, and returns what
+ * steering needs: the latencies that can be compared between POPs, and the wanted trials. A trial
+ * sends a few clients to another POP so that it gets measured.
+ */
 
 import type { Loop } from "../../reconciler/jobs/loop.ts";
 import type { LocatedReport } from "../../runtime/threads/messages.ts";
@@ -31,25 +35,35 @@ export function createEstimator(
   const comparisons = new Comparisons(saved.compared, now());
   let forgotten = saved.forgotten;
 
-  /** `agent`: its checksum; not given for a browser. */
-  function take(user: User, list: LocatedReport["latencies"], agent?: number): ReportOutcome {
-    const known = list.filter(({ pop }) => core.desired.pops.some(({ id }) => id === pop));
-    if (known.length === 0) return "unknown";
+  /**
+   * Checks and records the measurements of one client. `agent` is the checksum of the agent that
+   * measured, and is absent for a browser.
+   */
+  function recordMeasurements(
+    user: User,
+    measurements: LocatedReport["latencies"],
+    agent?: number,
+  ): ReportOutcome {
+    const atKnownPops = measurements.filter(({ pop }) =>
+      core.desired.pops.some(({ id }) => id === pop),
+    );
+    if (atKnownPops.length === 0) return "unknown";
 
     const isOfAgent = agent !== undefined;
     const isOwnNetwork = user.regions.some(({ region }) => region.startsWith("net/"));
-    if (isOfAgent && !isOwnNetwork && known.some(({ ms }) => ms < AGENT_MS_MIN))
+    if (isOfAgent && !isOwnNetwork && atKnownPops.some(({ ms }) => ms < AGENT_MS_MIN))
       return "impossible";
-    if (user.regions.some((place) => isImpossible(core, place, known, isOfAgent)))
+    if (user.regions.some((place) => isImpossible(core, place, atKnownPops, isOfAgent)))
       return "impossible";
 
     const source = isOfAgent ? "agents" : "browsers";
-    // The POPs of one browser come in one report. Agents report apart, and must not confuse two networks.
+    // A browser reports all its POPs at once, so the short tag is enough. Agents report separately,
+    // and are matched by the checksum, which tells networks apart.
     const network = isOfAgent ? user.checksum : user.tag;
     const at = now();
-    if (isOfAgent) comparisons.hearAgent(known[0]!.pop, at);
+    if (isOfAgent) comparisons.hearAgent(atKnownPops[0]!.pop, at);
     for (const { map, region } of user.regions) {
-      for (const { pop, ms } of known) {
+      for (const { pop, ms } of atKnownPops) {
         measureLatency(table, { map, region, pop, source }, user.network || 1, ms, at);
         comparisons.add({ map, region, source }, network, { pop, ms, at, agent: agent ?? 0 });
       }
@@ -67,7 +81,10 @@ export function createEstimator(
     );
   }
 
-  /** Carries out the orders that are new to this server. True if there was any. */
+  /**
+   * Carries out those orders to forget results that are new to this server. Returns true if there
+   * was any.
+   */
   function forget(orders: ReadonlyMap<string, Selection>): boolean {
     const due = [...orders].filter(([id]) => !forgotten.includes(id));
     for (const [, selection] of due) {
@@ -83,18 +100,19 @@ export function createEstimator(
     return { latencies: knownLatencies(table), compared: comparisons.list(), forgotten };
   }
 
-  /** Undefined if no policy learns. */
+  /** Returns the wanted trials; undefined if no policy learns. */
   function listTrials(): WantedTrials | undefined {
     if (!core.desired.policies.some(({ learn }) => learn)) return undefined;
 
-    // Where browsers or a file decide, what agents could learn would not count.
+    // No trial is needed where the latencies come from browsers or a file, since those of agents
+    // would be ignored there.
     return comparisons.listWantedTrials(
       ({ map, region }) => (findSource(core, map, region, 2) ?? "agents") === "agents",
     );
   }
 
   const summarize = () => ({ ...latencyMatrices(comparisons.list()), trials: listTrials() });
-  return { table, comparisons, take, settle, forget, save, summarize };
+  return { table, comparisons, take: recordMeasurements, settle, forget, save, summarize };
 }
 
 export type Estimator = ReturnType<typeof createEstimator>;

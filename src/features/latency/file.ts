@@ -16,12 +16,16 @@ const SIZE_MAX = 64 * 1024 * 1024;
 
 export interface SavedLatencies {
   readonly latencies: readonly MeasuredLatency[];
-  /** What steering compares (src/steering/learn). Releases before 0.5.0 compared `latencies`, and ignore this list. */
+  /**
+   * The latencies that steering compares (src/steering/learn). Releases before 0.5.0 compare
+   * `latencies`, and ignore this list.
+   */
   readonly compared: readonly ComparedLatency[];
   /** Ids of the orders to forget that were carried out (forget-orders.ts). */
   readonly forgotten: readonly string[];
 }
 
+/** Opens one list of the file. If it lacks `compared`, `latencies` is read instead. */
 const openList = (key: "latencies" | "compared") =>
   stateFile(LATENCIES_FILE_NAME, {
     sizeMax: SIZE_MAX,
@@ -35,7 +39,9 @@ const forgottenList = stateFile(LATENCIES_FILE_NAME, {
     parseRows(document, "forgotten", ({ id }) => (typeof id === "string" ? id : null)),
 });
 
-/** `offsetMs` leads from their clock to UNIX time. Throws errors of the file system. */
+/**
+ * Adding `offsetMs` converts the times in `saved` to UNIX time. Throws errors of the file system.
+ */
 export function writeLatencies(stateFolder: string, saved: SavedLatencies, offsetMs: number): void {
   const formatTime = (at: number): string => new Date(Math.round(at + offsetMs)).toISOString();
   const formatRow = ({ at, win, ...row }: ComparedLatency) => ({
@@ -49,7 +55,10 @@ export function writeLatencies(stateFolder: string, saved: SavedLatencies, offse
   openList("latencies").write(stateFolder, { version: VERSION, latencies, compared, forgotten });
 }
 
-/** If the system clock was set back, nothing was measured after `now`. */
+/**
+ * Converts times by subtracting `offsetMs`. They are capped at `now`, since the system clock may
+ * have been set back.
+ */
 export function readLatencies(
   stateFolder: string,
   offsetMs: number,
@@ -73,7 +82,7 @@ export function readLatencies(
 /** `at` is in UNIX time. */
 function parseRow(row: Readonly<Record<string, unknown>>): ComparedLatency | null {
   const { map, region, pop, ms } = row;
-  const source = clientSources.find((one) => one === row["source"]);
+  const source = clientSources.find((known) => known === row["source"]);
   const at = parseTime(row["at"]);
   if (typeof map !== "string" || typeof region !== "string" || typeof pop !== "string") return null;
   if (source === undefined || typeof ms !== "number" || !(ms > 0) || Number.isNaN(at)) return null;

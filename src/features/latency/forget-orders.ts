@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Orders to forget learned results. Each server has its own samples and its own file, and any voter can become the
- * leader. So an order is a row of the store, which also reaches a server that is down or cut off just then. The file
- * of a server names the orders that it has carried out.
+ * Distributes the orders of `azimuth relearn`, which discard learned latencies, to all servers.
+ * Each server has its own samples and its own file, and any voter can become the leader, so all
+ * must obey. An order is therefore an expiring row of the store, which also reaches a server that
+ * is down or cut off at the time. Each server's file lists the orders that it has carried out.
  */
 import { randomUUID } from "node:crypto";
 import { createLeases, type LeaseHost } from "../../reconciler/service-host/leases.ts";
@@ -19,10 +20,10 @@ export function createForgetOrders(host: LeaseHost, onChange: () => void) {
     onStore: leases.onStore,
     onCommand: leases.onCommand,
     tick: leases.tick,
-    /** By id. */
+    /** All orders, by id. */
     list: (): ReadonlyMap<string, Selection> =>
       new Map(Array.from(leases.entries(), ([id, { value }]) => [id, value])),
-    /** The order lasts as long as any result from before it could. */
+    /** Returns the write that stores an order. It lasts as long as any older result could. */
     put: (value: Selection): Write =>
       leases.put(randomUUID(), {
         value,

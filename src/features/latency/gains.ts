@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The reports and metrics of the policies that learn. */
+/**
+ * Builds the reports and metrics that show what policies with `learn` gain from measured latencies.
+ */
 import { isHidden } from "../../base/common/alias-id.ts";
 import { type Family, family, single } from "../../runtime/telemetry/metrics.ts";
 import type { Learning } from "../../state/documents/schema-learning.ts";
@@ -10,7 +12,10 @@ import { policyOfBranch } from "../../steering/resource/shares.ts";
 import type { PolicyStructure } from "../../steering/rules/lines.ts";
 import { createLearningReporter } from "./learning.ts";
 
-/** A report visits all regions of its policy, and a CDN can have thousands of policies. */
+/**
+ * The most policies in one reply. A report visits all regions of its policy, and a CDN can have
+ * thousands of policies.
+ */
 const POLICIES_MAX = 20;
 
 export interface Gains {
@@ -18,7 +23,10 @@ export interface Gains {
   readonly omitted: number;
 }
 
-/** Of one policy and its branches, or else of the busiest policies that learn. Null if there is no such policy. */
+/**
+ * Reports on the policy `id` and its branches, or without `id` on the busiest policies that learn.
+ * Null if there is no such policy.
+ */
 export function listGains(
   core: SteeringCore,
   readTraffic: () => Traffic,
@@ -27,12 +35,14 @@ export function listGains(
 ): Gains | null {
   if (id !== "" && !core.policies.has(id)) return null;
 
-  const wanted = [...core.policies].filter(([own, { structure }]) =>
-    id === "" ? learns(structure) && !isHidden(own) : [own, policyOfBranch(own)].includes(id),
+  const wanted = [...core.policies].filter(([policyId, { structure }]) =>
+    id === ""
+      ? learns(structure) && !isHidden(policyId)
+      : [policyId, policyOfBranch(policyId)].includes(id),
   );
   if (wanted.length === 0) return { policies: [], omitted: 0 };
 
-  // Branches are counted with their policy, and have clients in the same regions.
+  // The traffic of a branch is counted under its policy, whose regions it shares.
   const traffic = readTraffic();
   const byRegion = (policy: string) => traffic.byRegion(policyOfBranch(policy));
   const report = createLearningReporter(core, { byRegion }, progress);

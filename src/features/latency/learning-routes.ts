@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Routes for what the policies have learned. */
+/** API routes that show what policies have learned from measured latencies, and discard it. */
 import * as z from "zod";
 import { jsonReply, problemReply } from "../../runtime/http/problem.ts";
 import { noQuery, one, type RouteRow, routeOf } from "../../runtime/http/route.ts";

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What measured latencies give a policy: the fastest POP of each region, the gain, and the cost of trying. */
+/**
+ * Computes the report of `azimuth learning` for one policy. For each region it finds the fastest
+ * measured POP, the latency gained against the POP that the map alone would choose, and the cost of
+ * trials, which send a few clients to another POP to measure it.
+ */
 
 import { SLOW_MS } from "../../base/common/learning-text.ts";
 import { TRIAL_BUCKETS } from "../../base/layout/limits.ts";
@@ -17,7 +21,10 @@ import { type Candidate, latenciesOf, scorers } from "../../steering/rules/score
 
 const round = (value: number, digits = 2): number => Number(value.toFixed(digits));
 
-/** The reporter takes the id of a policy in force. Regions with the most traffic come first. */
+/**
+ * Returns a function that builds the report for the id of a policy in force. Regions with the most
+ * traffic come first.
+ */
 export function createLearningReporter(
   core: SteeringCore,
   traffic: Pick<Traffic, "byRegion">,
@@ -33,26 +40,30 @@ export function createLearningReporter(
     const regions = structure.regions
       .flatMap((_, region) => describeRegion?.(record, region, weights[region]!) ?? [])
       .sort((a, b) => b.trafficRatio - a.trafficRatio);
-    const sum = (read: (region: LearnedRegion) => number): number =>
+    const sumByTraffic = (read: (region: LearnedRegion) => number): number =>
       regions.reduce((total, region) => total + region.trafficRatio * read(region), 0);
 
     const policies = [structure.policy, ...(structure.named ?? [])];
     const isInForce = policies.some(isScored);
-    const gainMs = sum(({ gainMs, movedRatio }) => (gainMs ?? 0) * (isInForce ? movedRatio : 1));
+    const gainMs = sumByTraffic(
+      ({ gainMs, movedRatio }) => (gainMs ?? 0) * (isInForce ? movedRatio : 1),
+    );
     return {
       policy,
       learn: policies.find(({ learn }) => learn)?.learn ?? "off",
       isInForce,
       gainMs: round(gainMs),
-      trialCostMs: round(sum(({ trialCostMs }) => trialCostMs)),
-      comparedRatio: round(sum(({ gainMs }) => (gainMs === null ? 0 : 1))),
+      trialCostMs: round(sumByTraffic(({ trialCostMs }) => trialCostMs)),
+      comparedRatio: round(sumByTraffic(({ gainMs }) => (gainMs === null ? 0 : 1))),
       popsWithoutAgent: listPopsWithoutAgent(core, record),
       regions,
     };
   };
 }
 
-/** Parts of the queries, or of the addresses while there are no queries. */
+/**
+ * Returns each region's fraction of the queries, or of the addresses while there are no queries.
+ */
 function weighRegions({ structure }: PolicyRecord, rates: Float64Array | null): readonly number[] {
   const weights = rates?.some((rate) => rate > 0)
     ? [...rates]
@@ -76,11 +87,18 @@ export function listPolicyPops({ structure }: PolicyRecord): readonly string[] {
   return [...new Set(pops)].sort();
 }
 
-/** The usual estimate adds the delay of measured POPs to all others. One slow POP would make all seem slow. */
+/**
+ * Judges a POP by its own latency. The usual estimate adds the delay of measured POPs to all
+ * others, so one slow POP would make all seem slow.
+ */
 function isSlowSite(site: Candidate): boolean {
   return latenciesOf([{ ...site, references: [] }])[0]! >= SLOW_MS;
 }
 
+/**
+ * Returns a function that describes one region of a policy, or gives null if no measurement applies
+ * to it. A "site" here is a POP in the solver's input.
+ */
 function createRegionDescriber(
   core: SteeringCore,
   { rows, shares }: Balance,
@@ -88,7 +106,7 @@ function createRegionDescriber(
 ) {
   const input = inputOf(core, core.planned, [...core.policies.values()]);
   const loads = siteLoads(input, rows);
-  const places = new Map(input.policies.map(({ structure }, i) => [structure.policy.id, i]));
+  const policyIndexes = new Map(input.policies.map(({ structure }, i) => [structure.policy.id, i]));
   const findPop = ({ site }: Candidate): string => rows.sites.sites[site]!.pop.id;
 
   return (record: PolicyRecord, region: number, trafficRatio: number): LearnedRegion | null => {
@@ -96,30 +114,36 @@ function createRegionDescriber(
     const { name, parent = name } = regions[region]!;
     if (![name, parent].some((place) => findSource(core, policy.map, place, 1))) return null;
 
-    // The branches of a region with shares are policies of their own.
+    // A region with shares is skipped below: its branches are reported as policies of their own.
     const { entries, branches, trials = [], by = policy } = record.rows[region]!;
-    // The options of the policy that names the pool count, and not those of one around it.
+    // The options that count are those of the policy that names the pool, not those of an enclosing
+    // one.
     if (policy.learn !== undefined && !isBalanced(by)) return null;
 
-    const place = places.get(findBalancedId(rows.merging, policy.id, lineOf[region]!));
-    if (place === undefined || entries.length === 0 || branches !== undefined) return null;
+    const policyIndex = policyIndexes.get(findBalancedId(rows.merging, policy.id, lineOf[region]!));
+    if (policyIndex === undefined || entries.length === 0 || branches !== undefined) return null;
 
-    const row = rows.first[place]! + region;
+    const row = rows.first[policyIndex]! + region;
     const sites = candidatesOf(input, rows, loads, rowAt(input, rows, row));
     if (sites.every(({ rttMs }) => rttMs === null)) return null;
 
+    // `sites[0]` is the POP that the map prefers. `served`, `tried` and `best` are indexes into
+    // `sites`.
     const [ms, scores] = [latenciesOf(sites), scorers.rtt(sites)];
     const [served, tried] = [entries[0], trials[0]].map((entry) =>
       sites.findIndex(({ site }) => site === rows.sites.ofGroup[entry?.group ?? -1]),
     ) as [number, number];
     const best = scores.indexOf(Math.max(...scores));
+
     const comparedCount = sites.filter(({ rttMs }) => rttMs !== null).length;
     const isCompared = comparedCount > 1 && sites[0]!.rttMs !== null && sites[best]!.rttMs !== null;
-    const atBest = shares[row]!.find(({ group }) => group === sites[best]!.site)?.part ?? 0;
+    const shareAtBest = shares[row]!.find(({ group }) => group === sites[best]!.site)?.part ?? 0;
+
     const detourMs = tried < 0 || served < 0 ? 0 : ms[tried]! - ms[served]!;
     const triedPop = tried < 0 ? null : findPop(sites[tried]!);
     const triedNetworks =
       triedPop === null ? null : (progress[`${policy.map} ${name} ${triedPop}`] ?? 0);
+
     return {
       region: name,
       trafficRatio: round(trafficRatio, 5),
@@ -127,7 +151,7 @@ function createRegionDescriber(
       bestPop: findPop(sites[best]!),
       bestMs: round(ms[best]!),
       gainMs: isCompared ? round(ms[0]! - ms[best]!) : null,
-      movedRatio: best === 0 ? 0 : round(atBest),
+      movedRatio: best === 0 ? 0 : round(shareAtBest),
       triedPop,
       triedNetworks,
       neededNetworks: triedNetworks === null ? null : countNeededNetworks(triedNetworks),

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Passes the reports of browsers and pushing agents between the servers of a cluster, and from followers to it. They travel
- * with the notes on load, like the other reports that need the role `report`.
+ * Forwards the latency reports of browsers and of pushing agents between the servers of a cluster,
+ * and from followers to the cluster. They travel in the messages about load, like the other reports
+ * that need the role `report`.
  */
 
 import type { Loop } from "../../reconciler/jobs/loop.ts";
@@ -9,11 +10,11 @@ import type { Host } from "../../reconciler/service-host/service.ts";
 import type { LocatedReport } from "../../runtime/threads/messages.ts";
 import { TAGS } from "./users.ts";
 
-/** What takes longer was no measurement of a network. */
+/** The longest latency that is accepted. Anything longer does not measure the network. */
 export const MS_MAX = 10_000;
 /**
- * An agent that reports less has measured a proxy in front of its machine, or uses another unit. Only the
- * operator's own networks can be so near.
+ * An agent that reports less has measured a proxy in front of its machine, or uses another unit.
+ * Only the operator's own networks can be so near. Milliseconds.
  */
 export const AGENT_MS_MIN = 0.3;
 /** An agent measures once a minute, and its clock may be wrong by some minutes. */
@@ -30,11 +31,15 @@ export function createOutbox(post: Host["post"]) {
   };
 }
 
-/** What the API of this server would have accepted of a report of another one; null for nothing. */
+/**
+ * Validates a report from another server as the API would, and drops unknown regions. Null if it is
+ * invalid.
+ */
 export function checkedReport(core: Loop["core"], report: LocatedReport): LocatedReport | null {
   const { tag, latencies } = report;
   if (!Number.isInteger(tag) || tag < 0 || tag >= TAGS) return null;
   if (!latencies.every(({ ms }) => ms > 0 && ms <= MS_MAX)) return null;
+
   const regions = report.regions.filter(({ map, region }) =>
     core.maps.get(map)?.regions.some(({ name }) => name === region),
   );

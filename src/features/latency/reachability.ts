@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Counts the failed fetches of browsers, and has destinations left out for the regions that cannot reach
- * them. The rules are in src/steering/planning/reachability.ts.
+ * Counts the failed fetches that browsers report, and stops sending a region's clients to a
+ * destination (a POP or a CDN) that they cannot reach. The rules are in
+ * src/steering/planning/reachability.ts.
  *
- * A server writes its summary of suspect regions to the store, and in the same transaction the decision that
- * follows from the summaries of all servers. All servers and followers steer by that one row. Without
- * failures nothing is written. Both rows are leases, so all destinations return if nobody can write.
+ * In each round a server writes its summary of suspect regions to the store. The same transaction
+ * writes the decision that follows from the summaries of all servers. All servers and followers
+ * steer by that one row. Without failures nothing is written. Both rows are leases, which expire,
+ * so all destinations return to service if no server can write.
  */
 
 import { randomUUID } from "node:crypto";
@@ -40,13 +42,19 @@ import type { User } from "./users.ts";
 
 export const REACHABILITY_SCOPE = "reachability";
 const DECISION = "decision";
-/** Of the shortest window: the time between two writes, and the duration of a row. */
+/**
+ * The time between two writes, and the lifetime of a row, as fractions of the shortest counting
+ * window.
+ */
 const ROUND_PART = 1 / 30;
 const LEASE_PART = 1 / 2;
 const ROUND_MS_MIN = 1000;
 
 interface Summary {
-  /** Keys of the regions that this server finds suspect. The others add what they have about them. */
+  /**
+   * Keys of the regions that this server finds suspect. The other servers then add their counts for
+   * them.
+   */
   readonly suspects: readonly string[];
   readonly pairs: readonly PairSummary[];
 }
@@ -58,7 +66,10 @@ export interface ReachabilityStatus extends Figures {
 type Hooks = "onStore" | "onCommand" | "configured" | "tick" | "metrics" | "warnings";
 
 export interface ReachabilityService extends Required<Pick<Service, Hooks>> {
-  /** False if the report does not count. `isPassedOn`: another server counts it. */
+  /**
+   * Counts a browser's report; returns false if it is unusable. With `isPassedOn` it is only
+   * checked, since another server counts it.
+   */
   reported(
     user: Omit<User, "tag">,
     reached: readonly string[],
@@ -74,9 +85,12 @@ interface State {
   readonly host: ReachabilityHost;
   readonly leases: Leases<Summary | Decision>;
   readonly tallies: Tallies;
-  /** Of the own summary. That from before a restart counts until it ends. */
+  /**
+   * The key of this server's summary row. It is new at each start, and the old row counts until it
+   * expires.
+   */
   readonly key: string;
-  /** By map. */
+  /** The reachability settings of each map that has them. */
   rules: ReadonlyMap<string, Reachability>;
   nextRoundAt: number;
   /** Why the last write failed; "" if it did not. */
@@ -88,7 +102,7 @@ export function createReachability(host: ReachabilityHost): ReachabilityService 
   const leases = createLeases(host, {
     scope: REACHABILITY_SCOPE,
     isValue: isRow,
-    onChange: () => steer(state),
+    onChange: () => applyDecision(state),
   });
   const state: State = {
     host,
@@ -107,7 +121,7 @@ export function createReachability(host: ReachabilityHost): ReachabilityService 
         maps.flatMap(({ id, reachability }) => (reachability ? [[id, reachability]] : [])),
       );
       if (state.rules.size === 0) state.tallies.clear();
-      steer(state);
+      applyDecision(state);
     },
     tick() {
       leases.tick();
@@ -115,26 +129,32 @@ export function createReachability(host: ReachabilityHost): ReachabilityService 
     },
     reported({ network, slot, regions }, reached, failed, isPassedOn = false) {
       if (state.rules.size === 0) return false;
-      const known = indexDestinations(loop.core.endpoints);
-      const all = [...new Set([...reached, ...failed])].filter((one) => known.has(one));
-      // Without a success the fault may be the browser's. With one destination a failure is never sent.
-      if (all.length < 2 || all.every((one) => failed.includes(one))) return false;
+
+      const destinationIndex = indexDestinations(loop.core.endpoints);
+      const destinations = [...new Set([...reached, ...failed])].filter((id) =>
+        destinationIndex.has(id),
+      );
+      // Without any success the fault may be the browser's. A report on a single destination would
+      // count only successes.
+      if (destinations.length < 2 || destinations.every((id) => failed.includes(id))) return false;
+
       for (const { map, region: located } of isPassedOn ? [] : regions) {
         // Counted apart, a region and its providers might each have too few reports.
         const region = stripProvider(located);
         const windowMs = windowMsOf(state, map);
-        // Clients that the map does not know can be anywhere.
+        // The region `default` is skipped, since clients that the map does not know can be
+        // anywhere.
         if (windowMs === 0 || region === "default") continue;
-        for (const destination of all) {
+        for (const destination of destinations) {
           const sample = { network, slot, failed: failed.includes(destination) };
           countSample(state.tallies, { map, region, destination }, sample, now(), windowMs);
         }
       }
       return true;
     },
-    list: () => listOf(state),
-    metrics: () => (state.rules.size === 0 ? [] : familiesOf(effectOf(state))),
-    warnings: () => warningsOf(state),
+    list: () => listStatuses(state),
+    metrics: () => (state.rules.size === 0 ? [] : buildMetrics(readEffectiveDecision(state))),
+    warnings: () => listWarnings(state),
   };
 }
 
@@ -149,17 +169,17 @@ const windowMsOf = ({ rules }: State, map: string): number =>
 const shortestWindowMs = (state: State): number =>
   Math.min(...Array.from(state.rules.keys(), (map) => windowMsOf(state, map)));
 
-const ownSummaries = (state: State): readonly PairSummary[] =>
+const summarizeLocalCounts = (state: State): readonly PairSummary[] =>
   summarize(state.tallies, state.host.now(), (map) => windowMsOf(state, map));
 
-function otherSummaries({ leases, key: own }: State): readonly Summary[] {
+function listOtherSummaries({ leases, key: ownKey }: State): readonly Summary[] {
   return [...leases.entries()].flatMap(([key, { value }]) =>
-    key !== own && "pairs" in value ? [value] : [],
+    key !== ownKey && "pairs" in value ? [value] : [],
   );
 }
 
-/** The one in force, as far as the configuration still asks for it. */
-function decisionOf({ leases, rules }: State): Decision {
+/** Returns the stored decision, limited to the maps that still have reachability settings. */
+function readDecision({ leases, rules }: State): Decision {
   const value = leases.get(DECISION)?.value;
   const { leftOut = [], heldBack = [] } = value !== undefined && "leftOut" in value ? value : {};
   return {
@@ -168,22 +188,27 @@ function decisionOf({ leases, rules }: State): Decision {
   };
 }
 
-/** The same as clients see it. */
-function effectOf(state: State): Decision {
+/**
+ * Returns the decision as it affects clients. A destination that cannot be separated from reachable
+ * endpoints counts as held back.
+ */
+function readEffectiveDecision(state: State): Decision {
   const { endpoints, unreached } = state.host.loop.core;
   const staying = new Set(inseparable(endpoints, unreached).map(pairKey));
-  const { leftOut, heldBack } = decisionOf(state);
+  const { leftOut, heldBack } = readDecision(state);
   return {
-    leftOut: leftOut.filter((one) => !staying.has(pairKey(one))),
-    heldBack: [...heldBack, ...leftOut.filter((one) => staying.has(pairKey(one)))],
+    leftOut: leftOut.filter((pair) => !staying.has(pairKey(pair))),
+    heldBack: [...heldBack, ...leftOut.filter((pair) => staying.has(pairKey(pair)))],
   };
 }
 
 /** Passes the decision on to the plans. */
-function steer(state: State): void {
+function applyDecision(state: State): void {
   const { loop, now } = state.host;
-  const unreached = decisionOf(state)
-    .leftOut.map((one): Unreached => ({ ...one, pools: state.rules.get(one.map)!.pools ?? null }))
+  const unreached = readDecision(state)
+    .leftOut.map(
+      (pair): Unreached => ({ ...pair, pools: state.rules.get(pair.map)!.pools ?? null }),
+    )
     .sort((a, b) => (pairKey(a) < pairKey(b) ? -1 : 1));
   if (sameValue(unreached, loop.core.unreached)) return;
   loop.feed({ kind: "unreached", now: now(), unreached });
@@ -192,40 +217,53 @@ function steer(state: State): void {
 async function runRound(state: State): Promise<void> {
   const { store, now, isFollower } = state.host;
   const roundMs = Math.max(ROUND_MS_MIN, ROUND_PART * shortestWindowMs(state));
-  const own = ownSummaries(state);
+  const localSummaries = summarizeLocalCounts(state);
+
   let trouble = "";
   if (isFollower) {
-    if (own.length > 0)
+    if (localSummaries.length > 0)
       trouble =
         "this server is a follower, and cannot share them with the cluster; send the reports to a server of the cluster";
-  } else if ("transaction" in prepare(state, own)) {
+  } else if ("transaction" in prepareWrites(state, localSummaries)) {
     state.nextRoundAt = Number.POSITIVE_INFINITY;
-    const result = await store.commit(() => prepare(state, own));
+    const result = await store.commit(() => prepareWrites(state, localSummaries));
     if (result.kind === "unavailable") trouble = result.reason;
   }
+
   state.trouble = trouble;
   state.nextRoundAt = now() + roundMs;
 }
 
-function prepare(state: State, own: readonly PairSummary[]): Prepared<null> {
+/**
+ * Builds the transaction that writes this server's summary and the common decision. Declines if
+ * there is nothing to write.
+ */
+function prepareWrites(state: State, localSummaries: readonly PairSummary[]): Prepared<null> {
   const { leases, key, host, rules } = state;
   if (rules.size === 0) return { declined: null };
-  const others = otherSummaries(state);
-  const before = decisionOf(state).leftOut;
-  const suspects = suspectRegions(own);
-  const asked = [...before.map(regionKey), ...suspects, ...others.flatMap((one) => one.suspects)];
-  const pairs = summariesOf(own, asked);
+
+  const others = listOtherSummaries(state);
+  const leftOutBefore = readDecision(state).leftOut;
+  const suspects = suspectRegions(localSummaries);
+  const regionsOfInterest = [
+    ...leftOutBefore.map(regionKey),
+    ...suspects,
+    ...others.flatMap((summary) => summary.suspects),
+  ];
+  const pairs = summariesOf(localSummaries, regionsOfInterest);
   if (pairs.length === 0 && leases.get(key) === undefined) return { declined: null };
 
-  const figures = mergeSummaries([...pairs, ...others.flatMap((one) => one.pairs)]);
-  const alive = figures.filter(createLifeTest(state));
+  const figures = mergeSummaries([...pairs, ...others.flatMap((summary) => summary.pairs)]);
+  const alive = figures.filter(createIsAliveTest(state));
   const decisions = Array.from(rules, ([id, rule]) => {
     const regions = host.loop.core.maps.get(id)?.regions.length ?? 0;
     const ofMap = alive.filter(({ map }) => map === id);
-    return decide(ofMap, before, rule, regions);
+    return decide(ofMap, leftOutBefore, rule, regions);
   });
-  const leftOut = decisions.flatMap((one) => one.leftOut);
-  const heldBack = decisions.flatMap((one) => one.heldBack);
+
+  const leftOut = decisions.flatMap((decision) => decision.leftOut);
+  const heldBack = decisions.flatMap((decision) => decision.heldBack);
+
   const forMs = LEASE_PART * shortestWindowMs(state);
   const write = (row: string, value: Summary | Decision, isEmpty: boolean) =>
     isEmpty ? leases.remove(row) : leases.put(row, { value, forMs, endsAt: host.now() + forMs });
@@ -236,54 +274,59 @@ function prepare(state: State, own: readonly PairSummary[]): Prepared<null> {
   return { transaction: { reads: [{ scope: REACHABILITY_SCOPE, prefix: "" }], writes } };
 }
 
-/** A destination that probes find down fails everywhere, and would use up the bound on regions. */
-function createLifeTest({ host }: State): (figures: Figures) => boolean {
+/**
+ * Returns a test for whether a destination has an endpoint that is not down. One that is down fails
+ * everywhere, and would use up the limit of regions.
+ */
+function createIsAliveTest({ host }: State): (figures: Figures) => boolean {
   const { endpoints, byProbes } = host.loop.core;
   const known = indexDestinations(endpoints);
   return ({ destination }) =>
     known.get(destination)?.some((i) => byProbes[i]?.status !== "down") ?? false;
 }
 
-function listOf(state: State): readonly ReachabilityStatus[] {
-  const { leftOut, heldBack } = effectOf(state);
+function listStatuses(state: State): readonly ReachabilityStatus[] {
+  const { leftOut, heldBack } = readEffectiveDecision(state);
   const states = new Map<string, ReachabilityStatus["state"]>([
-    ...leftOut.map((one) => [pairKey(one), "left out"] as const),
-    ...heldBack.map((one) => [pairKey(one), "held back"] as const),
+    ...leftOut.map((pair) => [pairKey(pair), "left out"] as const),
+    ...heldBack.map((pair) => [pairKey(pair), "held back"] as const),
   ]);
-  const others = otherSummaries(state).flatMap((one) => one.pairs);
-  return mergeSummaries([...ownSummaries(state), ...others]).map((one) => ({
-    ...one,
-    failureRatio: Math.round(one.failureRatio * 1000) / 1000,
-    state: states.get(pairKey(one)) ?? "serves",
+  const others = listOtherSummaries(state).flatMap((summary) => summary.pairs);
+  return mergeSummaries([...summarizeLocalCounts(state), ...others]).map((figures) => ({
+    ...figures,
+    failureRatio: Math.round(figures.failureRatio * 1000) / 1000,
+    state: states.get(pairKey(figures)) ?? "serves",
   }));
 }
 
-function familiesOf({ leftOut, heldBack }: Decision): readonly Family[] {
+function buildMetrics({ leftOut, heldBack }: Decision): readonly Family[] {
   return [
     family(
       "azimuth_browsers_left_out",
-      leftOut.map((one) => ({ labels: { ...one }, value: 1 })),
+      leftOut.map((pair) => ({ labels: { ...pair }, value: 1 })),
     ),
     single("azimuth_browsers_held_back", heldBack.length),
   ];
 }
 
-function warningsOf(state: State): readonly string[] {
-  const [first, ...more] = decisionOf(state).heldBack;
+function listWarnings(state: State): readonly string[] {
+  const [first, ...more] = readDecision(state).heldBack;
   const warnings: string[] = [];
   if (first !== undefined) {
     const others = more.length === 0 ? "" : `, and ${more.length} more`;
-    const what = `browsers in ${first.region} cannot reach ${first.destination}${others}`;
+    const problem = `browsers in ${first.region} cannot reach ${first.destination}${others}`;
     warnings.push(
-      `${what}, but are still sent there, because the map ${first.map} may not leave out more: raise popsMax or regionsMaxRatio in its reachability`,
+      `${problem}, but are still sent there, because the map ${first.map} may not leave out more: raise popsMax or regionsMaxRatio in its reachability`,
     );
   }
+
   const { endpoints, unreached } = state.host.loop.core;
   for (const { region, destination } of inseparable(endpoints, unreached).slice(0, 1)) {
     const why =
       "it stays in service, because it shares pool and POP with reachable endpoints: give it a POP of its own";
     warnings.push(`browsers in ${region} cannot reach ${destination}, but ${why}`);
   }
+
   if (state.trouble !== "" && state.rules.size > 0) {
     warnings.push(`the failures that browsers report here are ignored: ${state.trouble}`);
   }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks an operator's request to forget learned results, stores the order, and lists what it has removed. */
+/**
+ * Implements `azimuth relearn` on the server: checks the request to forget learned latencies,
+ * stores it as an order for all servers, and lists the results that it removes.
+ */
 import { isHidden } from "../../base/common/alias-id.ts";
 import type { ControlStore } from "../../reconciler/desired/store.ts";
 import type { Loop } from "../../reconciler/jobs/loop.ts";
@@ -18,7 +21,7 @@ export interface RelearnParts {
   readonly core: Loop["core"];
   readonly store: Pick<ControlStore, "commit">;
   readonly orders: ForgetOrders;
-  /** Null if this server goes by its own figures. */
+  /** Null on a single server, which uses its own measurements. */
   readonly shared: SharedLatencies | null;
 }
 
@@ -89,15 +92,21 @@ function selectResults(
     : refuse(`There is no region ${JSON.stringify(region)}. azimuth learning --all lists them.`);
 }
 
-/** Those that steering uses now. */
+/** Lists the latencies that steering currently uses. */
 function listResults({ measured }: Loop["core"]): Forgotten["results"] {
   const results: Forgotten["results"] = [];
   for (const source of clientSources) {
     for (const [map, pairs] of measured[source]) {
       for (const [pair, ms] of isHidden(map) ? [] : pairs) {
         // The name of a city may have spaces.
-        const at = pair.lastIndexOf(" ");
-        results.push({ map, region: pair.slice(0, at), pop: pair.slice(at + 1), source, ms });
+        const separator = pair.lastIndexOf(" ");
+        results.push({
+          map,
+          region: pair.slice(0, separator),
+          pop: pair.slice(separator + 1),
+          source,
+          ms,
+        });
       }
     }
   }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Learns where the users of resolvers are (src/steering/planning/resolvers.ts), and writes it into the list of each map
- * with `resolvers: learned`. The map is compiled again when its list has changed.
+ * Learns where the users of DNS resolvers are located. A browser has its resolver look up a unique
+ * name and then reports that name, which links the two (src/steering/planning/resolvers.ts). The
+ * results are written to the resolver list of each map with `resolvers: learned`, and the map is
+ * compiled again when its list changes.
  *
  * The lists survive a restart. An entry is removed RETENTION_DAYS after it was last confirmed.
  */
@@ -25,18 +27,24 @@ import {
 } from "../../steering/planning/resolvers.ts";
 import { createUserLocator } from "./users.ts";
 
-/** From one writing to the next: each has a map compiled. Milliseconds. */
+/** Time between writes of the lists, since each one causes a map to be compiled. Milliseconds. */
 const WRITE_MS = 600_000;
-/** Between checks for the first resolver, which is written at once to show that learning works. */
+/**
+ * Time between checks for the first result, which is written at once to show that learning works.
+ * Milliseconds.
+ */
 const FIRST_MS = 5000;
 const RETENTION_DAYS = 7;
 const DAY_MS = 86_400_000;
 const SIZE_MAX = 4 * 1024 * 1024;
 
 export interface ResolverService {
-  /** A resolver asks for a name below the agent domain; `client` as in a PacketSlot. */
+  /**
+   * Records that a resolver has queried a name below the agent domain. `client` is its address, as
+   * in a PacketSlot.
+   */
   asked(name: string, client: Uint8Array): void;
-  /** The browser at this valid address had that name asked for. */
+  /** Records that the browser at this valid address caused the query for that name. */
   reported(name: string, client: string): void;
   tick(): void;
 }
@@ -51,19 +59,20 @@ export interface ResolverServiceOptions {
 export function createResolverService(options: ResolverServiceOptions): ResolverService {
   const { loop, log, now } = options;
   const table = createResolvers();
-  const userAt = createUserLocator(loop.publisher);
+  const locateUser = createUserLocator(loop.publisher);
   let writtenAt = now();
   let checkedAt = now();
   let hasPlaces = false;
 
-  const write = (places: readonly ResolverPlace[], map: string, file: string): void => {
-    const own = places.filter((one) => one.map === map);
+  const updateList = (places: readonly ResolverPlace[], map: string, file: string): void => {
+    const placesOfMap = places.filter((place) => place.map === map);
     try {
       const before = existsSync(file) ? readRegular(file, SIZE_MAX) : new Uint8Array(0);
       if (typeof before === "string") throw new Error(before);
       const text = new TextDecoder().decode(before);
-      const next = listText(text, own, Date.now());
+      const next = listText(text, placesOfMap, Date.now());
       if (next === text) return;
+
       writePieces(file, [new TextEncoder().encode(next)]);
       loop.feed({ kind: "files-changed", now: now(), zones: [], maps: [map] });
     } catch (error) {
@@ -77,7 +86,7 @@ export function createResolverService(options: ResolverServiceOptions): Resolver
       noteName(table, name, printPrefix(networkAround({ family, octets })), now());
     },
     reported(name, address) {
-      const { network, regions } = userAt(address);
+      const { network, regions } = locateUser(address);
       const places = regions
         .map(({ map, region }) => ({ map, path: stripProvider(region) }))
         .filter(({ path }) => parseLocation(path) !== null);
@@ -86,32 +95,40 @@ export function createResolverService(options: ResolverServiceOptions): Resolver
     tick() {
       const isDue = now() >= writtenAt + WRITE_MS;
       if (!isDue && (hasPlaces || now() < checkedAt + FIRST_MS)) return;
+
       checkedAt = now();
       const places = resolverPlaces(table, now());
       if (!isDue && places.length === 0) return;
+
       hasPlaces = places.length > 0;
       writtenAt = now();
       for (const { id, resolverFile, learnsResolvers } of loop.core.desired.maps) {
-        if (learnsResolvers) write(places, id, resolverFile!);
+        if (learnsResolvers) updateList(places, id, resolverFile!);
       }
     },
   };
 }
 
-/** The next text of a list: `network,location,day`, where the day is that of the last confirmation. */
+/**
+ * Merges new places into the text of a list, and drops expired lines. A line is
+ * `network,location,day`, with the day of the last confirmation.
+ */
 export function listText(
   before: string,
   places: readonly Pick<ResolverPlace, "network" | "path">[],
   unixMs: number,
 ): string {
-  const day = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
-  const oldest = day(unixMs - RETENTION_DAYS * DAY_MS);
+  const formatDay = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
+  const oldest = formatDay(unixMs - RETENTION_DAYS * DAY_MS);
+
   const rows = new Map<string, string>();
   for (const line of before.split("\n")) {
     const [network = "", , confirmed = ""] = line.split(",");
     if (confirmed > oldest) rows.set(network, line);
   }
-  for (const { network, path } of places) rows.set(network, `${network},${path},${day(unixMs)}`);
+  for (const { network, path } of places)
+    rows.set(network, `${network},${path},${formatDay(unixMs)}`);
+
   return [...rows.values()]
     .sort()
     .map((line) => `${line}\n`)

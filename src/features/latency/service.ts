@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Receives the measurements of browsers and agents, finds the region of each, and updates the plans
- * with the results (src/steering/planning/latencies.ts). The address of a user is discarded as soon as its
- * region is known.
+ * The latency service. It receives the measurements of browsers and agents, finds the region of
+ * each client, and updates the plans with the results (src/steering/planning/latencies.ts). The
+ * address of a user is discarded as soon as its region is known.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -42,13 +42,16 @@ import { createResolverService } from "./resolvers.ts";
 import { createSharedLatencies, type SharedLatencies } from "./shared.ts";
 import { createUserLocator, type User, type UserLocator } from "./users.ts";
 
-/** Between two checks for new measurements. Milliseconds. */
+/** Time between two evaluations of new measurements. Milliseconds. */
 const SETTLE_MS = 5000;
-/** From one writing of the file to the next. Milliseconds. */
+/** Time between two writes of the file. Milliseconds. */
 const WRITE_MS = 60_000;
-/** Between two checks of the probes. Milliseconds. */
+/** Time between two evaluations of this server's probes. Milliseconds. */
 const PROBES_MS = 60_000;
-/** Of one list. An agent sends no more, and a longer one over the API would hold up this thread. */
+/**
+ * The most networks that are read from one report. An agent sends no more, and a longer list over
+ * the API would block this thread.
+ */
 const NETWORKS_MAX = 256;
 
 /** The measurement of one POP by a browser. */
@@ -59,24 +62,24 @@ export interface Measurement {
 
 export interface BrowserReport {
   readonly latencies: readonly Measurement[];
-  /** The name that it asked its resolver for. */
+  /** The unique name that the browser had its resolver look up (resolvers.ts). */
   readonly name?: string | undefined;
-  /** What it could not reach; not given if it does not report that. */
+  /** The destinations that it could not reach; absent if it does not report failures. */
   readonly failed?: readonly string[] | undefined;
 }
 
 export interface LatencyService {
-  /** `client` is a valid address. */
+  /** Records the measurements of a browser. `client` is a valid address. */
   measured(client: string, list: readonly Measurement[]): ReportOutcome;
-  /** The same for a user that is located already. */
+  /** Records the measurements of a user that is already located. */
   readonly measuredBy: Estimator["take"];
   /** Passes the figures on to the plans. */
   publish(): void;
-  /** Agents have sent their load, and what they know of clients. */
+  /** Records the latencies to client networks that agents send along with their load. */
   reported(readings: readonly LoadReading[]): void;
   latencies(): readonly LatencyDocument[];
   progress(): TrialProgress;
-  /** It gets all orders of the store, by id, and carries out the new ones. */
+  /** Takes all of the store's orders to forget results, by id, and carries out the new ones. */
   forget(orders: ReadonlyMap<string, Selection>): void;
   /** `location` is that of this server, null if it is not configured. */
   configured(location: string | null, state: Pick<DesiredState, "pops">): void;
@@ -93,7 +96,7 @@ export interface LatencyServiceOptions {
   readonly userAt?: UserLocator;
   /** The orders to forget at the start. The file may have been written before them. */
   readonly orders?: ReadonlyMap<string, Selection>;
-  /** Not given: this server goes by its own figures. */
+  /** Absent on a single server, which uses its own measurements. */
   readonly cluster?: LatencyCluster | undefined;
 }
 
@@ -105,10 +108,13 @@ interface LatencyCluster {
 
 export const service = defineService("latency", (host) => {
   const userAt = createUserLocator(host.loop.publisher);
-  const judging = healthRole(host.data.node);
+  const healthMode = healthRole(host.data.node);
   const role = () => getCluster(host.services).role();
   const shared =
-    judging === "alone" ? null : createSharedLatencies(leaseHost(host), () => latencies.publish());
+    healthMode === "alone"
+      ? null
+      : createSharedLatencies(leaseHost(host), () => latencies.publish());
+
   const outbox = createOutbox(host.post);
   const isLeader = (): boolean => role() === "leader";
   const cluster = shared ? { shared, isLeader, passOn: outbox.add } : undefined;
@@ -119,24 +125,36 @@ export const service = defineService("latency", (host) => {
     cluster,
     orders: orders.list(),
   });
+
   const resolvers = createResolverService(host);
   const reachability = createReachability({ ...leaseHost(host), loop: host.loop });
-  const take = ({ latencies: list, failed, ...located }: LocatedReport): ReportOutcome => {
+
+  const recordReport = ({
+    latencies: measurements,
+    failed,
+    ...located
+  }: LocatedReport): ReportOutcome => {
     const user = userAt.of(located);
-    const outcome = latencies.measuredBy(user, list, located.isOfAgent && (located.agent ?? 0));
-    // A report without `failed` has successes only, whatever has happened.
+    const outcome = latencies.measuredBy(
+      user,
+      measurements,
+      located.isOfAgent && (located.agent ?? 0),
+    );
+    // A report without `failed` lists only successes, so it would distort the failure ratio.
     if (outcome === "impossible" || failed === undefined) return outcome;
-    const reached = list.map(({ pop }) => pop);
+    const reached = measurements.map(({ pop }) => pop);
     const isPassedOn = shared !== null && role() === "follower";
     return reachability.reported(user, reached, failed, isPassedOn) ? "taken" : outcome;
   };
-  const gains = (policy?: string) =>
+
+  const getGains = (policy?: string) =>
     listGains(
       host.loop.core,
       host.services.get(impactService).traffic,
       latencies.progress(),
       policy,
     );
+
   const hooks: Service = {
     onStore(changes) {
       reachability.onStore(changes);
@@ -148,10 +166,12 @@ export const service = defineService("latency", (host) => {
       orders.onCommand(command);
       shared?.onCommand(command);
       if (command.kind !== "load-news" || shared === null) return;
-      const reports = command.reports?.flatMap((one) => checkedReport(host.loop.core, one) ?? []);
-      for (const report of reports ?? []) take(report);
+      const reports = command.reports?.flatMap(
+        (report) => checkedReport(host.loop.core, report) ?? [],
+      );
+      for (const report of reports ?? []) recordReport(report);
     },
-    metrics: () => [...reachability.metrics(), ...listGainMetrics(gains()!)],
+    metrics: () => [...reachability.metrics(), ...listGainMetrics(getGains()!)],
     warnings: reachability.warnings,
     symptoms: () => warned("browsers", reachability.warnings()),
     configured(loaded, state) {
@@ -174,11 +194,12 @@ export const service = defineService("latency", (host) => {
     },
     stopping: latencies.close,
   };
+
   return {
     ...hooks,
     latencies: latencies.latencies,
     reachability: reachability.list,
-    gains,
+    gains: getGains,
     relearn: (request: RelearnRequest) =>
       relearn({ core: host.loop.core, store: host.store, orders, shared }, request),
     /** Null if there is no such policy. */
@@ -192,13 +213,14 @@ export const service = defineService("latency", (host) => {
       const region = structure.regions.findIndex(({ name }) => name === place?.region);
       return region < 0 ? [] : chooseBrowserTargets(core, policy, region, tag);
     },
-    /** The report of the browser with this address. */
+    /** Records the report of the browser with this address, and forwards it to the cluster. */
     measured(client: string, { latencies: list, name, failed }: BrowserReport): ReportOutcome {
       if (name !== undefined) resolvers.reported(name, client);
       if (name !== undefined && list.length === 0) return "taken";
+
       const { tag, regions } = userAt(client);
       const report = { tag, regions, latencies: list, ...(failed && { failed }) };
-      const outcome = take(report);
+      const outcome = recordReport(report);
       if (outcome === "taken" && shared !== null) outbox.add(report);
       return outcome;
     },
@@ -219,72 +241,82 @@ export function createLatencyService({
   logProblem(log, LATENCIES_FILE_NAME, saved);
   const estimator = createEstimator(loop, saved, now);
   const { table, comparisons } = estimator;
+
   let settledAt = now();
-  let unwritten = estimator.forget(orders);
-  const probes = createOwnProbes(loop, now());
+  let hasUnsavedChanges = estimator.forget(orders);
+  const probes = createProbeLatencyTracker(loop, now());
 
   const publish = (): void => {
-    const own = estimator.summarize();
-    const { trials, ...figures } = cluster?.shared.over(own) ?? own;
+    const localFigures = estimator.summarize();
+    const { trials, ...figures } = cluster?.shared.over(localFigures) ?? localFigures;
     const round = Math.floor(Date.now() / TRIAL_ROUND_MS);
     const latencies = {
       ...figures,
       ...(trials && { trials: { ...trials, round } }),
       probes: probes.last(),
     };
+
     if (isDeepStrictEqual(latencies, { probes: null, ...loop.core.measured })) return;
     loop.feed({ kind: "latencies-measured", now: now(), latencies });
   };
+
   const writes = scheduleWrites({
     name: LATENCIES_FILE_NAME,
     log,
     now,
     intervalMs: () => WRITE_MS,
     delaysFirst: true,
-    isNeeded: () => unwritten,
+    isNeeded: () => hasUnsavedChanges,
     write() {
       writeLatencies(stateFolder, estimator.save(), offsetMs());
-      unwritten = false;
+      hasUnsavedChanges = false;
     },
   });
+
   const settle = (): void => {
     settledAt = now();
-    unwritten ||= table.changed.size > 0;
+    hasUnsavedChanges ||= table.changed.size > 0;
     estimator.settle();
     probes.check(settledAt);
     publish();
   };
-  const listed = () => {
-    const own = measuredPairs(table, now());
-    return cluster?.shared.listed(own) ?? own;
+
+  const listLatencies = () => {
+    const localPairs = measuredPairs(table, now());
+    return cluster?.shared.listed(localPairs) ?? localPairs;
   };
-  const readOwn = () => ({ ...estimator.summarize(), progress: comparisons.listProgress() });
-  if (listed().length > 0) publish();
+  const readLocalFigures = () => ({
+    ...estimator.summarize(),
+    progress: comparisons.listProgress(),
+  });
+
+  if (listLatencies().length > 0) publish();
   const measuredBy = estimator.take;
+
   return {
     publish,
     measuredBy,
     measured: (address, list) => measuredBy(userAt(address), list),
-    reported: takeReports(loop, (address, one, agent, isPushed) => {
+    reported: createAgentReportHandler(loop, (address, measurement, agent, isPushed) => {
       const user = address === null ? NOBODY : userAt(address);
-      measuredBy(user, [one], agent);
-      // The other servers ask the other agents themselves.
+      measuredBy(user, [measurement], agent);
+      // Only pushed reports are forwarded. The other servers poll the other agents themselves.
       if (!isPushed) return;
       const { tag, checksum, regions } = user;
-      cluster?.passOn({ isOfAgent: true, agent, tag, checksum, regions, latencies: [one] });
+      cluster?.passOn({ isOfAgent: true, agent, tag, checksum, regions, latencies: [measurement] });
     }),
     configured: probes.configured,
-    latencies: () => [...listed(), ...probeDocuments(loop.core)],
+    latencies: () => [...listLatencies(), ...probeDocuments(loop.core)],
     progress: () => cluster?.shared.progress() ?? comparisons.listProgress(),
-    forget(all) {
-      if (!estimator.forget(all)) return;
-      unwritten = true;
+    forget(allOrders) {
+      if (!estimator.forget(allOrders)) return;
+      hasUnsavedChanges = true;
       publish();
     },
     tick() {
       if (now() >= settledAt + SETTLE_MS) {
         settle();
-        if (cluster?.isLeader()) void cluster.shared.write(readOwn);
+        if (cluster?.isLeader()) void cluster.shared.write(readLocalFigures);
       }
       writes.tick();
     },
@@ -295,20 +327,20 @@ export function createLatencyService({
   };
 }
 
-/** What the probes of this server measure, if it knows its place. */
-function createOwnProbes({ core }: Pick<Loop, "core">, startedAt: number) {
+/** Derives latencies from the round trips of this server's probes, if its location is known. */
+function createProbeLatencyTracker({ core }: Pick<Loop, "core">, startedAt: number) {
   /** Location path; "" if unknown. */
   let place = "";
   /** Undefined before the first check: then the measurements from before a restart apply. */
   let last: PlacedLatencies | null | undefined;
   const latest = () => (last === undefined ? (core.measured.probes ?? null) : last);
-  // The first probes after a start take longer.
+  // The first check is delayed, since the first probes after a start are slower.
   let checkedAt = startedAt;
   return {
     last: latest,
     configured(location: string | null, { pops }: Pick<DesiredState, "pops">): void {
-      const found = location === null ? "" : serverPlace(location, pops);
-      place = typeof found === "string" ? "" : found.location;
+      const resolved = location === null ? "" : serverPlace(location, pops);
+      place = typeof resolved === "string" ? "" : resolved.location;
     },
     check(now: number): void {
       if (now < checkedAt + PROBES_MS) return;
@@ -318,41 +350,56 @@ function createOwnProbes({ core }: Pick<Loop, "core">, startedAt: number) {
   };
 }
 
-/** Stands for the clients of an agent that has none yet. Its POP can be tried all the same. */
+/**
+ * A placeholder client for an agent that has none yet. It registers the agent, so that its POP can
+ * be tried.
+ */
 const NOBODY: User = { network: 0, tag: 0, checksum: 0, slot: 0, regions: [] };
 
-/** Passes on each list of an agent once. The address is null for an empty list. */
-function takeReports(
+/**
+ * Returns a handler that passes each agent's list of latencies to `onMeasurement`, once for each
+ * list. The address is null for an empty list.
+ */
+function createAgentReportHandler(
   loop: Pick<Loop, "core" | "publisher">,
-  note: (address: string | null, one: Measurement, agent: number, isPushed: boolean) => void,
+  onMeasurement: (
+    address: string | null,
+    measurement: Measurement,
+    agent: number,
+    isPushed: boolean,
+  ) => void,
 ): LatencyService["reported"] {
   const findAgent = createAgentFinder(loop);
-  /** When the last list of each was made. */
-  const seen = new Map<string, number>();
+  /** The timestamp of each agent's last list. */
+  const lastListAt = new Map<string, number>();
   return (readings) => {
-    // A list comes until there is a new one: it is not lost while maps are compiled.
+    // An agent repeats its list until it has a new one, so skipping it while maps are compiled
+    // loses nothing.
     if (loop.publisher.image.maps.length === 0) return;
     for (const { key, figures } of readings) {
       const { at = 0, networks = [] } = figures?.latencies ?? {};
-      if (at === seen.get(key) || Math.abs(Date.now() - at) > REPORT_AGE_MAX_MS) continue;
-      const found = findAgent(key);
-      if (found === null) continue;
-      seen.set(key, at);
-      const { pop, agent } = found;
+      if (at === lastListAt.get(key) || Math.abs(Date.now() - at) > REPORT_AGE_MAX_MS) continue;
+
+      const reporter = findAgent(key);
+      if (reporter === null) continue;
+      lastListAt.set(key, at);
+
+      const { pop, agent } = reporter;
       const isPushed = loop.core.loadTable.plan.targets.get(key)?.load?.format === "push";
-      if (networks.length === 0) note(null, { pop, ms: 1 }, agent, isPushed);
+      if (networks.length === 0) onMeasurement(null, { pop, ms: 1 }, agent, isPushed);
       for (const [text, ms] of networks.slice(0, NETWORKS_MAX)) {
         const prefix = parsePrefix(text);
         if (typeof prefix !== "string")
-          note(addressText(prefix.octets), { pop, ms }, agent, isPushed);
+          onMeasurement(addressText(prefix.octets), { pop, ms }, agent, isPushed);
       }
     }
   };
 }
 
 /**
- * Gives the POP and the checksum of the agent that answers a request for load. An agent cannot name a POP, so it
- * never reports for another. Null if the endpoints at its address are at several POPs.
+ * Returns a function that finds the POP and the checksum of the agent behind a load request. The
+ * POP comes from the configuration, so an agent cannot report for another. Null if the endpoints at
+ * its address are at several POPs.
  */
 function createAgentFinder({ core }: Pick<Loop, "core">) {
   return (key: string): { readonly pop: string; readonly agent: number } | null => {
@@ -361,7 +408,8 @@ function createAgentFinder({ core }: Pick<Loop, "core">) {
     const [first] = users;
     if (first === undefined || users.some((user) => user?.pop.id !== first.pop.id)) return null;
 
-    // The key changes with the settings of the request. One machine would then count as two agents.
+    // The address is hashed rather than the key, which changes with the request's settings and
+    // would make one machine count as two agents.
     const { v4, v6 } = first.endpoint;
     return { pop: first.pop.id, agent: hashText(0, v4 ?? v6 ?? first.id) >> 2 };
   };

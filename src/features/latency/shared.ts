@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The latencies of a cluster. Each of its servers gets all measurements. The leader writes its figures to
- * the store, a row for each source, map and POP, and all servers and followers steer by these rows.
+ * Shares measured latencies within a cluster. Each server gets all measurements. The leader writes
+ * its results to the store, one row for each source (agents or browsers), map and POP. All servers
+ * and followers steer by these rows.
  *
  * Invariants
- *   S1  As soon as there is a row of a source, the own figures of that source count for nothing.
- *   S2  Rows are leases, so a server that is cut off for long goes by what it measures itself, and a new
- *       leader that has measured less takes nothing away at once.
- *   S3  A row is written only when it changes, or half of its lease has passed. The figures of src/steering/learn rest.
+ *   S1  As soon as the store has a row for a source, the local results of that source are ignored.
+ *   S2  Rows are leases, which expire. So a server that is cut off for long falls back on its own
+ *       measurements, and a new leader with fewer measurements removes nothing at once.
+ *   S3  A row is written only when it changes, or half of its lease has passed. The results of
+ *       src/steering/learn rarely change.
  */
 
 import { sameValue } from "../../base/common/same-value.ts";
@@ -37,19 +39,23 @@ type Source = (typeof clientSources)[number];
 type Row = Readonly<Record<string, number>>;
 
 export interface SharedLatencies extends Required<Pick<Service, "onStore" | "onCommand" | "tick">> {
-  /** S1. */
+  /** Returns the local results, with each source that has rows replaced by them (S1). */
   over(own: Matrices): Matrices;
-  /** The same for people. */
+  /** Merges the stored latencies into the local list, for the API. */
   listed(own: readonly LatencyDocument[]): readonly LatencyDocument[];
-  /** Undefined if the leader has not written any. */
+  /** The progress of trials; undefined if the leader has not written any. */
   progress(): TrialProgress | undefined;
-  /** A leader of 0.5.0 ignores orders to forget, and would write the results again. */
+  /**
+   * Whether the leader runs 0.5.0, which ignores orders to forget, and would write the results
+   * again.
+   */
   hasOldLeader(): boolean;
   /** The writes that take these results out of the rows. */
   removeSelected(selection: Selection): readonly Write[];
   /**
-   * `readOwn` is called again when all earlier changes were read, so that no forgotten result is written again. A failure is
-   * made up for by the next call.
+   * Writes the leader's results. `readOwn` is called again inside the commit, after all earlier
+   * changes were read, so that no forgotten result is written back. The next call makes up for a
+   * failure.
    */
   write(readOwn: () => Matrices & { readonly progress?: TrialProgress }): Promise<void>;
 }
@@ -60,36 +66,42 @@ export function createSharedLatencies(host: LeaseHost, onChange: () => void): Sh
     isValue: (value) => isRow(value) || isTrials(value),
     onChange,
   });
-  const figures = () =>
+  const listStoredLatencies = () =>
     [...leases.entries()].flatMap(([key, { value }]) => {
       const [source, map, pop] = key.split(" ") as [Source, string, string];
       if (!clientSources.includes(source) || isTrials(value)) return [];
       return Object.entries(value).map(([region, ms]) => ({ map, region, pop, source, ms }));
     });
+
   let isWriting = false;
   return {
     onStore: leases.onStore,
     onCommand: leases.onCommand,
     tick: leases.tick,
     over(own) {
-      const found: Partial<Record<Source, Map<string, Map<string, number>>>> = {};
-      for (const { map, region, pop, source, ms } of figures()) {
-        found[source] ??= new Map();
-        const maps = found[source];
+      const stored: Partial<Record<Source, Map<string, Map<string, number>>>> = {};
+      for (const { map, region, pop, source, ms } of listStoredLatencies()) {
+        stored[source] ??= new Map();
+        const maps = stored[source];
         maps.set(map, (maps.get(map) ?? new Map()).set(`${region} ${pop}`, ms));
       }
+
       const trials = leases.get(TRIALS)?.value;
-      return { ...own, ...found, ...(isTrials(trials) && { trials }) };
+      return { ...own, ...stored, ...(isTrials(trials) && { trials }) };
     },
     listed(own) {
       const keyOf = ({ source, map, pop, region }: Omit<LatencyDocument, "networks">): string =>
         `${source} ${map} ${pop} ${region}`;
-      const shared = figures();
-      const all = new Map(own.map((one) => [keyOf(one), one]));
-      for (const one of shared) {
-        all.set(keyOf(one), { ...one, networks: all.get(keyOf(one))?.networks ?? 0 });
+
+      const shared = listStoredLatencies();
+      const merged = new Map(own.map((latency) => [keyOf(latency), latency]));
+      for (const latency of shared) {
+        merged.set(keyOf(latency), {
+          ...latency,
+          networks: merged.get(keyOf(latency))?.networks ?? 0,
+        });
       }
-      return [...all.values()];
+      return [...merged.values()];
     },
     progress() {
       const progress = leases.get(PROGRESS)?.value;
@@ -117,13 +129,13 @@ export function createSharedLatencies(host: LeaseHost, onChange: () => void): Sh
   };
 }
 
-/** S3. */
+/** Lists the writes for rows that have changed, or whose lease is half over (S3). */
 function listWrites(
   leases: Leases<Row | WantedTrials>,
   own: Matrices & { readonly progress?: TrialProgress },
   now: number,
 ): Write[] {
-  const rows = new Map<string, Row | WantedTrials>(rowsOf(own));
+  const rows = new Map<string, Row | WantedTrials>(matricesToRows(own));
   if (own.trials !== undefined) rows.set(TRIALS, own.trials);
 
   const progressAt = (leases.get(PROGRESS)?.endsAt ?? Number.NEGATIVE_INFINITY) - LEASE_MS;
@@ -154,16 +166,16 @@ function isRow(value: unknown): value is Row {
   return typeof value === "object" && value !== null && Object.values(value).every(Number.isFinite);
 }
 
-function rowsOf(matrices: Matrices): ReadonlyMap<string, Row> {
+function matricesToRows(matrices: Matrices): ReadonlyMap<string, Row> {
   const rows = new Map<string, Record<string, number>>();
   for (const source of clientSources) {
     for (const [map, pairs] of matrices[source]) {
       for (const [pair, ms] of pairs) {
         // The name of a city may have spaces.
-        const at = pair.lastIndexOf(" ");
-        const key = `${source} ${map} ${pair.slice(at + 1)}`;
+        const separator = pair.lastIndexOf(" ");
+        const key = `${source} ${map} ${pair.slice(separator + 1)}`;
         const row = rows.get(key) ?? {};
-        row[pair.slice(0, at)] = Math.round(10 * ms) / 10;
+        row[pair.slice(0, separator)] = Math.round(10 * ms) / 10;
         rows.set(key, row);
       }
     }
