@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds agents that yield no latencies.
+ * Detects agents (`azimuth agent`, on the endpoints' machines) that should measure the latency to
+ * their clients but yield none, and reports them as troubles.
  *
- * An agent reports what it knows to be broken. But it cannot tell an idle machine from one whose clients it
- * does not see, as with a web server in a container. This server can: it knows where it sends clients.
+ * An agent reports the faults that it can see. But it cannot distinguish an idle machine from one
+ * whose clients are hidden from it, as with a web server in a container. This server can, because
+ * it knows where it sends clients.
  */
 
 import { addressText } from "../../base/common/address.ts";
@@ -18,28 +20,37 @@ import { AGENT_MS_MIN, REPORT_AGE_MAX_MS } from "../latency/passing.ts";
 import type { UserLocator } from "../latency/users.ts";
 import type { Uses } from "./uses.ts";
 
-/** A fault is a trouble after so many measurements, or so long. One may fail while a log is rotated. */
+/**
+ * A fault is reported after this many measurements, or this time. A single one may fail while a log
+ * is rotated.
+ */
 const FAULT = { count: 3, ms: 180_000 } as const;
-/** An agent must see so many networks in so long a time, if its endpoint gets so many answers all along. */
+/**
+ * An agent must see `networks` networks within `ms`, if its endpoint is in at least `perSecond`
+ * answers throughout.
+ */
 const EXPECTED = { networks: 5, ms: 300_000, perSecond: 0.5 } as const;
-/** An agent that has stopped is reported as one without load. Milliseconds. */
+/**
+ * A silent agent is forgotten after this time, since its missing load is reported elsewhere.
+ * Milliseconds.
+ */
 const FORGET_MS = 300_000;
-/** Networks of one list that are checked. The agent has chosen them at random. */
+/** How many networks of one list are checked. The agent has chosen them at random. */
 const CHECKED_MAX = 32;
 
 const IMPOSSIBLE =
   "its times are below the travel time of light: check their unit, the location of the POP, and whether a proxy in front ends the connections";
 
-interface Agent {
+interface AgentState {
   heardAt: number;
-  /** Of its last measurement, by its own clock. */
+  /** The time of its last measurement, by its own clock. */
   measuredAt: number;
   fault: { reason: string; count: number; readonly since: number } | null;
   /** The time since which it has had clients, and has seen too few networks. */
   quietSince: number;
-  /** Those that it has seen since. */
+  /** The networks that it has seen since then. */
   readonly networks: Set<string>;
-  /** The likely cause, should it stay quiet. */
+  /** The likely cause, if it keeps seeing too few networks. */
   suspicion: string;
 }
 
@@ -47,8 +58,8 @@ export class AgentWatch {
   readonly #core: CoreView;
   readonly #locateUser: UserLocator;
   readonly #now: () => number;
-  /** By key of the request for load. */
-  readonly #agents = new Map<string, Agent>();
+  /** By the key of the load request that reaches the agent. */
+  readonly #agents = new Map<string, AgentState>();
 
   constructor(core: CoreView, locateUser: UserLocator, now: () => number) {
     this.#core = core;
@@ -56,7 +67,10 @@ export class AgentWatch {
     this.#now = now;
   }
 
-  /** Returns the POP of an agent that is set up to measure latencies, and otherwise null. */
+  /**
+   * Records an agent's report. Returns its POP if it is set up to measure latencies, and otherwise
+   * null.
+   */
   noteReading({ key, figures }: LoadReading): string | null {
     if (figures === null) return null;
 
@@ -83,6 +97,10 @@ export class AgentWatch {
     return pops[0]!;
   }
 
+  /**
+   * Runs periodically. Forgets silent agents, and restarts the wait of those whose endpoints get
+   * too few clients to judge.
+   */
   look({ rates }: Uses): void {
     const now = this.#now();
     for (const [key, agent] of this.#agents) {
@@ -102,7 +120,7 @@ export class AgentWatch {
     }
   }
 
-  #judgeNetworks(agent: Agent, { latencies, latencyProblem }: LoadFigures, pop: string): void {
+  #judgeNetworks(agent: AgentState, { latencies, latencyProblem }: LoadFigures, pop: string): void {
     const now = this.#now();
     const checked = latencies?.networks.slice(0, CHECKED_MAX) ?? [];
     const usable = checked.filter(([network, ms]) => this.#isUsable(network, pop, ms));
@@ -125,7 +143,9 @@ export class AgentWatch {
     else agent.suspicion = "it sees hardly any networks: a proxy in front may end the connections";
   }
 
-  /** As the estimator decides it. */
+  /**
+   * Whether the latency service would accept this measurement (src/features/latency/estimator.ts).
+   */
   #isUsable(network: string, pop: string, ms: number): boolean {
     const prefix = parsePrefix(network);
     if (typeof prefix === "string") return false;
@@ -149,7 +169,7 @@ export class AgentWatch {
   }
 }
 
-function createAgent(now: number): Agent {
+function createAgent(now: number): AgentState {
   return {
     heardAt: now,
     measuredAt: Number.NaN,
@@ -160,7 +180,7 @@ function createAgent(now: number): Agent {
   };
 }
 
-/** What is wrong whether or not the machine has clients. */
+/** Returns a fault that holds whether or not the machine has clients; null if there is none. */
 function findFault(figures: LoadFigures, pops: readonly string[]): string | null {
   const { latencies, latencyProblem } = figures;
   if (latencyProblem?.mayBeIdle === false) return cleanReason(latencyProblem.reason);
@@ -175,20 +195,20 @@ function findFault(figures: LoadFigures, pops: readonly string[]): string | null
   return `its measurements are ignored, because they are dated ${minutes} minutes ${aheadMs > 0 ? "ahead" : "ago"}: check the clocks of both machines`;
 }
 
-function noteFault(agent: Agent, reason: string, isNew: boolean, now: number): void {
+function noteFault(agent: AgentState, reason: string, isNew: boolean, now: number): void {
   agent.fault ??= { reason, count: 0, since: now };
   agent.fault.reason = reason;
   if (isNew) agent.fault.count += 1;
   agent.quietSince = now;
 }
 
-function describeTrouble({ fault, quietSince, suspicion }: Agent, now: number): string | null {
+function describeTrouble({ fault, quietSince, suspicion }: AgentState, now: number): string | null {
   if (fault !== null)
     return fault.count >= FAULT.count || now >= fault.since + FAULT.ms ? fault.reason : null;
   return now >= quietSince + EXPECTED.ms ? `clients are sent there, but ${suspicion}` : null;
 }
 
-/** It may quote the output of any program. */
+/** Cuts the text and removes control characters, since it may quote the output of any program. */
 function cleanReason(reason: string): string {
   return reason.slice(0, REASON_MAX).replace(/\p{C}/gu, " ");
 }

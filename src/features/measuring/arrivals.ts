@@ -2,8 +2,8 @@
 /**
  * Finds policies with `learn` and maps with `reachability` for which no measurements arrive at all.
  *
- * A small site may have no report of a browser for hours. So one report is enough for a day, unless they
- * came so often that a pause cannot be chance.
+ * A small site may get no report from a browser for hours. So one report is enough for a day,
+ * unless reports came so often that a pause cannot be chance.
  */
 
 import type { CoreView } from "../../reconciler/core/state.ts";
@@ -12,9 +12,15 @@ import { LATENCY_MAX_AGE_MS } from "../../steering/planning/latencies.ts";
 import { loadOf } from "../../steering/planning/loads.ts";
 import type { Learner, Uses } from "./uses.ts";
 
-/** The trouble must show within ten minutes, and looks are half a minute apart. Milliseconds. */
+/**
+ * How long to wait for measurements. The trouble must show within ten minutes, and checks are half
+ * a minute apart. Milliseconds.
+ */
 const WAIT_MS = 480_000;
-/** After so many reports within about WAIT_MS, none in the same time means that something has broken. */
+/**
+ * After this many reports within about WAIT_MS, a pause of the same length means that something has
+ * broken.
+ */
 const STEADY_REPORTS = 50;
 
 const STOPPED = "the reports of browsers have stopped: check the page and its web server";
@@ -22,13 +28,13 @@ const STOPPED = "the reports of browsers have stopped: check the page and its we
 export class ArrivalWatch {
   readonly #core: CoreView;
   readonly #now: () => number;
-  /** By POP: when it was last measured. */
+  /** When each POP was last measured by an agent, and by a browser. */
   readonly #byAgents = new Map<string, number>();
   readonly #byBrowsers = new Map<string, number>();
   #lastReportAt = Number.NEGATIVE_INFINITY;
-  /** The reports up to the last one, of which older ones count less. */
+  /** The number of recent reports, as of the last one. Older reports decay exponentially. */
   #reportCount = 0;
-  /** By policy, by endpoint and by map: since when it has been waiting for measurements. */
+  /** Since when each policy, endpoint and map has been waiting for measurements. */
   #policies: ReadonlyMap<string, number> = new Map();
   #endpoints: ReadonlyMap<string, number> = new Map();
   #maps: ReadonlyMap<string, number> = new Map();
@@ -49,6 +55,10 @@ export class ArrivalWatch {
     this.#lastReportAt = now;
   }
 
+  /**
+   * Runs periodically. Updates which policies, endpoints and maps expect measurements, and forgets
+   * old ones.
+   */
   look({ learners, rates }: Uses): void {
     const now = this.#now();
     const keepOnsets = (before: ReadonlyMap<string, number>, ids: Iterable<string>) =>
@@ -61,11 +71,12 @@ export class ArrivalWatch {
     this.#endpoints = keepOnsets(this.#endpoints, rates.keys());
     this.#maps = keepOnsets(this.#maps, maps);
 
-    for (const heard of [this.#byAgents, this.#byBrowsers])
-      for (const [pop, at] of heard) if (at < now - LATENCY_MAX_AGE_MS) heard.delete(pop);
+    for (const lastMeasured of [this.#byAgents, this.#byBrowsers])
+      for (const [pop, at] of lastMeasured)
+        if (at < now - LATENCY_MAX_AGE_MS) lastMeasured.delete(pop);
   }
 
-  /** `hint`: what is known about the requests of browsers. */
+  /** `hint` is a likely cause that was found in the requests of browsers. */
   *listSymptoms({ learners }: Uses, hint: string | null): Generator<Symptom> {
     const hints = hint === null ? [] : [hint];
     for (const learner of learners) {
@@ -86,7 +97,10 @@ export class ArrivalWatch {
     yield* warned("reachability-unmeasured", this.#explainNoFailureReports(hints));
   }
 
-  /** The others of its pool measure, but its POP can never be compared with them. */
+  /**
+   * Reports endpoints whose agent sends only load, while others measure. Their POP can never be
+   * compared with the rest.
+   */
   *#listAgentsWithoutLatencies({ endpoints }: Learner): Generator<Symptom> {
     for (const [subject, pop] of endpoints) {
       if (this.#hasAgent(pop) || !this.#reportsLoad(subject)) continue;

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds out why the requests of browsers yield nothing.
+ * Diagnoses why the measuring script in web pages yields no usable latencies, from the requests
+ * that browsers send. A flaw is one such mistake in the setup; it becomes a trouble when it is
+ * frequent enough (recent.ts).
  *
- * Their contents are untrusted. The texts are therefore fixed, and quote nothing but names, which are cut
- * and reduced to harmless characters.
+ * The requests are untrusted. So the texts are fixed, and quote only names, which are cut and
+ * reduced to harmless characters.
  */
 
 import { listText } from "../../base/common/list-text.ts";
@@ -13,11 +15,14 @@ import { parseAddress, parseLogged } from "../../steering/geo/prefix.ts";
 import type { DesiredState } from "../../steering/resource/types.ts";
 import { type Flaw, RecentRequests, type Threshold } from "./recent.ts";
 
-/** One of several web servers or pages may be wrong, and a page measures only a few of its POPs. */
+/**
+ * For flaws that affect only some requests: one of several web servers or pages may be wrong, and a
+ * page measures only a few POPs.
+ */
 const SOME: Threshold = { countMin: 5, ratioMin: 0.1 };
-/** For what also happens in a sound setup, such as to the users of a VPN. */
+/** For flaws that also occur in a correct setup, such as with the users of a VPN. */
 const MOST: Threshold = { countMin: 5, ratioMin: 0.5 };
-/** For what is normal in a single report. */
+/** For things that are normal in a single report, and wrong only if nearly all have them. */
 const ALL: Threshold = { countMin: 20, ratioMin: 0.95 };
 
 const NAME_MAX = 40;
@@ -49,8 +54,9 @@ const REMEDIES: Readonly<Record<string, string>> = {
 export interface ReportFacts {
   /** Checksum of the client's network. */
   readonly network: number;
-  /** What it has measured or could not reach, each once. */
+  /** The POPs and CDNs that the browser has measured or could not reach, each once. */
   readonly names: readonly string[];
+  /** Those of `names` that do not exist. */
   readonly unknown: readonly string[];
   readonly isImpossible: boolean;
   readonly lacksFailures: boolean;
@@ -63,7 +69,9 @@ export class BrowserWatch {
     targets: new RecentRequests(),
     report: new RecentRequests(),
   };
+  /** Flaws in the contents of reports. */
   readonly #contents = new RecentRequests();
+  /** Flaws that a page's Content Security Policy causes. */
   readonly #blocks = new RecentRequests();
   #lastFlaw: string | null = null;
   #hasServedScript = false;
@@ -98,7 +106,7 @@ export class BrowserWatch {
     this.#lastFlaw = flaws[0]?.text ?? this.#lastFlaw;
   }
 
-  /** A hint at why no report arrives, from requests that are too few for a trouble. */
+  /** Returns a hint at why no report arrives, from requests that are too few to raise a trouble. */
   describeLastSign(): string | null {
     if (this.#lastFlaw !== null || !this.#hasServedScript) return this.#lastFlaw;
     return "browsers have fetched the script: check the URLs in data-pops or data-url, data-share, the path of the reports, and connect-src of the page";
@@ -144,7 +152,10 @@ function findRequestFlaw(request: BrowserRequest): Flaw | null {
   return createFlaw(threshold, text, remedy);
 }
 
-/** Null if the contents of the report are the cause. `listReportFlaws` knows more about them. */
+/**
+ * Returns the threshold and the remedy for a refused request. Null if the contents of a report are
+ * the cause, which `listReportFlaws` handles.
+ */
 function explainRefusal(request: BrowserRequest): readonly [Threshold, string] | null {
   const { part, status, refusal, client, policy } = request;
   if (refusal !== undefined) return [refusal === "body" ? MOST : SOME, REMEDIES[refusal]!];
@@ -199,6 +210,8 @@ function listReportFlaws(facts: ReportFacts): readonly Flaw[] {
     flaws.push(createFlaw(ALL, text, NO_FAILURES_KEY));
   }
 
+  // Every report gets this flaw, keyed by its network. It reaches the threshold only if nearly all
+  // share one network.
   const text =
     "all reports come from one network: `client` must be the browser's address, not that of a proxy";
   return [...flaws, createFlaw(ALL, text, `network ${network}`)];

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tells a wrong setup from stray requests. Anybody can send a bad request, so a flaw counts only if a good
- * part of the latest requests has it. Memory is bounded by the number of requests that are kept.
+ * Distinguishes a wrong setup from stray requests. Anybody can send a bad request, so a flaw counts
+ * only if a large enough fraction of the latest requests has it. Only a fixed number of requests is
+ * kept.
  */
 
 /** How frequent a flaw must be. */
@@ -13,7 +14,7 @@ export interface Threshold {
 export interface Flaw extends Threshold {
   /** Flaws with the same key are counted together. */
   readonly key: string;
-  /** That of the latest request is shown. */
+  /** The text of the latest request is the one shown. */
   readonly text: string;
 }
 
@@ -25,7 +26,7 @@ const MISSED_INTERVALS = 10;
 interface Tally {
   readonly flaw: Flaw;
   readonly count: number;
-  /** Positions among the requests. */
+  /** Positions of the first and the last request with the flaw. */
   readonly first: number;
   readonly last: number;
 }
@@ -38,7 +39,7 @@ export class RecentRequests {
     if (this.#requests.length > REQUESTS_MAX) this.#requests.shift();
   }
 
-  /** The most frequent first. */
+  /** Lists the flaws that are frequent and still occur, the most frequent first. */
   listLastingFlaws(now: number): readonly Flaw[] {
     const requests = this.#requests.filter(({ at }) => at > now - AGE_MAX_MS);
     const tallies = new Map<string, Tally>();
@@ -56,7 +57,10 @@ export class RecentRequests {
   }
 }
 
-/** If every request had the flaw, ten good ones end it. If every third had it, thirty do. */
+/**
+ * Whether a flaw is frequent enough and not over. If every request had it, ten good ones end it. If
+ * every third had it, thirty do.
+ */
 function isLasting({ flaw, count, first, last }: Tally, total: number): boolean {
   if (count < flaw.countMin || count < flaw.ratioMin * total) return false;
 

@@ -57,7 +57,8 @@ const measuredBody = measuredFields.refine(
 const reportRoute = routeOf(service)({
   id: "reportLatencies",
   method: "POST",
-  // The caller names the client, so one caller can speak for all networks of a region.
+  // A role is required because the caller names the client, and so could report for all networks of
+  // a region.
   role: "report",
   path: PATH,
   doc: "Reports what a browser has measured. The web server that serves the page sends it on.",
@@ -84,5 +85,6 @@ const reportRoute = routeOf(service)({
   },
 });
 
-// OpenAPI groups operations by their service, and generated clients have this one with the latencies.
+// OpenAPI groups operations by service, and generated clients expect this one among those of the
+// latency service.
 export const routes: readonly RouteRow[] = [{ ...reportRoute, service: latencyService.name }];

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reports sources of latencies that are switched on and yield nothing. Nobody else would notice: browsers
- * ignore the reply to a report, and a policy without measurements steers by the map.
+ * Reports sources of latency measurements (browsers and agents) that are switched on but yield
+ * nothing. This would otherwise go unnoticed: browsers ignore the reply to a report, and a policy
+ * without measurements steers by the map.
  *
- * Each server judges the requests and agents that it sees itself, so a follower reports its own.
+ * Each server checks the requests and agents that it sees itself, so a follower reports its own.
  */
 
 import { impactService } from "../../reconciler/impact/service.ts";
@@ -21,9 +22,15 @@ import { ArrivalWatch } from "./arrivals.ts";
 import { BrowserWatch } from "./browsers.ts";
 import { findUses, NO_USES } from "./uses.ts";
 
-/** Rates of queries cover half a minute, so they are read that often. Milliseconds. */
-const LOOK_MS = 30_000;
-/** From a change of the configuration to the next look. Many changes in a row share one. */
+/**
+ * Interval of the checks. Rates of queries cover half a minute, so they are read that often.
+ * Milliseconds.
+ */
+const CHECK_MS = 30_000;
+/**
+ * Delay from a change of the configuration to the next check, so that many changes in a row share
+ * one.
+ */
 const SETTLE_MS = 2000;
 
 export interface Receipt {
@@ -35,7 +42,9 @@ export interface Receipt {
 export interface MeasuringService extends Service {
   /** Passes on the report of the browser with this address. */
   takeReport(client: string, report: BrowserReport): Receipt;
-  /** A page's policy has kept the browser from measuring these POPs. */
+  /**
+   * Records that a page's Content Security Policy has kept the browser from measuring these POPs.
+   */
   takeBlocked(pops: readonly string[]): void;
   noteRequest(request: BrowserRequest): void;
   symptoms(): readonly Symptom[];
@@ -47,7 +56,7 @@ export interface MeasuringOptions {
   readonly now: () => number;
   readonly traffic: () => Traffic;
   readonly measured: (client: string, report: BrowserReport) => ReportOutcome;
-  /** The POPs that a browser is told to measure; null if there is no such policy. */
+  /** The POPs that a browser should measure; null if there is no such policy. */
   readonly targets: (client: string, policy: string) => readonly string[] | null;
   /** False for a follower: it does not see the reports that other servers get. */
   readonly seesAllReports: boolean;
@@ -72,7 +81,7 @@ export function createMeasuringService(options: MeasuringOptions): MeasuringServ
   const agents = new AgentWatch(core, locateUser, now);
   const arrivals = new ArrivalWatch(core, now);
   let uses = NO_USES;
-  let nextLookAt = 0;
+  let nextCheckAt = 0;
 
   const isPop = (name: string): boolean => core.desired.pops.some(({ id }) => id === name);
   const isKnown = (name: string): boolean =>
@@ -84,7 +93,7 @@ export function createMeasuringService(options: MeasuringOptions): MeasuringServ
       const reached = report.latencies.map(({ pop }) => pop);
       const names = [...new Set([...reached, ...(report.failed ?? [])])];
       const unknown = names.filter((name) => !isKnown(name));
-      // Such a page only looks for the browser's resolver.
+      // A page without measurements only identifies the browser's resolver.
       if (reached.length === 0) return { outcome, unknown };
 
       if (outcome === "taken") arrivals.hearBrowser(reached.filter(isPop));
@@ -122,11 +131,11 @@ export function createMeasuringService(options: MeasuringOptions): MeasuringServ
       }
     },
     configured() {
-      nextLookAt = Math.min(nextLookAt, now() + SETTLE_MS);
+      nextCheckAt = Math.min(nextCheckAt, now() + SETTLE_MS);
     },
     tick() {
-      if (now() < nextLookAt) return;
-      nextLookAt = now() + LOOK_MS;
+      if (now() < nextCheckAt) return;
+      nextCheckAt = now() + CHECK_MS;
 
       uses = findUses(core, traffic);
       agents.look(uses);

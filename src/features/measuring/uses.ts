@@ -14,22 +14,23 @@ export interface Learner {
   readonly id: string;
   readonly map: string;
   readonly pops: ReadonlySet<string>;
-  /** Those that are up and not drained: `pool/endpoint`, with its POP. */
+  /** Its endpoints that are up and not drained: the POP of each, by `pool/endpoint`. */
   readonly endpoints: ReadonlyMap<string, string>;
 }
 
+/** Where measured latencies are used. */
 export interface Uses {
   readonly learners: readonly Learner[];
   /**
-   * By `pool/endpoint`: answers per second of this server, at least. It has only endpoints whose latencies
-   * are used, and which are up and not drained.
+   * A lower bound of this server's answers per second, by `pool/endpoint`. It has only endpoints
+   * whose latencies are used, and which are up and not drained.
    */
   readonly rates: ReadonlyMap<string, number>;
 }
 
 export const NO_USES: Uses = { learners: [], rates: new Map() };
 
-/** An agent measures by default. That it yields nothing matters only to these policies. */
+/** Agents measure by default, so a lack of results matters only to policies that pass this test. */
 function usesLatency({ learn, scorer = "distance" }: Policy): boolean {
   return learn !== undefined || (scorer !== "distance" && scorer !== "static");
 }
@@ -45,7 +46,7 @@ export function findUses(core: CoreView, readTraffic: () => Traffic): Uses {
     const endpoints = new Map(groups.flatMap((group) => listServing(core, group)));
     for (const endpoint of endpoints.keys()) rates.set(endpoint, 0);
 
-    // If nothing serves, nothing can be measured, and that is a trouble of its own.
+    // If no endpoint serves, nothing can be measured, and that is reported as a separate trouble.
     if (policy.learn === undefined || policyOfBranch(id) !== id || endpoints.size === 0) continue;
     const members = groups.flatMap((group) => group.endpoints);
     const pops = new Set(members.map((i) => core.planned.endpoints.endpoints[i]!.pop.id));
@@ -56,14 +57,17 @@ export function findUses(core: CoreView, readTraffic: () => Traffic): Uses {
   return { learners, rates };
 }
 
-/** `structure.groups` has those of all policies. */
+/** Lists the groups that this policy uses. `structure.groups` has those of all policies. */
 function listOwnGroups({ lines, groups }: PolicyRecord["structure"]): readonly Group[] {
   const sections = new Set(lines.flatMap(({ own }) => own));
   const indices = new Set(sections.values().flatMap((section) => section.groups));
   return Array.from(indices, (index) => groups[index]!);
 }
 
-/** The members of a host endpoint have the agent of the written one. */
+/**
+ * Lists the endpoints of a group that are up. An address of a host name appears under its
+ * configured endpoint, whose agent it shares.
+ */
 function listServing({ planned }: CoreView, group: Group): (readonly [id: string, pop: string])[] {
   const { endpoints } = planned.endpoints;
   return group.endpoints
@@ -71,7 +75,10 @@ function listServing({ planned }: CoreView, group: Group): (readonly [id: string
     .map((i) => [endpoints[endpoints[i]!.parent ?? i]!.id, endpoints[i]!.pop.id]);
 }
 
-/** An agent sees the clients of all policies, also of those that use no latencies. */
+/**
+ * Adds up the answers for each endpoint in `rates`. All policies count, since an agent also sees
+ * the clients of those that use no latencies.
+ */
 function addRates(rates: Map<string, number>, core: CoreView, traffic: Traffic): void {
   for (const [id, record] of core.policies) {
     const byRegion = traffic.byRegion(id);
@@ -85,7 +92,10 @@ function addRates(rates: Map<string, number>, core: CoreView, traffic: Traffic):
   }
 }
 
-/** Only the preferred group of each region counts: a POP that gets a small overflow may well look idle. */
+/**
+ * Sums the query rates by group. Only each region's preferred group counts, since a POP with a
+ * small overflow may look idle.
+ */
 function sumGroupRates({ rows }: PolicyRecord, byRegion: Float64Array): Map<number, number> {
   const sums = new Map<number, number>();
   for (const [region, rate] of byRegion.entries()) {
