@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Asks the control targets: addresses in other networks, which a server with a healthy connection always
- * reaches (`node.controls`). Most outages that only one server sees are its own.
+ * Probes the control targets (`node.controls`): addresses in other networks that a server with a
+ * working connection always reaches. They distinguish a failed endpoint from a failure of this
+ * server's own connection, which causes most outages that only one server sees.
  *
  * Invariants
- *   C1  While half or more of the control targets of an address family fail, the prober judges no
- *       endpoint of this family, whatever its probes find.
- *   C2  The failure of an endpoint counts only if the control targets were asked after its round had
- *       begun. Otherwise all endpoints would be down before the prober noticed that it is cut off.
- *   C3  They are asked every ROUND_MS, and for C2 in between, but never more often than every GAP_MS:
- *       they belong to others.
+ *   C1  While half or more of the control targets of an address family fail, the prober gives no
+ *       verdict on any endpoint of this family.
+ *   C2  The failure of an endpoint counts only if the control targets were probed after its round
+ *       had begun. Otherwise all endpoints would be down before the prober noticed that it is cut
+ *       off.
+ *   C3  Control targets are probed every ROUND_MS, and in between for C2. They belong to third
+ *       parties, so it is never more often than every GAP_MS.
  */
 import { addressWithPort } from "../../steering/health/targets.ts";
 import type { ControlStatus, ControlTarget, ProbeTarget } from "../../steering/health/types.ts";
@@ -18,11 +20,11 @@ import type { ProbeResult } from "../../steering/plugins/probe.ts";
 type Family = ProbeTarget["family"];
 
 export interface Controls {
-  /** Whether enough of them answered when they were last asked. */
+  /** Whether more than half of the family's control targets answered in the last round. */
   reaches(family: Family): boolean;
-  /** The same by a round that has begun at `since` or later. */
+  /** The same for a round that began at `since` or later. It starts one if necessary. */
   reachesSince(family: Family, since: number): Promise<boolean>;
-  /** As each was found last. */
+  /** The last result of each control target. */
   statuses(): readonly ControlStatus[];
 }
 
@@ -45,83 +47,97 @@ interface Round {
   readonly reached: Promise<boolean>;
 }
 
-interface Way {
+/** The state of one address family. */
+interface FamilyState {
   readonly targets: readonly ProbeTarget[];
   last: Round | null;
-  /** The next one, if somebody waits for it. */
+  /** The next round, if it is scheduled. */
   next: Promise<Round> | null;
   reaches: boolean;
-  /** When the round with this result began: the next ones may begin before it has ended. */
+  /**
+   * When the round that yielded `reaches` began. Rounds may overlap, and an older one must not
+   * overwrite the result.
+   */
   reachedAt: number;
 }
 
 export function createControls(options: ControlsOptions): Controls {
   const { run, now, later } = options;
-  const found = new Map<string, ControlStatus>();
-  const wayOf = (family: Family): Way => {
-    const targets = options.targets.filter((one) => one.family === family).map(probeTarget);
+  const lastStatuses = new Map<string, ControlStatus>();
+  const createFamilyState = (family: Family): FamilyState => {
+    const targets = options.targets
+      .filter((target) => target.family === family)
+      .map(controlToProbeTarget);
     return { targets, last: null, next: null, reaches: true, reachedAt: Number.NEGATIVE_INFINITY };
   };
-  const ways = { 4: wayOf(4), 6: wayOf(6) };
+  const families = { 4: createFamilyState(4), 6: createFamilyState(6) };
+
   const isReached = async (target: ProbeTarget): Promise<boolean> => {
     for (let tries = 1; ; tries += 1) {
       const { passed, reason } = await run(target);
       if (!passed && tries < TRIES) continue;
       const { family } = target;
-      found.set(target.key, { address: addressWithPort(target), family, passed, reason });
+      lastStatuses.set(target.key, { address: addressWithPort(target), family, passed, reason });
       return passed;
     }
   };
-  const begin = (way: Way): Round => {
-    const { length } = way.targets;
-    const reached = new Promise<boolean>((decide) => {
+
+  const startRound = (state: FamilyState): Round => {
+    const { length } = state.targets;
+    const reached = new Promise<boolean>((resolve) => {
       const counts = { passed: 0, failed: 0 };
-      for (const target of way.targets) {
+      for (const target of state.targets) {
         void isReached(target).then((passed) => {
           counts[passed ? "passed" : "failed"] += 1;
-          // As soon as it is certain: a dead one delays nothing.
-          if (counts.passed * 2 > length) decide(true);
-          else if (counts.failed * 2 >= length) decide(false);
+          // The round is decided as soon as the majority is certain, so a dead target delays
+          // nothing.
+          if (counts.passed * 2 > length) resolve(true);
+          else if (counts.failed * 2 >= length) resolve(false);
         });
       }
     });
+
     const round = { begunAt: now(), reached };
-    way.last = round;
+    state.last = round;
     void reached.then((reaches) => {
-      if (round.begunAt < way.reachedAt) return;
-      way.reaches = reaches;
-      way.reachedAt = round.begunAt;
+      if (round.begunAt < state.reachedAt) return;
+      state.reaches = reaches;
+      state.reachedAt = round.begunAt;
     });
     return round;
   };
-  const beginSoon = (way: Way): Promise<Round> => {
-    way.next ??= new Promise((begun) => {
-      const sinceMs = now() - (way.last?.begunAt ?? Number.NEGATIVE_INFINITY);
+
+  const scheduleRound = (state: FamilyState): Promise<Round> => {
+    state.next ??= new Promise((resolve) => {
+      const sinceMs = now() - (state.last?.begunAt ?? Number.NEGATIVE_INFINITY);
       later(Math.max(0, GAP_MS - sinceMs), () => {
-        way.next = null;
-        begun(begin(way));
+        state.next = null;
+        resolve(startRound(state));
       });
     });
-    return way.next;
+    return state.next;
   };
-  const repeat = (way: Way): void => {
-    void beginSoon(way);
-    later(ROUND_MS, () => repeat(way));
+
+  const repeat = (state: FamilyState): void => {
+    void scheduleRound(state);
+    later(ROUND_MS, () => repeat(state));
   };
-  for (const way of Object.values(ways)) if (way.targets.length > 0) repeat(way);
+
+  for (const state of Object.values(families)) if (state.targets.length > 0) repeat(state);
+
   return {
-    reaches: (family) => ways[family].reaches,
+    reaches: (family) => families[family].reaches,
     async reachesSince(family, since) {
-      const way = ways[family];
-      if (way.targets.length === 0) return true;
-      const isFresh = way.last !== null && way.last.begunAt >= since;
-      return (isFresh ? way.last! : await beginSoon(way)).reached;
+      const state = families[family];
+      if (state.targets.length === 0) return true;
+      const isFresh = state.last !== null && state.last.begunAt >= since;
+      return (isFresh ? state.last! : await scheduleRound(state)).reached;
     },
-    statuses: () => [...found.values()],
+    statuses: () => [...lastStatuses.values()],
   };
 }
 
-function probeTarget({ address, port, family }: ControlTarget): ProbeTarget {
+function controlToProbeTarget({ address, port, family }: ControlTarget): ProbeTarget {
   return {
     key: `control ${address} ${port}`,
     probe: {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the state of endpoints in pools with delays over a restart: `delays.json` in the state
- * folder.
+ * Reads and writes `delays.json` in the state folder. Some pools delay failing over or back
+ * (src/steering/health/delay.ts), and this file lets their endpoints keep their place in such a
+ * delay over a restart.
  *
  * Only endpoints that are out, waiting or failing have rows; the state of the others comes from the
  * first probes. An unreadable file does not prevent a start: its endpoints are then treated as new.
@@ -17,7 +18,7 @@ import {
 
 export const DELAYS_FILE_NAME = "delays.json";
 const VERSION = 1;
-/** All endpoints of the largest configuration, in both address families. */
+/** Enough for all endpoints of the largest configuration, in both address families. */
 const SIZE_MAX = 64 * 1024 * 1024;
 
 const file = stateFile(DELAYS_FILE_NAME, {
@@ -28,11 +29,11 @@ const file = stateFile(DELAYS_FILE_NAME, {
 
 type Delays = ReadonlyMap<string, EndpointDelays>;
 
-/** The rows of the file. `offsetMs` leads from the clock of the delays to UNIX time. */
+/** Builds the rows of the file. Adding `offsetMs` converts the times of the delays to UNIX time. */
 export function delayRows(delays: Delays, offsetMs: number): readonly object[] {
-  return [...delays].flatMap(([endpoint, one]) =>
+  return [...delays].flatMap(([endpoint, endpointDelays]) =>
     delayWays.flatMap((way) => {
-      const delay = one[way];
+      const delay = endpointDelays[way];
       if (delay === undefined || delay.phase === "serving") return [];
       const since = new Date(Math.round(delay.since + offsetMs)).toISOString();
       return [{ endpoint, way, phase: delay.phase, since }];
@@ -51,9 +52,13 @@ export interface DelaysRead extends ReadStatus {
   readonly isAhead: boolean;
 }
 
-/** `now` on the clock of the result. If the system clock was set back, nothing begins in the future. */
+/**
+ * Times are converted by subtracting `offsetMs`. They are capped at `now`, since the system clock
+ * may have been set back.
+ */
 export function readDelays(stateFolder: string, offsetMs: number, now: number): DelaysRead {
   const { value, ...status } = file.read(stateFolder);
+
   const delays = new Map<string, EndpointDelays>();
   let isAhead = false;
   for (const { endpoint, way, phase, unixMs } of value ?? []) {
@@ -62,13 +67,14 @@ export function readDelays(stateFolder: string, offsetMs: number, now: number): 
     const delay = { phase, since: Math.min(at, now), returnedAt: null } as Delay;
     delays.set(endpoint, { ...delays.get(endpoint), [way]: delay });
   }
+
   return { delays, isAhead, ...status };
 }
 
 function parseRow(row: Readonly<Record<string, unknown>>) {
   const { endpoint, since } = row;
-  const way = delayWays.find((one) => one === row["way"]);
-  const phase = delayPhases.find((one) => one === row["phase"]);
+  const way = delayWays.find((known) => known === row["way"]);
+  const phase = delayPhases.find((known) => known === row["phase"]);
   const unixMs = typeof since === "string" ? Date.parse(since) : Number.NaN;
   if (typeof endpoint !== "string" || !way || !phase || Number.isNaN(unixMs)) return null;
   return { endpoint, way, phase, unixMs };

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps what is remembered of targets over a restart: `health.json` in the state folder
+ * Reads and writes `health.json` in the state folder. It records which probe targets are down or
+ * have just recovered, so that a restart does not send all clients back to them at once
  * (src/steering/planning/earlier.ts).
  *
- * A file that cannot be read does not prevent a start: then clients return to endpoints at once.
+ * An unreadable file does not prevent a start. Clients then return to endpoints at once.
  */
 
 import { parseRows, type ReadStatus, stateFile } from "../../state/files/state-file.ts";
@@ -13,7 +14,7 @@ import { START_MS } from "../../steering/planning/starts.ts";
 
 export const HEALTH_FILE_NAME = "health.json";
 const VERSION = 1;
-/** All targets of the largest configuration. */
+/** Enough for all targets of the largest configuration. */
 const SIZE_MAX = 64 * 1024 * 1024;
 
 const file = stateFile(HEALTH_FILE_NAME, {
@@ -22,7 +23,9 @@ const file = stateFile(HEALTH_FILE_NAME, {
   parse: (document) => parseRows(document, "targets", parseRow),
 });
 
-/** `offsetMs` leads from the clock of the rows to UNIX time. Throws errors of the file system. */
+/**
+ * Adding `offsetMs` converts the times of the rows to UNIX time. Throws errors of the file system.
+ */
 export function writeHealth(
   stateFolder: string,
   rows: readonly EarlierTarget[],
@@ -43,18 +46,22 @@ export interface HealthRead extends ReadStatus {
   readonly isAhead: boolean;
 }
 
-/** `now` on the clock of the result. If the system clock was set back, nothing recovers in the future. */
+/**
+ * Times are converted by subtracting `offsetMs`. No recovery lies after `now`, even if the system
+ * clock was set back.
+ */
 export function readHealth(stateFolder: string, offsetMs: number, now: number): HealthRead {
   const { value, ...status } = file.read(stateFolder);
   let isAhead = false;
-  const atMost = (unixMs: number, latest: number): number => {
+  const convertAndCap = (unixMs: number, latest: number): number => {
     isAhead ||= unixMs - offsetMs > latest;
     return Math.min(unixMs - offsetMs, latest);
   };
+
   const targets = (value ?? []).map(({ recoveredAt, startEndsAt, ...row }) => ({
     ...row,
-    recoveredAt: recoveredAt === null ? null : atMost(recoveredAt, now),
-    ...(startEndsAt !== undefined && { startEndsAt: atMost(startEndsAt, now + START_MS) }),
+    recoveredAt: recoveredAt === null ? null : convertAndCap(recoveredAt, now),
+    ...(startEndsAt !== undefined && { startEndsAt: convertAndCap(startEndsAt, now + START_MS) }),
   }));
   return { targets, isAhead, ...status };
 }
@@ -66,6 +73,7 @@ function parseRow(row: Readonly<Record<string, unknown>>): EarlierTarget | null 
     typeof row["recoveredAt"] === "string" ? Date.parse(row["recoveredAt"]) : null;
   if (typeof target !== "string" || typeof down !== "boolean") return null;
   if (Number.isNaN(recoveredAt) || !isPlaces(places)) return null;
+
   const startEndsAt = Date.parse(String(row["startEndsAt"]));
   const start = !Number.isNaN(startEndsAt) && { startEndsAt };
   const added = Array.isArray(newcomers) && { newcomers: newcomers.filter(isText) };
@@ -75,9 +83,9 @@ function parseRow(row: Readonly<Record<string, unknown>>): EarlierTarget | null 
 function isPlaces(value: unknown): value is PlaceStatuses | undefined {
   if (value === undefined) return true;
   if (typeof value !== "object" || value === null) return false;
-  return Object.values(value).every((one: { status?: unknown; servers?: unknown } | null) => {
-    const isStatus = one?.status === "up" || one?.status === "down";
-    return isStatus && Array.isArray(one.servers) && one.servers.every(isText);
+  return Object.values(value).every((place: { status?: unknown; servers?: unknown } | null) => {
+    const isStatus = place?.status === "up" || place?.status === "down";
+    return isStatus && Array.isArray(place.servers) && place.servers.every(isText);
   });
 }
 

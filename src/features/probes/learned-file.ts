@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps what steering has learned over a restart: `steering.json` in the state folder
- * (src/steering/planning/learned.ts).
+ * Reads and writes `steering.json` in the state folder, which keeps what steering has learned, such
+ * as probe results, loads and the balance, over a restart (src/steering/planning/learned.ts).
  *
- * It is written every few seconds, so it is not forced to disk, and the thread does not wait for it.
- * A file that cannot be read does not prevent a start: then everything is learned anew.
+ * It is written every few seconds, so it is not synced to disk, and the thread does not wait for
+ * it. An unreadable file does not prevent a start: everything is then learned again.
  */
 import * as z from "zod";
 import { type StateRead, stateFile } from "../../state/files/state-file.ts";
@@ -13,7 +13,7 @@ import type { Learned } from "../../steering/planning/learned.ts";
 
 export const LEARNED_FILE_NAME = "steering.json";
 const VERSION = 1;
-/** A million regions that are shared by load. */
+/** Enough for a million regions that are shared by load. */
 const SIZE_MAX = 256 * 1024 * 1024;
 
 export interface SavedSteering {
@@ -26,7 +26,7 @@ const file = stateFile<SavedSteering>(LEARNED_FILE_NAME, {
   sizeMax: SIZE_MAX,
   isPadded: true,
   parse(document) {
-    const { data, error } = fileSchema().safeParse(document);
+    const { data, error } = buildFileSchema().safeParse(document);
     if (data !== undefined) return { value: data, problem: null };
     const place = error.issues[0]!.path.join(".") || "the content";
     return { value: null, problem: `${place} is not valid` };
@@ -46,7 +46,7 @@ export function readLearned(stateFolder: string): StateRead<SavedSteering> {
   return file.read(stateFolder);
 }
 
-function fileSchema() {
+function buildFileSchema() {
   const id = z.string();
   const time = z.number();
   const amount = z.number().nonnegative();
@@ -68,6 +68,7 @@ function fileSchema() {
     isKnown: z.boolean(),
     target: id.nullable(),
   });
+
   const learned = z.object({
     at: time,
     tracks: z.array(track),

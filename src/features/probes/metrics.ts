@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Metrics of endpoints: status, forced state, load, RTT of the probes, end of the certificate.
+ * Builds the metrics of endpoints: status, forced state, load, RTT of the probes, and expiry of
+ * certificates.
  *
  * `azimuth_endpoint_status` is a set of states as in kube-state-metrics: it has a series for each
  * possible status, with 1 for the present one. So a query for one status always finds its series,
@@ -26,6 +27,7 @@ export function endpointFamilies(core: CoreView): readonly Family[] {
     labels: { endpoint, pool, pop: pop.id },
     verdict: verdicts[i]!,
   }));
+
   return [
     family(
       "azimuth_endpoint_up",
@@ -54,44 +56,48 @@ export function endpointFamilies(core: CoreView): readonly Family[] {
           .map(({ region }) => ({ labels: { ...labels, region }, value: 1 })),
       ),
     ),
-    ...loadFamilies(
+    ...buildLoadMetrics(
       core,
       rows.map(({ labels }) => labels),
     ),
     family(
       "azimuth_endpoint_probe_rtt_seconds",
       rows.flatMap(({ labels }) => {
-        // Of several probes of one address the slowest.
-        const ofAddress = perAddress(core, labels, ({ rttMs }) => rttMs, Math.max);
-        return ofAddress.map((one) => ({ ...one, value: one.value / 1000 }));
+        // If an address has several probes, the slowest counts.
+        const ofAddress = samplePerAddress(core, labels, ({ rttMs }) => rttMs, Math.max);
+        return ofAddress.map((sample) => ({ ...sample, value: sample.value / 1000 }));
       }),
     ),
     family(
       "azimuth_endpoint_certificate_expiry_timestamp_seconds",
       rows.flatMap(({ labels }) => {
         const endOf = ({ certificate }: Track) => certificate?.toSecs ?? null;
-        return perAddress(core, labels, endOf, Math.min);
+        return samplePerAddress(core, labels, endOf, Math.min);
       }),
     ),
   ];
 }
 
-/** Counts the changes of status. A rate of them finds an endpoint that flaps between two scrapes. */
+/**
+ * Creates the counter of status changes. Its rate reveals an endpoint that flaps between two
+ * scrapes.
+ */
 export function countChanges(core: CoreView) {
   let counts = new Map<string, number>();
-  const shown = () => shownEndpoints(served(core).endpoints);
+  const listShown = () => shownEndpoints(served(core).endpoints);
   return {
     note({ kind, subject }: Pick<Transition, "kind" | "subject">): void {
       if (kind !== "endpoint") return;
       counts.set(subject, (counts.get(subject) ?? 0) + 1);
-      // Discovered endpoints come and go.
+      // Discovered endpoints come and go, so the counts of departed ones are dropped when there are
+      // too many.
       if (counts.size <= 2 * served(core).endpoints.endpoints.length) return;
-      counts = new Map(shown().map(({ id }) => [id, counts.get(id) ?? 0]));
+      counts = new Map(listShown().map(({ id }) => [id, counts.get(id) ?? 0]));
     },
     family: (): Family =>
       family(
         "azimuth_endpoint_changes_total",
-        shown().map(({ id: endpoint, pool, pop }) => ({
+        listShown().map(({ id: endpoint, pool, pop }) => ({
           labels: { endpoint, pool, pop: pop.id },
           value: counts.get(endpoint) ?? 0,
         })),
@@ -99,14 +105,20 @@ export function countChanges(core: CoreView) {
   };
 }
 
-/** An unknown load has no series: a sum must not count it as zero. */
-function loadFamilies(core: CoreView, all: readonly EndpointLabels[]): readonly Family[] {
-  const asked = all.flatMap((labels) => {
-    const found = loadOf(core.loadTable, labels.endpoint);
-    return found === null ? [] : [{ labels, ...found }];
+/**
+ * Builds the metrics of load. An unknown load has no series, since a sum must not count it as zero.
+ */
+function buildLoadMetrics(
+  core: CoreView,
+  endpointLabels: readonly EndpointLabels[],
+): readonly Family[] {
+  const withLoad = endpointLabels.flatMap((labels) => {
+    const load = loadOf(core.loadTable, labels.endpoint);
+    return load === null ? [] : [{ labels, ...load }];
   });
-  if (asked.length === 0) return [];
-  const further = asked.flatMap(({ labels }) =>
+  if (withLoad.length === 0) return [];
+
+  const resources = withLoad.flatMap(({ labels }) =>
     resourcesOf(core.loadTable, labels.endpoint).flatMap(({ name, fact }) =>
       fact === null ? [] : [{ labels: { ...labels, resource: name }, ...fact }],
     ),
@@ -114,30 +126,31 @@ function loadFamilies(core: CoreView, all: readonly EndpointLabels[]): readonly 
   const ofResources = [
     family(
       "azimuth_endpoint_resource_load",
-      further.map(({ labels, load }) => ({ labels, value: load })),
+      resources.map(({ labels, load }) => ({ labels, value: load })),
     ),
     family(
       "azimuth_endpoint_resource_capacity",
-      further.flatMap(({ labels, capacity }) =>
+      resources.flatMap(({ labels, capacity }) =>
         capacity === 0 ? [] : [{ labels, value: capacity }],
       ),
     ),
   ];
+
   return [
-    ...(further.length === 0 ? [] : ofResources),
+    ...(resources.length === 0 ? [] : ofResources),
     family(
       "azimuth_endpoint_load",
-      asked.flatMap(({ labels, fact }) => (fact === null ? [] : [{ labels, value: fact.load }])),
+      withLoad.flatMap(({ labels, fact }) => (fact === null ? [] : [{ labels, value: fact.load }])),
     ),
     family(
       "azimuth_endpoint_load_capacity",
-      asked.flatMap(({ labels, fact }) =>
+      withLoad.flatMap(({ labels, fact }) =>
         fact === null || fact.capacity === 0 ? [] : [{ labels, value: fact.capacity }],
       ),
     ),
     family(
       "azimuth_endpoint_load_unknown",
-      asked.flatMap(({ labels, fact, refusal }) =>
+      withLoad.flatMap(({ labels, fact, refusal }) =>
         fact === null
           ? [{ labels: { ...labels, cause: refusal?.cause ?? "waiting" }, value: 1 }]
           : [],
@@ -146,8 +159,11 @@ function loadFamilies(core: CoreView, all: readonly EndpointLabels[]): readonly 
   ];
 }
 
-/** One for each address with a value; `choose` decides between several probes of it. */
-function perAddress(
+/**
+ * Returns one sample for each address of an endpoint that has a value. `choose` decides between
+ * several probes of one address.
+ */
+function samplePerAddress(
   core: CoreView,
   labels: EndpointLabels,
   measure: (track: Track) => number | null,
@@ -161,5 +177,6 @@ function perAddress(
     const value = track === undefined ? null : measure(track);
     if (value !== null) chosen.set(address, choose(value, chosen.get(address) ?? value));
   }
+
   return [...chosen].map(([address, value]) => ({ labels: { ...labels, address }, value }));
 }

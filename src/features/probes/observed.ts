@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The results of probes that only observe. They are kept here and not in the control core, so that
- * steering, delays, guards and the other servers of a cluster never see them.
+ * Keeps the results of probes with `observe`, which are shown but do not affect health. They are
+ * kept outside the control core, so that steering, delays, guards and the other servers of a
+ * cluster never see them.
  */
 
 import { type Family, family } from "../../runtime/telemetry/metrics.ts";
@@ -23,13 +24,13 @@ export interface Observation {
 
 export interface Observed {
   take(outcomes: readonly Outcome[]): void;
-  /** By `pool/endpoint`. */
+  /** The observing probes of one `pool/endpoint`, with their results. */
   of(endpoint: string): readonly Observation[];
   families(): readonly Family[];
 }
 
 export interface ObservedOptions {
-  /** That of the configuration which serves. */
+  /** The probe targets of the configuration that is being served. */
   readonly plan: () => TargetPlan;
   readonly transitions: Pick<TransitionRing, "record">;
   readonly now: () => number;
@@ -38,29 +39,34 @@ export interface ObservedOptions {
 }
 
 export function createObserved({ plan, transitions, now, wallTime }: ObservedOptions): Observed {
-  let listed: readonly ProbeTarget[] = [];
+  let indexedTargets: readonly ProbeTarget[] = [];
   let rows = new Map<string, Observation>();
-  const present = (): Map<string, Observation> => {
+
+  // Returns the observations by key, and first adjusts them if the targets have changed.
+  const getObservations = (): Map<string, Observation> => {
     const { observed } = plan();
-    if (observed === listed) return rows;
-    listed = observed;
+    if (observed === indexedTargets) return rows;
+    indexedTargets = observed;
     const trackOf = (key: string) => rows.get(key)?.track ?? newTrack(now());
     rows = new Map(observed.map((target) => [target.key, { target, track: trackOf(target.key) }]));
     return rows;
   };
-  const of = (endpoint: string): readonly Observation[] =>
+
+  const listForEndpoint = (endpoint: string): readonly Observation[] =>
     (plan().endpoints.get(endpoint)?.observed ?? []).map((key) => {
-      const { target, track } = present().get(key)!;
+      const { target, track } = getObservations().get(key)!;
       return { target, track: expireTrack(track, now(), computeRoundPeriod(target.probe)) };
     });
+
   return {
     take(outcomes) {
-      const all = present();
-      for (const outcome of all.size === 0 ? [] : outcomes) {
-        const { target, track: before } = all.get(outcome.key) ?? {};
+      const observations = getObservations();
+      for (const outcome of observations.size === 0 ? [] : outcomes) {
+        const { target, track: before } = observations.get(outcome.key) ?? {};
         if (target === undefined || before === undefined) continue;
         const track = observeOutcome(before, outcome, target.probe);
-        all.set(outcome.key, { target, track });
+        observations.set(outcome.key, { target, track });
+
         const [from, to] = [before.status, track.status];
         if (from === to || (from === "unknown" && to === "up")) continue;
         const subject = `${probeIdOf(target.probe)} at ${addressWithPort(target)}`;
@@ -68,20 +74,22 @@ export function createObserved({ plan, transitions, now, wallTime }: ObservedOpt
         transitions.record({ atMs: wallTime(), kind: "probe", subject, from, to, reason });
       }
     },
-    of,
+    of: listForEndpoint,
     families() {
-      if (present().size === 0) return [];
-      return familiesOf([...plan().endpoints.keys()].map((endpoint) => [endpoint, of(endpoint)]));
+      if (getObservations().size === 0) return [];
+      return buildMetrics(
+        [...plan().endpoints.keys()].map((endpoint) => [endpoint, listForEndpoint(endpoint)]),
+      );
     },
   };
 }
 
-function familiesOf(
-  all: readonly (readonly [string, readonly Observation[]])[],
+function buildMetrics(
+  byEndpoint: readonly (readonly [string, readonly Observation[]])[],
 ): readonly Family[] {
   const samplesOf = (measure: (track: Track) => number | null) =>
-    all.flatMap(([endpoint, own]) =>
-      own.flatMap(({ target, track }) => {
+    byEndpoint.flatMap(([endpoint, observations]) =>
+      observations.flatMap(({ target, track }) => {
         const value = track.status === "unknown" ? null : measure(track);
         const labels = { endpoint, probe: probeIdOf(target.probe), address: target.address };
         return value === null ? [] : [{ labels, value }];

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The prober's work, independent of its thread: limits the rate, runs rounds, collects outcomes.
+ * The prober: runs the health checks and load requests of all targets at a limited rate, and posts
+ * their outcomes to the control thread. A round is one check of one target, including its retries.
+ * Clock, timers and network are passed in, so this file does not depend on its thread.
  *
  *   targets ─► schedule ─► due, as far as room and budget allow ─► round: attempt, gap, retry …
  *                                                                      └─► outcomes, every 50 ms
  *
- * A round's retries belong to it: they follow after short gaps, and only the last result counts, so
- * that one lost packet costs nothing and thresholds count rounds. The gaps are varied by a hash,
- * not randomly: probes of one site that failed together do not retry together, and a test can
- * predict the times.
+ * Retries follow after short gaps, and only the last result of a round counts. So one lost packet
+ * costs nothing, and thresholds count rounds. The gaps are varied by a hash, not randomly: probes
+ * that failed together do not retry together, and a test can predict the times.
  *
  * Invariants
  *   R1  At most `inFlightMax` rounds at a time and `roundsPerSecMax` in any second.
@@ -18,12 +19,13 @@
  *   R3  After `stop` nothing is posted and no round begins; attempts end with their timeout.
  *   R4  A failure on a connection from an earlier round does not end a round: if the last attempt
  *       failed on one, another attempt is made over a new connection.
- *   R5  Requests for load are rounds like others, and give a reading instead of an outcome. They are not
- *       counted as probes.
+ *   R5  A request for load is a round like any other, but yields a reading instead of an outcome.
+ *       It is not counted as a probe.
  *   R6  While the control targets fail, no outcome counts (controls.ts).
- *   R7  Probes that only observe are no evidence about the network of this machine, and never cause the
- *       control targets to be asked.
- *   R8  While a probe lacks a file or a right, its targets keep their status, and the statistics say why.
+ *   R7  Probes that only observe are no evidence about the network of this machine, and never
+ *       trigger a probe of the control targets.
+ *   R8  While a probe lacks a file or a permission, its targets keep their status, and the
+ *       statistics contain the reason.
  */
 import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../base/common/hash.ts";
 import { isOutside } from "../../base/common/probe.ts";
@@ -66,16 +68,16 @@ export interface ProberOptions {
   readonly post: (report: ProberReport) => void;
   /** Milliseconds on the monotonic clock of the process. */
   readonly now: () => number;
-  /** Calls `fn` once after `delayMs`; returns what cancels it. */
+  /** Calls `fn` once after `delayMs`; returns a function that cancels it. */
   readonly after: (delayMs: number, fn: () => void) => () => void;
-  /** One attempt: the plug-in of the target's kind. */
+  /** Makes one attempt, with the plug-in for the target's kind. */
   readonly run: (target: ProbeTarget) => Promise<ProbeResult>;
   /** Whether an address is one of this machine. */
   readonly isOwn?: (address: string) => boolean;
   readonly controls?: readonly ControlTarget[];
   readonly inFlightMax?: number;
   readonly roundsPerSecMax?: number;
-  /** Tells vantages apart. */
+  /** Differs between servers, so that they probe a target at different times. */
   readonly seed?: number;
 }
 
@@ -84,9 +86,12 @@ export interface Prober {
   stop(): void;
 }
 
-/** Sockets open at once: below the usual limit of 1024 descriptors there would be no room to fail. */
+/**
+ * The most sockets that are open at once. Below the usual limit of 1024 descriptors there would be
+ * no room for failing targets.
+ */
 export const IN_FLIGHT_MAX = 1024;
-/** Less than half a core of plain HTTP probes. */
+/** With plain HTTP probes, this rate takes less than half a core. */
 const ROUNDS_PER_SEC_MAX = 4000;
 /** Outcomes are posted together, at most this often. */
 export const POST_INTERVAL_MS = 50;
@@ -103,17 +108,21 @@ const GRAIN_MS = 25;
 interface State {
   readonly options: ProberOptions;
   readonly schedule: Schedule;
+  /**
+   * Evidence on whether this machine's own network works, by address family
+   * (src/steering/health/abstain.ts).
+   */
   readonly ways: Ways;
   readonly cancels: Set<() => void>;
   /** Null without control targets. */
   controls: Controls | null;
-  /** R8: reasons by key. */
+  /** Why probes cannot be sent, by target key (R8). */
   readonly obstacles: Map<string, string>;
   stopped: boolean;
   outcomes: Outcome[];
   readings: LoadReading[];
   cancelWake: (() => void) | null;
-  /** Rounds that may start now (R1), and when that was counted. */
+  /** The rounds that may start now under the rate limit (R1), and when that was computed. */
   budget: number;
   budgetAt: number;
   probes: number;
@@ -139,19 +148,23 @@ export function createProber(options: ProberOptions): Prober {
     failures: 0,
     abstained: 0,
   };
+
   const { controls: targets = [], run, now } = options;
   if (targets.length > 0) {
-    const wait = (delayMs: number, fn: () => void): void => void later(state, delayMs, fn);
-    state.controls = createControls({ targets, run, now, later: wait });
+    const callLater = (delayMs: number, fn: () => void): void => void setTimer(state, delayMs, fn);
+    state.controls = createControls({ targets, run, now, later: callLater });
   }
+
   reportStats(state);
   return {
     setTargets(targets) {
       if (state.stopped) return;
       setTargets(state.schedule, targets, options.now());
-      const judging = targets.filter(({ probe }) => !probe.observe && !isOutside(probe.kind));
-      setWayTargets(state.ways, judging, options.isOwn ?? (() => false));
-      wake(state);
+      const judgingTargets = targets.filter(
+        ({ probe }) => !probe.observe && !isOutside(probe.kind),
+      );
+      setWayTargets(state.ways, judgingTargets, options.isOwn ?? (() => false));
+      startDueRounds(state);
     },
     stop() {
       state.stopped = true;
@@ -161,22 +174,23 @@ export function createProber(options: ProberOptions): Prober {
   };
 }
 
-/** Starts what is due and arranges to be called again when the next is. */
-function wake(state: State): void {
+/** Starts the rounds that are due, and sets a timer for the next ones. */
+function startDueRounds(state: State): void {
   const { schedule, options } = state;
   state.cancelWake?.();
   const now = options.now();
-  refill(state, now);
+  refillBudget(state, now);
   const due = takeDue(schedule, now, Math.floor(state.budget));
   state.budget -= due.length;
   for (const target of due) void runRound(state, target);
+
   const next = nextAt(schedule);
   if (next === null) return;
-  state.cancelWake = later(state, Math.max(GRAIN_MS, next - now), () => wake(state));
+  state.cancelWake = setTimer(state, Math.max(GRAIN_MS, next - now), () => startDueRounds(state));
 }
 
-/** A token bucket that holds a tenth of a second's rounds. */
-function refill(state: State, now: number): void {
+/** Refills the rate limit, a token bucket that holds a tenth of a second's rounds. */
+function refillBudget(state: State, now: number): void {
   const perSec = state.options.roundsPerSecMax ?? ROUNDS_PER_SEC_MAX;
   const grown = state.budget + ((now - state.budgetAt) * perSec) / 1000;
   state.budget = Math.min(Math.max(1, perSec / 10), grown);
@@ -190,48 +204,63 @@ async function runRound(state: State, target: ProbeTarget): Promise<void> {
   const begunAt = options.now();
   let result: ProbeResult;
   let mark: AttemptMark;
-  /** Asked beside the retries, so that a failure is not reported later than without it. */
-  let reached: Promise<boolean> | undefined;
+  /**
+   * Whether the control targets answer. They are probed alongside the retries, so that they do not
+   * delay a failure.
+   */
+  let controlsReached: Promise<boolean> | undefined;
+
   for (let retry = 0; ; retry += 1) {
     mark = beginAttempt(ways, target, options.now());
     result = await options.run(target);
     if (state.stopped) return;
     if (target.load === undefined) {
-      count(state, result);
-      const isDoubted = !(result.passed || result.blocked || target.probe.observe);
-      if (isDoubted) reached ??= controls?.reachesSince(target.family, begunAt);
+      countAttempt(state, result);
+      const needsControlCheck = !(result.passed || result.blocked || target.probe.observe);
+      if (needsControlCheck) controlsReached ??= controls?.reachesSince(target.family, begunAt);
     }
-    // An old connection hangs when the uplink of this machine goes, so its silence proves nothing.
+
+    // A reused connection hangs when the uplink of this machine fails, so its timeout proves
+    // nothing about the network.
     const isProof = result.passed || !(result.reused || result.abstained);
     if (isProof || result.noWayOut) endAttempt(ways, mark, result.noWayOut, options.now());
-    // R4
+
+    // A failure on a reused connection gets another attempt, even after the last retry (R4).
     if (result.passed || (retry >= target.probe.retries && !result.reused)) break;
     const gapMs = retryGapMs(target.key, retry);
-    await new Promise<void>((resume) => later(state, gapMs, resume));
+    await new Promise<void>((resume) => setTimer(state, gapMs, resume));
   }
-  // The round is not over: it must not be taken for one that was skipped.
-  const isBlind = !result.passed && (await reached) === false;
+
+  // This wait comes before `finishRound`, so that the schedule still sees the round as running and
+  // not as skipped.
+  const failedWithControls = !result.passed && (await controlsReached) === false;
   if (state.stopped) return;
   finishRound(schedule, target.key);
   if (!schedule.slots.has(target.key)) return;
+
   const { figures = null } = result;
   const at = options.now();
   if (state.outcomes.length + state.readings.length === 0) {
-    later(state, POST_INTERVAL_MS, () => postResults(state));
+    setTimer(state, POST_INTERVAL_MS, () => postResults(state));
   }
+
   if (target.load !== undefined) {
     state.readings.push({ key: target.key, at, figures, reason: result.reason });
     return;
   }
+
   const obstacle = result.blocked ? result.reason : result.warning;
   if (obstacle === undefined) state.obstacles.delete(target.key);
   else state.obstacles.set(target.key, obstacle);
-  const isCutOff = isBlind || controls?.reaches(target.family) === false;
-  state.outcomes.push(outcomeOf(ways, mark, result, isCutOff, at));
+  const isCutOff = failedWithControls || controls?.reaches(target.family) === false;
+  state.outcomes.push(buildOutcome(ways, mark, result, isCutOff, at));
 }
 
-/** `isCutOff`: this server fails its control targets. */
-function outcomeOf(
+/**
+ * Turns the last result of a round into its outcome. `isCutOff` means that this server cannot reach
+ * its control targets.
+ */
+function buildOutcome(
   ways: Ways,
   mark: AttemptMark,
   result: ProbeResult,
@@ -241,6 +270,7 @@ function outcomeOf(
   const { target } = mark;
   const { passed, rttMs, certificate, noVerdict } = result;
   const { key } = target;
+
   if (result.blocked || isCutOff) {
     const cutOff =
       "result ignored, because this server cannot reach its control targets (node.controls)";
@@ -256,24 +286,31 @@ function outcomeOf(
       ...(result.blocked && { blocked: true }),
     };
   }
-  const counts = () =>
+
+  const countsAgainstTarget = () =>
     target.probe.observe
       ? !cutFamilies(ways).includes(target.family)
       : countsAgainst(ways, mark, at);
-  const isCut = !result.abstained && result.noWayOut && !counts();
-  const reason = isCut ? `the network of the prober is down: ${result.reason}` : result.reason;
-  const abstained = result.abstained || isCut;
+  const isOwnNetworkDown = !result.abstained && result.noWayOut && !countsAgainstTarget();
+  const reason = isOwnNetworkDown
+    ? `the network of the prober is down: ${result.reason}`
+    : result.reason;
+  const abstained = result.abstained || isOwnNetworkDown;
+
   const outcome = { key, passed, rttMs, at, reason, abstained, certificate };
   return noVerdict ? { ...outcome, noVerdict } : outcome;
 }
 
-function count(state: State, { abstained, passed }: ProbeResult): void {
+function countAttempt(state: State, { abstained, passed }: ProbeResult): void {
   state.probes += 1;
   if (abstained) state.abstained += 1;
   else if (!passed) state.failures += 1;
 }
 
-/** RETRY_GAP_MIN_MS to RETRY_GAP_MAX_MS, by the target and the number of the retry. */
+/**
+ * Returns a gap between RETRY_GAP_MIN_MS and RETRY_GAP_MAX_MS, derived from the target and the
+ * number of the retry.
+ */
 export function retryGapMs(key: string, retry: number): number {
   const octets = new TextEncoder().encode(key);
   const hash = mixHash(hashLabel(NAME_HASH_ROOT ^ (retry + 1), octets, 0, octets.length));
@@ -289,35 +326,37 @@ function postResults(state: State): void {
 }
 
 function reportStats(state: State): void {
-  later(state, STATS_INTERVAL_MS, () => {
+  setTimer(state, STATS_INTERVAL_MS, () => {
     const { schedule, probes, failures, abstained } = state;
     const inFlight = schedule.running.size;
     const totals = { inFlight, late: schedule.late, probes, failures, abstained };
+
     const { controls, ways } = state;
-    const isCut = cutFamilies(ways);
+    const unreachableFamilies = cutFamilies(ways);
     const families = ([4, 6] as const).filter(
-      (one) => isCut.includes(one) || controls?.reaches(one) === false,
+      (family) => unreachableFamilies.includes(family) || controls?.reaches(family) === false,
     );
-    const found = controls === null ? {} : { controls: controls.statuses() };
+    const controlsPart = controls === null ? {} : { controls: controls.statuses() };
+
     state.options.post({
       kind: "stats",
       ...totals,
       cutFamilies: families,
-      ...found,
-      ...obstaclesOf(state),
+      ...controlsPart,
+      ...listObstacles(state),
     });
     reportStats(state);
   });
 }
 
-/** Each reason once. Forgets those of removed targets. */
-function obstaclesOf({ obstacles, schedule }: State): Pick<ProberStats, "obstacles"> {
+/** Lists each reason once, and forgets those of removed targets. */
+function listObstacles({ obstacles, schedule }: State): Pick<ProberStats, "obstacles"> {
   for (const key of obstacles.keys()) if (!schedule.slots.has(key)) obstacles.delete(key);
   return obstacles.size === 0 ? {} : { obstacles: [...new Set(obstacles.values())].sort() };
 }
 
-/** A timer that `stop` takes along. */
-function later(state: State, delayMs: number, fn: () => void): () => void {
+/** Sets a timer that `stop` cancels. Returns a function that cancels it too. */
+function setTimer(state: State, delayMs: number, fn: () => void): () => void {
   const cancel = state.options.after(delayMs, () => {
     state.cancels.delete(forget);
     fn();

@@ -97,13 +97,13 @@ export const routes: readonly RouteRow[] = [
       _,
       { latencies, latencyProblem, resources },
     ) => {
-      const further = resources?.map(
+      const resourceEntries = resources?.map(
         ({ name, load, capacity = null }) => [name, { load, capacity }] as const,
       );
       const figures = {
         load,
         capacity,
-        ...(further && { resources: Object.fromEntries(further) }),
+        ...(resourceEntries && { resources: Object.fromEntries(resourceEntries) }),
         ageMs: null,
         draining: draining === "true",
         ...(latencies === undefined
@@ -111,6 +111,7 @@ export const routes: readonly RouteRow[] = [
           : { latencies: { at: latencies.at, networks: Object.entries(latencies.ms) } }),
         ...(latencyProblem && { latencyProblem }),
       };
+
       if (probes.reportLoad(endpoint, figures)) return jsonReply({ ok: true, reasons: [] });
       const detail = `There is no endpoint ${endpoint} whose pool accepts pushed load reports (format: push).`;
       return problemReply(404, detail);

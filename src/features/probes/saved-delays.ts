@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Remembers over a restart which endpoints are out of service after a failure. They are read at the
- * start, and written whenever one of them changes (src/steering/health/delay.ts). A restart must not send
- * clients to an endpoint that waits for its operator.
+ * Keeps the failover delays of endpoints over a restart (src/steering/health/delay.ts): reads them
+ * at the start, and writes them whenever one changes. A restart must not send clients to an
+ * endpoint that waits for its operator to resume it.
  *
  * The file is written at most once a second, since in an outage many endpoints change one after the
  * other.
@@ -17,13 +17,13 @@ import type { Delays } from "../../steering/planning/delays.ts";
 import { served } from "../../steering/planning/state.ts";
 import { DELAYS_FILE_NAME, delayRows, readDelays, writeDelays } from "./delays-file.ts";
 
-/** Between two writes. Milliseconds. */
+/** Least time between two writes. Milliseconds. */
 const WRITE_MS = 1000;
 
 export interface SavedDelays {
   /** Writes what has changed. */
   tick(): void;
-  /** The same, at once: the server ends. */
+  /** Writes at once, because the server is stopping. */
   close(): void;
 }
 
@@ -31,7 +31,7 @@ export interface SavedDelaysOptions {
   readonly loop: Pick<Loop, "core" | "feed">;
   readonly stateFolder: string;
   readonly log: Log;
-  /** Milliseconds of the monotonic clock, which the loop goes by. */
+  /** Milliseconds of the monotonic clock, which the loop uses. */
   readonly now: () => number;
   /** UNIX time in milliseconds. */
   readonly unixNow?: () => number;
@@ -40,12 +40,12 @@ export interface SavedDelaysOptions {
 export function createSavedDelays(options: SavedDelaysOptions): SavedDelays {
   const { loop, stateFolder, log, now, unixNow = Date.now } = options;
   const offsetMs = (): number => unixNow() - now();
-  const read = readDelays(stateFolder, offsetMs(), now());
-  logProblem(log, DELAYS_FILE_NAME, read);
-  if (read.delays.size > 0) loop.feed({ kind: "delays", now: now(), delays: read.delays });
+  const loaded = readDelays(stateFolder, offsetMs(), now());
+  logProblem(log, DELAYS_FILE_NAME, loaded);
+  if (loaded.delays.size > 0) loop.feed({ kind: "delays", now: now(), delays: loaded.delays });
 
-  /** Equals the file; null if the file must be rewritten. */
-  let saved: Delays | null = read.isAhead ? null : served(loop.core).delays;
+  /** The delays that are in the file; null if it must be rewritten. */
+  let saved: Delays | null = loaded.isAhead ? null : served(loop.core).delays;
   const writes = scheduleWrites({
     name: DELAYS_FILE_NAME,
     log,
@@ -54,7 +54,8 @@ export function createSavedDelays(options: SavedDelaysOptions): SavedDelays {
     isNeeded() {
       const { delays } = served(loop.core);
       if (delays === saved) return false;
-      // Compared on the monotonic clock: setting the system clock is no change.
+      // The rows are compared on the monotonic clock, so that setting the system clock is not a
+      // change.
       if (saved === null || !sameValue(delayRows(delays, 0), delayRows(saved, 0))) return true;
       saved = delays;
       return false;

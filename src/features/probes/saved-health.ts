@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Remembers over a restart which targets are down or have just recovered, and what single regions believe
- * (src/steering/planning/earlier.ts). It is read at the start, and written when it changes, at most once a second.
- * An endpoint that goes down is written at once, so that it stays down through a crash. What changes all the time has a file of its own (saved-learned.ts).
+ * Keeps the health of probe targets over a restart: which ones are down or have just recovered,
+ * also for single regions (src/steering/planning/earlier.ts). The file is read at the start, and
+ * written on changes, at most once a second. An endpoint that goes down is written at once, so that
+ * it stays down through a crash. State that changes constantly has its own file (saved-learned.ts).
  */
 
 import { sameValue } from "../../base/common/same-value.ts";
@@ -13,18 +14,21 @@ import { HEALTH_FILE_NAME, readHealth, writeHealth } from "./health-file.ts";
 import type { SavedDelaysOptions } from "./saved-delays.ts";
 import { createSavedLearned, type SavedLearned } from "./saved-learned.ts";
 
-/** Between two checks for changes. Milliseconds. */
+/** Time between two checks for changes. Milliseconds. */
 const POLL_MS = 1000;
 
 export interface SavedHealth {
-  /** Of the server before this one. */
+  /** The targets as they were saved before this start. */
   readonly earlier: readonly EarlierTarget[];
+  /** Returns the saved state of steering, once. */
   readonly recall: SavedLearned["take"];
   /** Writes what has changed. */
   tick(): void;
-  /** An endpoint has gone down. One write covers all calls of a turn. */
+  /**
+   * Writes at once, because an endpoint has gone down. Calls in direct succession share one write.
+   */
   hurry(): void;
-  /** Writes what has changed, at once: the server ends. */
+  /** Writes at once, because the server is stopping. */
   close(): Promise<void>;
 }
 
@@ -33,6 +37,7 @@ export function createSavedHealth(options: SavedDelaysOptions): SavedHealth {
   const offsetMs = (): number => unixNow() - now();
   const { targets: earlier, isAhead, ...status } = readHealth(stateFolder, offsetMs(), now());
   logProblem(log, HEALTH_FILE_NAME, status);
+
   let written = isAhead ? null : earlier;
   const learned = createSavedLearned(options);
   const writes = scheduleWrites({
@@ -40,7 +45,7 @@ export function createSavedHealth(options: SavedDelaysOptions): SavedHealth {
     log,
     now,
     intervalMs: () => POLL_MS,
-    // Before there is a configuration nothing is known, and the file stays.
+    // Until a configuration is loaded nothing is known, so the file must not be overwritten.
     isNeeded: () => loop.core.tracks.size > 0,
     write() {
       const rows = targetsToRemember(loop.core, now());
@@ -48,6 +53,7 @@ export function createSavedHealth(options: SavedDelaysOptions): SavedHealth {
       written = rows;
     },
   });
+
   let isHurrying = false;
   return {
     earlier,

@@ -10,16 +10,16 @@ import { learnedBy, type Recalled } from "../../steering/planning/learned.ts";
 import { LEARNED_FILE_NAME, readLearned, writeLearned } from "./learned-file.ts";
 import type { SavedDelaysOptions } from "./saved-delays.ts";
 
-/** Between two writes. Milliseconds. */
+/** Least time between two writes. Milliseconds. */
 const WRITE_MS = 5000;
 /** A large file is written less often, so that the disk gets no more than this. */
 const OCTETS_PER_MS = 50;
 
 export interface SavedLearned {
-  /** Of the server before this one. It is given once, since it may be large. */
+  /** Returns what was saved before this start. Only the first call does, since it may be large. */
   take(): Recalled | null;
   tick(): void;
-  /** Writes at once: the server ends. Never rejects. */
+  /** Writes at once, because the server is stopping. Never rejects. */
   close(): Promise<void>;
 }
 
@@ -33,7 +33,7 @@ export function createSavedLearned(options: SavedDelaysOptions): SavedLearned {
     now,
     intervalMs: () => Math.max(WRITE_MS, size / OCTETS_PER_MS),
     delaysFirst: true,
-    // Before there is a configuration nothing is known, and the file stays.
+    // Until a configuration is loaded nothing is known, so the file must not be overwritten.
     isNeeded: () => isTaken && loop.core.desired.pools.length > 0,
     async write() {
       // After a failure the shortest interval applies.
@@ -41,14 +41,16 @@ export function createSavedLearned(options: SavedDelaysOptions): SavedLearned {
       size = await writeLearned(stateFolder, learnedBy(loop.core, now()), unixNow());
     },
   });
+
   return {
     ...writes,
     take() {
       if (isTaken) return null;
       isTaken = true;
+
       const { value, ...status } = readLearned(stateFolder);
       logProblem(log, LEARNED_FILE_NAME, status);
-      // If the clock was set back, the age is not known. A long way back counts as long ago.
+      // If the clock was set back, the age is unknown. A large step back counts as a large age.
       return value && { learned: value.learned, ageMs: Math.abs(unixNow() - value.savedAt) };
     },
   };

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The health and load of endpoints in the control thread: their list, metrics and saved state. */
+/**
+ * The service that shows the health and load of endpoints: it builds their API documents and
+ * metrics, accepts pushed load reports, and saves health over a restart. The probes themselves run
+ * in another thread (rounds.ts).
+ */
 
 import type { CoreView } from "../../reconciler/core/state.ts";
 import { forcedStatuses } from "../../reconciler/service-host/forced-statuses.ts";
@@ -36,7 +40,7 @@ export interface EndpointFilter {
 }
 
 export interface ProbeService extends Service {
-  /** Saved health for the core, which takes it with the first configuration. */
+  /** The saved health, which the core takes with its first configuration. */
   restored(): Pick<Restored, "earlier" | "recalled">;
   listEndpoints(filter: EndpointFilter): readonly Ranked<EndpointStatus>[];
   /** Takes the load that an endpoint pushes; false if it is not configured to push any. */
@@ -53,6 +57,7 @@ export const service = defineService("probes", (host): ProbeService => {
   const observed = createObserved({ plan, transitions, now, wallTime: Date.now });
   const changes = countChanges(core);
   const startedAtMs = Date.now();
+
   return {
     onTransition(transition) {
       changes.note(transition);
@@ -85,10 +90,10 @@ export const service = defineService("probes", (host): ProbeService => {
     close: health.close,
     listEndpoints(filter) {
       const hasHistory = filter.history === "true";
-      const historyOf = hasHistory
+      const getHistory = hasHistory
         ? createHistory(transitions.list(), startedAtMs, Date.now())
         : null;
-      return listEndpoints(host, filter, createDocuments(host, observed, historyOf));
+      return listEndpoints(host, filter, createDocumentBuilder(host, observed, getHistory));
     },
     reportLoad(endpoint, figures) {
       const { plan } = core.loadTable;
@@ -100,19 +105,24 @@ export const service = defineService("probes", (host): ProbeService => {
   };
 });
 
-function originOf({ from }: Endpoint): Pick<EndpointStatus, "source" | "listedSince"> {
+function describeDiscoveryOrigin({
+  from,
+}: Endpoint): Pick<EndpointStatus, "source" | "listedSince"> {
   if (from === undefined || !("source" in from)) return {};
   return { source: from.source, listedSince: new Date(from.sinceMs ?? 0).toISOString() };
 }
 
+/** The sort order of the list: the worst status first. */
 const RANKS = { down: 0, degraded: 1, unknown: 2, draining: 3, up: 5 } as const;
-/** Up, but down for some regions, failing, or forced. */
+/**
+ * The rank of an endpoint that is up, but is forced, down for some regions, or failing its probes.
+ */
 const RANK_UNUSUAL = 4;
 
 function listEndpoints(
   { loop: { core } }: Host,
   filter: EndpointFilter,
-  documentOf: (index: number) => EndpointStatus,
+  buildDocument: (index: number) => EndpointStatus,
 ): readonly Ranked<EndpointStatus>[] {
   const { endpoints, verdicts, byProbes } = served(core);
   const rows: Ranked<EndpointStatus>[] = [];
@@ -120,19 +130,26 @@ function listEndpoints(
     const { status = "unknown", forced, downFor } = verdicts[i] ?? {};
     if ((filter.pool ?? pool) !== pool || (filter.pop ?? pop.id) !== pop.id) continue;
     if ((filter.status ?? status) !== status) continue;
+
     const isUnusual = status === "up" && (forced || downFor || byProbes[i]?.status !== "up");
     rows.push({
       id,
       rank: isUnusual ? RANK_UNUSUAL : RANKS[status],
       words: () =>
         [id, pop.id, status, endpoint.v4, endpoint.v6, endpoint.host, endpoint.target].join(" "),
-      document: () => documentOf(i),
+      document: () => buildDocument(i),
     });
   }
   return rows;
 }
 
-function answerOf({ weight, v4, v6, target, records }: Endpoint): Partial<EndpointStatus> {
+function describeAnswerData({
+  weight,
+  v4,
+  v6,
+  target,
+  records,
+}: Endpoint): Partial<EndpointStatus> {
   return {
     weight,
     ...(v4 !== null && { v4 }),
@@ -142,46 +159,53 @@ function answerOf({ weight, v4, v6, target, records }: Endpoint): Partial<Endpoi
   };
 }
 
-function createDocuments(
+/** Returns a function that builds the API document of the endpoint with a given index. */
+function createDocumentBuilder(
   host: Host,
   observed: Observed,
-  historyOf: HistoryOf | null,
+  getHistory: HistoryOf | null,
 ): (index: number) => EndpointStatus {
   const { core } = host.loop;
   const { endpoints, targets, verdicts, byProbes } = served(core);
   const doubted = doubtedSites(core);
-  const forced = new Map(forcedStatuses(core).map((one) => [one.subject, one]));
+  const forced = new Map(forcedStatuses(core).map((status) => [status.subject, status]));
+
   return (i) => {
     const { id, pool, pop, endpoint, parent } = endpoints.endpoints[i]!;
-    const by = verdicts[i]?.forced ?? null;
-    const wanted = targets.endpoints.get(id);
-    const keys = [...(wanted?.v4 ?? []), ...(wanted?.v6 ?? []), ...(wanted?.whole ?? [])];
+    const forcedState = verdicts[i]?.forced ?? null;
+    const probes = targets.endpoints.get(id);
+    const keys = [...(probes?.v4 ?? []), ...(probes?.v6 ?? []), ...(probes?.whole ?? [])];
+
     return {
       endpoint: id,
       pool,
       pop: pop.id,
       status: verdicts[i]?.status ?? "unknown",
       probed: byProbes[i]?.status ?? "unknown",
-      forced: by === null ? null : (forced.get(subjectText(by)) ?? null),
+      forced: forcedState === null ? null : (forced.get(subjectText(forcedState)) ?? null),
       downFor: downForOf(verdicts[i] ?? {}),
-      delay: by === null ? delayStatus(host, id, pool) : null,
-      load: loadStatus(core, id, doubted.get(`${pool}@${pop.id}`)),
+      delay: forcedState === null ? buildDelayStatus(host, id, pool) : null,
+      load: buildLoadStatus(core, id, doubted.get(`${pool}@${pop.id}`)),
       ...(endpoint.host !== undefined && { host: endpoint.host }),
       ...(parent !== undefined && { memberOf: endpoints.endpoints[parent]!.id }),
-      ...originOf(endpoints.endpoints[parent ?? i]!.endpoint),
+      ...describeDiscoveryOrigin(endpoints.endpoints[parent ?? i]!.endpoint),
       ...(endpoint.unresolved !== undefined && { unresolved: unresolvedText(endpoint) }),
-      ...(wanted?.upMin !== undefined && { probesUpMin: wanted.upMin }),
-      addresses: keys.map((key) => addressStatus(host, core.probed.get(key), core.tracks.get(key))),
-      ...(wanted?.observed && {
-        observed: observed.of(id).map(({ target, track }) => addressStatus(host, target, track)),
+      ...(probes?.upMin !== undefined && { probesUpMin: probes.upMin }),
+      addresses: keys.map((key) =>
+        buildAddressStatus(host, core.probed.get(key), core.tracks.get(key)),
+      ),
+      ...(probes?.observed && {
+        observed: observed
+          .of(id)
+          .map(({ target, track }) => buildAddressStatus(host, target, track)),
       }),
-      ...answerOf(endpoint),
-      ...(historyOf && { history: historyOf(id, verdicts[i]?.status ?? "unknown") }),
+      ...describeAnswerData(endpoint),
+      ...(getHistory && { history: getHistory(id, verdicts[i]?.status ?? "unknown") }),
     };
   };
 }
 
-function addressStatus(
+function buildAddressStatus(
   host: Host,
   target: ProbeTarget | undefined,
   track: Track | undefined,
@@ -192,31 +216,33 @@ function addressStatus(
     since: track === undefined ? null : host.timeText(track.since),
     rttMs: track?.rttMs ?? null,
     reason: track?.reason ?? "",
-    certificateExpiresAt: timeOf(track?.certificate?.toSecs),
+    certificateExpiresAt: secsToIsoText(track?.certificate?.toSecs),
     ...(target && { probe: probeIdOf(target.probe), kind: target.probe.kind }),
     ...(target?.probe.host && { host: target.probe.host }),
     ...(target?.probe.sni && { sni: target.probe.sni }),
   };
 }
 
-function delayStatus(host: Host, id: string, pool: string): EndpointStatus["delay"] {
+function buildDelayStatus(host: Host, id: string, pool: string): EndpointStatus["delay"] {
   const { endpoints, delays } = served(host.loop.core);
   const rule = endpoints.pools.get(pool)!.delay;
-  const found = rule === null ? null : delayOf(delays.get(id) ?? {}, rule);
-  if (found === null) return null;
-  const { phase, endsAt } = found;
+  const delay = rule === null ? null : delayOf(delays.get(id) ?? {}, rule);
+  if (delay === null) return null;
+
+  const { phase, endsAt } = delay;
   return { phase, until: endsAt === null ? null : host.timeText(endsAt) };
 }
 
-function loadStatus(
+function buildLoadStatus(
   { loadTable }: CoreView,
   id: string,
   doubt?: DoubtedSite,
 ): EndpointStatus["load"] {
-  const found = loadOf(loadTable, id);
-  if (found === null) return null;
-  const { load = null, capacity = 0 } = found.fact ?? {};
-  const reason = found.refusal?.reason ?? "";
+  const report = loadOf(loadTable, id);
+  if (report === null) return null;
+
+  const { load = null, capacity = 0 } = report.fact ?? {};
+  const reason = report.refusal?.reason ?? "";
   const resources = resourcesOf(loadTable, id).map(({ name, fact, refusal }) => {
     return {
       name,
@@ -225,6 +251,7 @@ function loadStatus(
       reason: refusal?.reason ?? "",
     };
   });
+
   return {
     value: load,
     capacity: capacity === 0 ? null : capacity,
@@ -234,6 +261,6 @@ function loadStatus(
   };
 }
 
-function timeOf(secs: number | undefined): string | null {
+function secsToIsoText(secs: number | undefined): string | null {
   return secs === undefined ? null : new Date(secs * 1000).toISOString();
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Derives the past states of an endpoint from its present state and its transitions. */
+/**
+ * Divides a window of time into stretches during which an endpoint had one status, from its current
+ * status and its transitions.
+ */
 import type { TransitionDocument } from "../../state/documents/documents.ts";
 
 /** UNIX times in milliseconds. */
@@ -12,27 +15,29 @@ export interface Window {
 
 export interface Stretch {
   readonly status: string;
-  /** Parts of the window, 0 to 1. */
+  /** Begin and end as fractions of the window, 0 to 1. */
   readonly from: number;
   readonly to: number;
 }
 
-type Turn = Pick<TransitionDocument, "atMs" | "from" | "to">;
+type StatusChange = Pick<TransitionDocument, "atMs" | "from" | "to">;
 
 /**
- * The earliest first. `transitions` are those of the endpoint, and `stops` those of the server, both oldest
- * first: while it was stopped, nothing is known.
+ * Returns the stretches, the earliest first. `transitions` are those of the endpoint, and `stops`
+ * those of the server, both oldest first. While the server was stopped, the status is unknown.
  */
 export function stretchesOf(
   status: string,
-  transitions: readonly Turn[],
+  transitions: readonly StatusChange[],
   { fromMs, toMs, sinceMs }: Window,
-  stops: readonly Turn[] = [],
+  stops: readonly StatusChange[] = [],
 ): readonly Stretch[] {
-  const partOf = (atMs: number): number =>
+  const toFraction = (atMs: number): number =>
     Math.min(1, Math.max(0, (atMs - fromMs) / (toMs - fromMs)));
-  // Null: what the neighbour says.
-  const turns = [
+
+  // A stop or a start does not show the status while the server ran. That side is null, and is
+  // taken from the adjacent change.
+  const changes = [
     ...transitions.map(({ atMs, from, to }) => ({ atMs, before: from, after: to })),
     ...stops.map(({ atMs, to }) => {
       const isStop = to === "stopped";
@@ -41,13 +46,20 @@ export function stretchesOf(
   ]
     .filter(({ atMs }) => atMs > sinceMs)
     .sort((a, b) => a.atMs - b.atMs);
+
   let [begin, state]: [number, string | null] = [sinceMs, null];
-  const stretches = turns.map(({ atMs, before, after }): Stretch => {
-    const own = { status: state ?? before ?? status, from: partOf(begin), to: partOf(atMs) };
+  const stretches = changes.map(({ atMs, before, after }): Stretch => {
+    const stretch = {
+      status: state ?? before ?? status,
+      from: toFraction(begin),
+      to: toFraction(atMs),
+    };
     [begin, state] = [atMs, after];
-    return own;
+    return stretch;
   });
-  return [...stretches, { status, from: partOf(begin), to: 1 }].filter(({ from, to }) => to > from);
+  return [...stretches, { status, from: toFraction(begin), to: 1 }].filter(
+    ({ from, to }) => to > from,
+  );
 }
 
 const UNKNOWN = "unknown";

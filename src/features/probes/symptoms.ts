@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is wrong with endpoints that are in service: certificates, load reports, probes that observe. */
+/**
+ * Finds problems of endpoints that do not affect their health, for the list of troubles: expiring
+ * certificates, unknown loads, and failures of probes that only observe.
+ */
 
 import type { CoreView } from "../../reconciler/core/state.ts";
 import { warnAtMs } from "../../reconciler/reload/expiries.ts";
@@ -10,7 +13,10 @@ import { served } from "../../steering/planning/state.ts";
 import { shownEndpoints } from "../../steering/rules/endpoints.ts";
 import type { Observed } from "./observed.ts";
 
-/** The certificates of endpoints are renewed by others, often late. */
+/**
+ * The earliest warning before an expiry. Certificates of endpoints are renewed by others, often
+ * late.
+ */
 const WARN_MS_MAX = 7 * 86_400_000;
 
 export function* endpointSymptoms(
@@ -19,28 +25,31 @@ export function* endpointSymptoms(
   nowMs: number,
 ): Generator<Symptom> {
   const { endpoints, targets, verdicts } = served(core);
-  const expiring = expiringTargets(core, nowMs);
+  const expiring = findExpiringCertificates(core, nowMs);
   const hasLoads = core.loadTable.plan.endpoints.size > 0;
   if (expiring.size === 0 && !hasLoads && targets.observed.length === 0) return;
+
   for (const [i, { id: subject }] of shownEndpoints(endpoints).entries()) {
     const { v4, v6, whole } = targets.endpoints.get(subject) ?? {};
-    const [end] =
+    const [expiry] =
       expiring.size === 0
         ? []
         : [v4, v6, whole].flat().flatMap((key) => expiring.get(key ?? "") ?? []);
-    if (end !== undefined) {
-      const isCritical = end.toMs < nowMs;
+    if (expiry !== undefined) {
+      const isCritical = expiry.toMs < nowMs;
       const details = [
-        `it ${isCritical ? "expired" : "expires"} at ${new Date(end.toMs).toISOString()}`,
+        `it ${isCritical ? "expired" : "expires"} at ${new Date(expiry.toMs).toISOString()}`,
       ];
-      yield { kind: "endpoint-certificate", subject, details, isCritical, sinceMs: end.sinceMs };
+      yield { kind: "endpoint-certificate", subject, details, isCritical, sinceMs: expiry.sinceMs };
     }
-    // All else follows from its failure.
+
+    // The other symptoms would only repeat that the endpoint is not up.
     if (verdicts[i]?.status !== "up") continue;
     const load = loadOf(core.loadTable, subject);
     if (load !== null && load.fact === null) {
       yield { kind: "load-unknown", subject, details: load.refusal ? [load.refusal.reason] : [] };
     }
+
     const details = observed
       .of(subject)
       .flatMap(({ target, track }) =>
@@ -50,13 +59,13 @@ export function* endpointSymptoms(
   }
 }
 
-function expiringTargets({ tracks }: CoreView, nowMs: number) {
-  const found = new Map<string, { readonly toMs: number; readonly sinceMs: number }>();
+function findExpiringCertificates({ tracks }: CoreView, nowMs: number) {
+  const expiring = new Map<string, { readonly toMs: number; readonly sinceMs: number }>();
   for (const [key, { certificate }] of tracks) {
     if (certificate === null) continue;
     const toMs = 1000 * certificate.toSecs;
     const sinceMs = Math.max(toMs - WARN_MS_MAX, warnAtMs(1000 * certificate.fromSecs, toMs));
-    if (sinceMs <= nowMs) found.set(key, { toMs, sinceMs });
+    if (sinceMs <= nowMs) expiring.set(key, { toMs, sinceMs });
   }
-  return found;
+  return expiring;
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Information about probes in addition to the health of endpoints: certificates that expire soon,
- * address families that the prober cannot judge, and the number of probes.
+ * Turns the prober's statistics into transitions, warnings and metrics: certificates that expire
+ * soon, address families that this server cannot reach and so gives no verdict on, and the number
+ * of probes.
  *
  * A certificate that expires soon does not take an endpoint out of service, but is reported as a
  * transition. There is one transition for each name and not for each endpoint: a thousand endpoints
@@ -19,7 +20,10 @@ export interface ProbeWatch {
   /** Takes the prober's report, once a second, and checks the certificates. */
   report(stats: ProberStats): void;
   families(): readonly Family[];
-  /** Address families that are not judged because control targets fail, and probes that cannot be sent. */
+  /**
+   * Names the address families that get no verdict because control targets fail, and the probes
+   * that cannot be sent.
+   */
   warnings(): readonly string[];
 }
 
@@ -30,8 +34,8 @@ export interface ProbeWatchOptions {
   readonly wallTime: () => number;
 }
 
-/** The earliest end among the targets with one name. */
-interface Earliest {
+/** The certificate that expires first among the targets with one name. */
+interface EarliestExpiry {
   readonly target: ProbeTarget;
   readonly dates: CertificateDates;
 }
@@ -50,63 +54,75 @@ export function createProbeWatch(options: ProbeWatchOptions): ProbeWatch {
   let last: ProberStats | null = null;
   let states: ReadonlyMap<string, CertificateState> = new Map();
 
-  const note = (subject: string, from: string, to: string, reason: string) =>
+  // The ring ignores a transition from a state to the same one.
+  const recordTransition = (subject: string, from: string, to: string, reason: string) =>
     transitions.record({ atMs: wallTime(), kind: "probe", subject, from, to, reason });
+
+  const recordFamilyChange = (stats: ProberStats, family: ProbeTarget["family"]): void => {
+    const wasCut = last?.cutFamilies.includes(family) ?? false;
+    const isCut = stats.cutFamilies.includes(family);
+    const failing = describeFailingControls(isCut ? stats : last, family);
+    const cutReason = failing ?? "no target of this address family can be reached from this server";
+    const backReason = failing === null ? "a target answers" : "the control targets answer";
+    const reason = isCut ? cutReason : `${backReason} again`;
+    recordTransition(`ipv${family}`, nameProberState(wasCut), nameProberState(isCut), reason);
+  };
+
+  const recordObstacleChanges = (stats: ProberStats): void => {
+    const [before, obstacles] = [last?.obstacles ?? [], stats.obstacles ?? []];
+    for (const why of obstacles) {
+      if (!before.includes(why)) recordTransition("probes", "sent", "not sent", why);
+    }
+    for (const why of before) {
+      if (!obstacles.includes(why))
+        recordTransition("probes", "not sent", "sent", `resolved: ${why}`);
+    }
+  };
+
+  const checkCertificates = (): void => {
+    const next = new Map<string, CertificateState>();
+    for (const [name, { target, dates }] of findEarliestExpiries(core)) {
+      const state = stateOf(dates, wallTime() / 1000);
+      const until = new Date(dates.toSecs * 1000).toISOString();
+      const reason = `${addressWithPort(target)} has a certificate until ${until}`;
+      recordTransition(name, states.get(name) ?? "certificate valid", state, reason);
+      next.set(name, state);
+    }
+    states = next;
+  };
 
   return {
     report(stats) {
-      for (const family of [4, 6] as const) {
-        const was = last?.cutFamilies.includes(family) ?? false;
-        const is = stats.cutFamilies.includes(family);
-        const failing = controlsText(is ? stats : last, family);
-        const [cut, back] =
-          failing === null
-            ? [
-                "no target of this address family can be reached from this server",
-                "a target answers",
-              ]
-            : [failing, "the control targets answer"];
-        const reason = is ? cut : `${back} again`;
-        note(`ipv${family}`, wordOf(was), wordOf(is), reason);
-      }
-      const [before, obstacles] = [last?.obstacles ?? [], stats.obstacles ?? []];
-      for (const why of obstacles)
-        if (!before.includes(why)) note("probes", "sent", "not sent", why);
-      for (const why of before) {
-        if (!obstacles.includes(why)) note("probes", "not sent", "sent", `resolved: ${why}`);
-      }
+      for (const family of [4, 6] as const) recordFamilyChange(stats, family);
+      recordObstacleChanges(stats);
       last = stats;
-      const next = new Map<string, CertificateState>();
-      for (const [name, { target, dates }] of earliestByName(core)) {
-        const state = stateOf(dates, wallTime() / 1000);
-        const until = new Date(dates.toSecs * 1000).toISOString();
-        const reason = `${addressWithPort(target)} has a certificate until ${until}`;
-        note(name, states.get(name) ?? "certificate valid", state, reason);
-        next.set(name, state);
-      }
-      states = next;
+      checkCertificates();
     },
-    families: () => proberFamilies(last),
+    families: () => buildProberMetrics(last),
     warnings: () => [
       ...(last?.obstacles ?? []).map((why) => `some probes are not sent: ${why}`),
       ...([4, 6] as const).flatMap((family) => {
-        const why = controlsText(last, family);
+        const why = describeFailingControls(last, family);
         return why === null ? [] : [`probe results over IPv${family} are ignored: ${why}`];
       }),
     ],
   };
 }
 
-/** Which control targets fail; null if that is not why a family is not judged. */
-function controlsText(stats: ProberStats | null, family: ProbeTarget["family"]): string | null {
-  const own = (stats?.controls ?? []).filter((one) => one.family === family);
-  const failing = own.filter(({ passed }) => !passed);
+/** Names the control targets that fail; null if they are not why the family gets no verdict. */
+function describeFailingControls(
+  stats: ProberStats | null,
+  family: ProbeTarget["family"],
+): string | null {
+  const controls = (stats?.controls ?? []).filter((control) => control.family === family);
+  const failing = controls.filter(({ passed }) => !passed);
   if (failing.length === 0 || stats?.cutFamilies.includes(family) !== true) return null;
+
   const names = failing.map(({ address }) => address).join(", ");
-  return `${failing.length} of ${own.length} control targets fail (${names})`;
+  return `${failing.length} of ${controls.length} control targets fail (${names})`;
 }
 
-function wordOf(abstains: boolean): string {
+function nameProberState(abstains: boolean): string {
   return abstains ? "abstains" : "judges";
 }
 
@@ -117,23 +133,23 @@ export function stateOf(dates: CertificateDates, nowSecs: number): CertificateSt
   return leftSecs < soonSecs ? "certificate expires soon" : "certificate valid";
 }
 
-function earliestByName({
+function findEarliestExpiries({
   targets,
   tracks,
-}: ProbeWatchOptions["core"]): ReadonlyMap<string, Earliest> {
-  const found = new Map<string, Earliest>();
+}: ProbeWatchOptions["core"]): ReadonlyMap<string, EarliestExpiry> {
+  const earliest = new Map<string, EarliestExpiry>();
   for (const target of targets.targets) {
     const dates = tracks.get(target.key)?.certificate ?? null;
     if (dates === null) continue;
     const name = target.probe.sni ?? (target.probe.host || target.address);
-    const other = found.get(name);
+    const other = earliest.get(name);
     if (other === undefined || dates.toSecs < other.dates.toSecs)
-      found.set(name, { target, dates });
+      earliest.set(name, { target, dates });
   }
-  return found;
+  return earliest;
 }
 
-function proberFamilies(stats: ProberStats | null): readonly Family[] {
+function buildProberMetrics(stats: ProberStats | null): readonly Family[] {
   const abstains = ([4, 6] as const).map((version) => {
     const value = stats?.cutFamilies.includes(version) ? 1 : 0;
     return single("azimuth_prober_abstains", value, { family: `ipv${version}` });
@@ -144,6 +160,7 @@ function proberFamilies(stats: ProberStats | null): readonly Family[] {
     labels: { address },
     value: passed ? 1 : 0,
   }));
+
   return [
     ...abstains,
     single("azimuth_probe_obstacles", stats?.obstacles?.length ?? 0),
