@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The commands that read and change steering resources. Each kind has the same five, and endpoints have `replace`. */
+/**
+ * Defines the commands that read and change steering resources, such as `azimuth endpoint add`.
+ * Each kind has the same five verbs (show, add, set, remove, reset), and endpoints also have
+ * `replace`.
+ */
 
 import {
   type Verb as AnyVerb,
@@ -16,19 +20,23 @@ const runChanges = lazy(async () => (await import("./run.ts")).runChanges);
 const runList = lazy(async () => (await import("./run.ts")).runList);
 const runReplace = lazy(async () => (await import("./machine-run.ts")).runReplaceMachine);
 
-const own: ResourceActions = { readYaml: lazy(async () => (await import("./run.ts")).readYaml) };
+const actions: ResourceActions = {
+  readYaml: lazy(async () => (await import("./run.ts")).readYaml),
+};
 
 type Verb = AnyVerb<ResourceActions>;
 
+/** One group of commands, with the words for its help texts. */
 interface Subject {
   readonly name: string;
-  /** Null: the first argument names it. */
+  /** Null if the command's first argument names the kind. */
   readonly kind: ResourceKind | null;
+  /** The noun in the singular and in the plural. */
   readonly one: string;
   readonly many: string;
   /** The argument of the examples. */
   readonly id: string;
-  /** Arguments of `add` and of `set`, and what the second does. */
+  /** Example arguments of `add` and of `set`, and a description of the latter. */
   readonly examples: readonly [add: string, set: string, doc: string];
 }
 
@@ -200,74 +208,84 @@ const endpointReplace: Verb = {
   run: (call: ChangeCall) => runReplace(call),
 };
 
-function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Verb[] {
+function buildVerbs({ name, kind, one, many, id, examples }: Subject): readonly Verb[] {
   const idRow = { name: "id", required: true, doc: `Such as ${id.split(" ").at(-1)}.` };
   const kindRow = { name: "kind", required: true, values: resourceKinds, doc: "Kind of resource." };
-  const named = (row: ArgumentRow): ArgumentRow[] => (kind === null ? [kindRow, row] : [row]);
-  const verb = (
+  const withKindArgument = (row: ArgumentRow): ArgumentRow[] =>
+    kind === null ? [kindRow, row] : [row];
+
+  const buildVerb = (
     action: Action,
     summary: string,
     doc: string,
     line: string,
-    does: string,
+    exampleDoc: string,
   ): Verb => ({
     name: `${name} ${action}`,
     summary,
     doc,
-    arguments: named(idRow),
+    arguments: withKindArgument(idRow),
     options: [yes, ...changeOptions, ifMatch, ...ofServer],
     negative: REFUSED,
-    examples: [{ line: `azimuth ${name} ${action} ${line}`, doc: does }],
+    examples: [{ line: `azimuth ${name} ${action} ${line}`, doc: exampleDoc }],
     run: (call: ChangeCall) => run(call, action, kind),
   });
-  const ofNames = kind === "names" ? [replace] : [];
-  const waits = "Returns when every server serves the change.";
-  const shows =
+
+  const nameOptions = kind === "names" ? [replace] : [];
+  const waitDoc = "Returns when every server serves the change.";
+  const showDoc =
     "Prints it as in azimuth.yaml, with its source: the files or the API. Without an id, it lists all.";
-  const resets =
+  const resetDoc =
     "Discards the changes that commands or the API made to the resource. If the files do not define it, it is deleted.";
+
   return [
     {
-      ...verb("show", `show ${many} as they are written`, shows, id, "print it"),
-      arguments: named({ ...idRow, required: false }),
+      ...buildVerb("show", `show ${many} as they are written`, showDoc, id, "print it"),
+      arguments: withKindArgument({ ...idRow, required: false }),
       options: ofServer,
       negative: "there is no such resource",
     },
     {
-      ...verb("add", `create ${one}`, waits, examples[0], "create it"),
-      arguments: [...named(idRow), fields],
-      options: [yes, file, ...ofNames, ...changeOptions, ...ofServer],
+      ...buildVerb("add", `create ${one}`, waitDoc, examples[0], "create it"),
+      arguments: [...withKindArgument(idRow), fields],
+      options: [yes, file, ...nameOptions, ...changeOptions, ...ofServer],
       ...(kind === "names" && steerAdd),
       ...(kind === "endpoints" && endpointAdd),
     },
     {
-      ...verb(
+      ...buildVerb(
         "set",
         `change ${one}`,
-        `Other fields stay as they are. ${waits}`,
+        `Other fields stay as they are. ${waitDoc}`,
         `${id} ${examples[1]}`,
         examples[2],
       ),
-      arguments: [...named(idRow), fields],
-      options: [yes, file, ...ofNames, ...changeOptions, ifMatch, ...ofServer],
+      arguments: [...withKindArgument(idRow), fields],
+      options: [yes, file, ...nameOptions, ...changeOptions, ifMatch, ...ofServer],
     },
     ...(kind === "endpoints" ? [endpointReplace] : []),
     {
-      ...verb(
+      ...buildVerb(
         "remove",
         `delete ${one}`,
-        `Also works if the files define it. ${waits}`,
+        `Also works if the files define it. ${waitDoc}`,
         id,
         "delete it",
       ),
       options: [prune, yes, ...changeOptions, ifMatch, ...ofServer],
       ...(kind === "endpoints" && endpointRemove),
     },
-    verb("reset", `reset ${one} to the files`, resets, id, "serve it as the files define it"),
+    buildVerb(
+      "reset",
+      `reset ${one} to the files`,
+      resetDoc,
+      id,
+      "serve it as the files define it",
+    ),
   ];
 }
 
-const ofAll: readonly Verb[] = [
+const crossKindVerbs: readonly Verb[] = [
   {
     name: "resource changes",
     summary: "list the resources that differ from the files",
@@ -299,5 +317,5 @@ export const commands: Commands = {
     summary: `show and change ${many}`,
     doc: `Shows and changes ${many} on a running server or cluster. A later edit of the files overrides only the fields that it changes.`,
   })),
-  verbs: withActions(own, [...subjects.flatMap(verbsOf), ...ofAll]),
+  verbs: withActions(actions, [...subjects.flatMap(buildVerbs), ...crossKindVerbs]),
 };

@@ -20,7 +20,7 @@ import { stateCode } from "../../steering/geo/states.ts";
 import { readRecord } from "../../steering/mmdb/record.ts";
 
 export interface Place {
-  /** Proposed for its POP. */
+  /** The proposed id of a POP at this place. */
   readonly id: string;
   /** For people: `Ashburn, VA, US`. */
   readonly title: string;
@@ -30,13 +30,16 @@ export interface Place {
 }
 
 export interface Gazetteer {
-  /** `FRA`, `Frankfurt` or `Portland,ME`. Several places if the text is ambiguous; their titles are not. */
+  /**
+   * Finds a place by a text such as `FRA`, `Frankfurt` or `Portland,ME`. An ambiguous text yields
+   * several, each with a distinct title.
+   */
   named(text: string): readonly Place[];
   /** The country of an address, or its state in a large country. */
   ofAddress(address: string): Place | null;
 }
 
-/** A city is meant without doubt if it has this many times the population of the next one. */
+/** A name is unambiguous if its largest city has this many times the population of the next one. */
 const CLEAR_LEAD = 5;
 /** Weight of a city that is found by another name than its main one. Toronto was once York. */
 const OTHER_NAME_WEIGHT = 1 / 20;
@@ -58,13 +61,17 @@ export async function openGazetteer(): Promise<Gazetteer> {
   return {
     named(text) {
       const [name = "", ...areas] = text.split(",").map((part) => part.trim());
-      const isInAreas = (row: Row): boolean => areas.every((area) => isIn(row, area));
-      const airports = /^[a-z]{3}$/i.test(name) ? rowsWith(lines, name.toUpperCase()) : [];
-      const found = likeliest(rowsWith(lines, searchKey(name)).filter(isInAreas));
-      // `Richmond, CA` is the title of the one in Canada; that in California has a longer one.
-      const titled = found.filter(({ title }) => searchKey(title) === searchKey(text));
-      const cities = titled.length === 1 ? titled : found;
-      // Ulm is a city, and ULM an airport in Minnesota.
+      const isInAreas = (row: Row): boolean => areas.every((area) => isInArea(row, area));
+
+      const airports = /^[a-z]{3}$/i.test(name) ? findRows(lines, name.toUpperCase()) : [];
+      const candidates = pickLikeliest(findRows(lines, searchKey(name)).filter(isInAreas));
+      // An exact title wins: `Richmond, CA` is the title of the city in Canada, and that in
+      // California has a longer one.
+      const titled = candidates.filter(({ title }) => searchKey(title) === searchKey(text));
+      const cities = titled.length === 1 ? titled : candidates;
+
+      // Capitals decide between a city and an airport: Ulm is a city, and ULM an airport in
+      // Minnesota.
       const isCity = airports.length === 0 || (/^[A-Z][a-z]/.test(name) && cities.length > 0);
       return isCity ? cities : airports.filter(isInAreas);
     },
@@ -75,7 +82,7 @@ export async function openGazetteer(): Promise<Gazetteer> {
   };
 }
 
-/** `São Paulo` as `sao-paulo`. */
+/** Normalizes a name for searching: `São Paulo` becomes `sao-paulo`. */
 export function searchKey(name: string): string {
   const letters = name.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase();
   return (letters.match(/[a-z\d]+/g) ?? []).join("-");
@@ -89,19 +96,23 @@ interface Row extends Place {
   readonly weight: number;
 }
 
-/** `area`: the code or the name of a state or a country. */
-function isIn({ state, country }: Row, area: string): boolean {
+/** `area` is the code or the name of a state or a country. */
+function isInArea({ state, country }: Row, area: string): boolean {
   const code =
     COUNTRY_WORDS.get(area.toUpperCase()) ?? stateCode(country, area) ?? area.toUpperCase();
   const isNamed = searchKey(countries.get(country)?.name ?? country) === searchKey(area);
   return isNamed || [state, country].includes(code);
 }
 
-function rowsWith(lines: Buffer, key: string): Row[] {
+function findRows(lines: Buffer, key: string): Row[] {
   const [rows, wanted] = [[] as Row[], `|${key}|`];
-  for (let at = lines.indexOf(wanted); at >= 0; at = lines.indexOf(wanted, at + 1)) {
-    const start = lines.lastIndexOf("\n", at) + 1;
-    const fields = lines.toString("utf8", start, lines.indexOf("\n", at)).split("\t");
+  for (
+    let offset = lines.indexOf(wanted);
+    offset >= 0;
+    offset = lines.indexOf(wanted, offset + 1)
+  ) {
+    const start = lines.lastIndexOf("\n", offset) + 1;
+    const fields = lines.toString("utf8", start, lines.indexOf("\n", offset)).split("\t");
     const [, name, state = "", country = "", latitude, longitude, thousands] = fields;
     rows.push({
       id: key.toLowerCase(),
@@ -110,32 +121,34 @@ function rowsWith(lines: Buffer, key: string): Row[] {
       country,
       latitude: Number(latitude),
       longitude: Number(longitude),
-      weight: (1 + Number(thousands)) * (at === start ? 1 : OTHER_NAME_WEIGHT),
+      weight: (1 + Number(thousands)) * (offset === start ? 1 : OTHER_NAME_WEIGHT),
     });
   }
   return rows;
 }
 
-/** The largest city, and those that may be meant as well. */
-function likeliest(cities: readonly Row[]): Row[] {
+/** Returns the largest city, and those of the same name that could be meant too. */
+function pickLikeliest(cities: readonly Row[]): Row[] {
   const [first, ...others] = cities.toSorted((a, b) => b.weight - a.weight);
   if (first === undefined) return [];
-  // Namesakes that no state or country tells apart could not be chosen.
-  const isRival = (one: Row): boolean =>
-    one.weight * CLEAR_LEAD > first.weight &&
-    kmBetween(one, first) > NAMESAKE_KM &&
-    (one.country !== first.country || one.state !== first.state);
+
+  // A namesake in the same state and country is no rival, since the user could not select it.
+  const isRival = (city: Row): boolean =>
+    city.weight * CLEAR_LEAD > first.weight &&
+    kmBetween(city, first) > NAMESAKE_KM &&
+    (city.country !== first.country || city.state !== first.state);
   return [first, ...others.filter(isRival)];
 }
 
 function placeOfRecord(value: unknown): Place | null {
   const { country, subdivision, subdivisionName, latitude, longitude } = readRecord(value);
-  const whole = countries.get(country);
-  if (whole === undefined) return null;
+  const countryEntry = countries.get(country);
+  if (countryEntry === undefined) return null;
   if (latitude === null || longitude === null) {
-    const { name: title, latitude, longitude } = whole;
+    const { name: title, latitude, longitude } = countryEntry;
     return { id: country.toLowerCase(), title, country, latitude, longitude };
   }
+
   const title = `${subdivisionName ?? subdivision}, ${country}`;
   const [north, east] = [Number(latitude.toFixed(2)), Number(longitude.toFixed(2))];
   const id = searchKey(`${country} ${subdivision}`);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The list of steering resources. A part of it costs what it has, however many steered names there are. */
+/**
+ * Builds the API's list of steering resources, with paging. There may be very many steered names,
+ * so the cost of a page depends only on its size.
+ */
 
 import {
   differsFromFiles,
@@ -30,68 +33,80 @@ export function documentOf(resource: Resource): ResourceDocument {
   return { kind, id: fullId(resource), ...zone, source, etag, value, ...(problem && { problem }) };
 }
 
-const cursorOf = (one: ResourceDocument): string => `${one.kind} ${one.id} ${one.zone ?? ""}`;
+const cursorOf = (document: ResourceDocument): string =>
+  `${document.kind} ${document.id} ${document.zone ?? ""}`;
 
 export async function listReply(served: Readable, query: ListQuery, path: string): Promise<Reply> {
   const { kind, changed, ...page } = query;
-  const isStored = changed === "true";
+  const onlyChanged = changed === "true";
   const kinds = kind === undefined ? resourceKinds : [kind];
   const isShown = ({ source, value, problem }: ResourceDocument): boolean =>
-    (isStored ? source !== "file" : value !== null) || problem !== undefined;
+    (onlyChanged ? source !== "file" : value !== null) || problem !== undefined;
   const read = (key: ResourceKey): ResourceDocument => documentOf(resourceIn(served, key));
-  // To read a resource takes a digest of its value, so those of the files are left out before.
-  const ownKeys = (one: ResourceKind) =>
-    keysIn(served, one).filter((key) => !isStored || differsFromFiles(served, key));
+  // Reading a resource computes a digest of its value, so unchanged ones are filtered out first.
+  const listKeys = (listedKind: ResourceKind) =>
+    keysIn(served, listedKind).filter((key) => !onlyChanged || differsFromFiles(served, key));
+
   if (page.limit === undefined && page.cursor === "") {
-    const all = kinds.values().flatMap((one) =>
-      one === "names"
-        ? namesByZone(served, isStored)
+    const allKeys = kinds.values().flatMap((listedKind) =>
+      listedKind === "names"
+        ? namesByZone(served, onlyChanged)
             .values()
-            .flatMap((zone) => zone(""))
-        : ownKeys(one),
+            .flatMap((listNamesFrom) => listNamesFrom(""))
+        : listKeys(listedKind),
     );
-    return longPageReply({ all: all.map(read), isShown, keyOf: cursorOf }, page, path);
+    return longPageReply({ all: allKeys.map(read), isShown, keyOf: cursorOf }, page, path);
   }
-  const keys = kinds.flatMap((one) =>
-    one === "names"
-      ? firstNames(served, isStored, page, (key) =>
-          isStored ? differsFromFiles(served, key) : isShown(read(key)),
+
+  const keys = kinds.flatMap((listedKind) =>
+    listedKind === "names"
+      ? findNextNames(served, onlyChanged, page, (key) =>
+          onlyChanged ? differsFromFiles(served, key) : isShown(read(key)),
         )
-      : [...ownKeys(one)],
+      : [...listKeys(listedKind)],
   );
   const reply = pageReply(keys.map(read).filter(isShown), cursorOf, page, path);
+
+  // The link to the next page must keep the filters.
   const link = reply.headers?.["link"];
   if (link === undefined) return reply;
   const filter = new URLSearchParams({ changed, ...(kind && { kind }) });
   return { ...reply, headers: { link: link.replace("?", `?${filter}&`) } };
 }
 
-/** The steered names after the cursor, of all zones: one more than a part has. */
-function firstNames(
+/**
+ * Returns the first steered names after the cursor, merged from all zones. It returns one more than
+ * a page holds, to show whether another page follows.
+ */
+function findNextNames(
   served: Readable,
-  isStored: boolean,
+  onlyChanged: boolean,
   { limit = LIMIT_MAX, cursor }: PageQuery,
   isShown: (key: ResourceKey) => boolean,
 ): ResourceKey[] {
   const from = cursor.startsWith("names ") ? cursor.split(" ")[1]! : "";
   if (from === "" && cursor > "names ") return [];
+
+  // The smallest cursors so far. Once there are enough, a name after `bound` cannot be on the page.
   let best: (readonly [cursor: string, key: ResourceKey])[] = [];
   let bound = "\uffff";
   const trim = (): void => {
     best = best.sort(([a], [b]) => (a < b ? -1 : 1)).slice(0, limit + 1);
     if (best.length > limit) bound = best.at(-1)![0];
   };
-  for (const zone of namesByZone(served, isStored)) {
+
+  for (const listNamesFrom of namesByZone(served, onlyChanged)) {
     let count = 0;
-    for (const key of zone(from)) {
-      const text = `names ${key.id} ${key.parent}`;
-      if (text > bound || count > limit) break;
-      if (text <= cursor || !isShown(key)) continue;
-      best.push([text, key]);
+    for (const key of listNamesFrom(from)) {
+      const keyCursor = `names ${key.id} ${key.parent}`;
+      if (keyCursor > bound || count > limit) break;
+      if (keyCursor <= cursor || !isShown(key)) continue;
+      best.push([keyCursor, key]);
       count += 1;
     }
     if (best.length > 2 * limit) trim();
   }
+
   trim();
   return best.map(([, key]) => key);
 }

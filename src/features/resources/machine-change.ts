@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Adds, replaces or removes a machine: one change of the resources of machine-plan.ts. */
+/**
+ * Adds, replaces or removes a machine, which is one address in possibly many pools. It commits the
+ * resource changes that machine-plan.ts computes as a single change.
+ */
 
 import { attempts } from "../../base/system/attempts.ts";
 import type { Resources } from "../../reconciler/resources/service.ts";
@@ -15,7 +18,10 @@ export type MachineTask =
   | { readonly replace: string; readonly by: Replacement }
   | { readonly remove: string };
 
-/** Another request may take the same id, or change an old endpoint. The next try sees that. */
+/**
+ * A concurrent request may take the same id, or change an old endpoint. The change is then planned
+ * again.
+ */
 const TRIES_MAX = 20;
 
 export async function changeMachine(

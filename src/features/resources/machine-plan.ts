@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Turns the addition, replacement or removal of a machine into changes of endpoints and POPs.
+ * Turns the addition, replacement or removal of a machine into changes of endpoints and POPs. A
+ * machine is identified by its IP address, and may be an endpoint in several pools. Nothing is
+ * committed here; machine-change.ts does that.
  *
  * Invariant
  *   no-inherited-drain   A new machine gets a new id, and not the `drain` of the old one. The forced state of the
@@ -49,12 +51,12 @@ export function planAddition(context: PlanContext, request: Addition): MachinePl
   const pool = findPool(context.served, request.pool.trim());
   if (typeof pool !== "string") return pool;
 
-  const placed = place(context, request.addresses);
+  const placed = assignPops(context, request.addresses);
   if ("refusal" in placed) return placed;
-  const taken = refuseTaken(context, pool, placed.addresses, []);
-  if (taken !== null) return taken;
+  const duplicate = refuseDuplicateAddress(context, pool, placed.addresses, []);
+  if (duplicate !== null) return duplicate;
 
-  const addEndpoint = createAdder(context, pool);
+  const addEndpoint = createEndpointAdder(context, pool);
   const added = placed.addresses.map(({ address, pop }) =>
     addEndpoint({ pop, [keyForAddress(address)]: address }),
   );
@@ -78,30 +80,34 @@ export function planReplacement(
   const old = findOldEndpoints(context, address);
   if ("refusal" in old) return old;
 
-  const [wanted, other] = new Set(request.addresses.flatMap(({ place }) => place?.trim() || []));
-  if (other !== undefined)
+  const [newPlace, secondPlace] = new Set(
+    request.addresses.flatMap(({ place }) => place?.trim() || []),
+  );
+  if (secondPlace !== undefined)
     return refuseField(
       400,
       "addresses",
       "The addresses have different places, but a machine has only one: give the place once.",
     );
-  const given = request.addresses.map((row) => ({
+
+  const withPlace = request.addresses.map((row) => ({
     ...row,
-    place: wanted ?? String(old[0]!.value["pop"]),
+    place: newPlace ?? String(old[0]!.value["pop"]),
   }));
-  const placed = place(context, given);
+  const placed = assignPops(context, withPlace);
   if ("refusal" in placed) return placed;
-  const unfit = refuseUnfit(normaliseAddress(address)!, old, placed.addresses);
-  if (unfit !== null) return unfit;
+  const mismatch = refuseFamilyMismatch(normaliseAddress(address)!, old, placed.addresses);
+  if (mismatch !== null) return mismatch;
 
-  const newPop = wanted === undefined ? null : placed.addresses[0]!.pop;
+  const newPop = newPlace === undefined ? null : placed.addresses[0]!.pop;
   const added: ResourceChange[] = [];
-  for (const [pool, own] of Map.groupBy(old, ({ parent }) => parent)) {
-    const taken = refuseTaken(context, pool, placed.addresses, own);
-    if (taken !== null) return taken;
+  for (const [pool, oldInPool] of Map.groupBy(old, ({ parent }) => parent)) {
+    const duplicate = refuseDuplicateAddress(context, pool, placed.addresses, oldInPool);
+    if (duplicate !== null) return duplicate;
 
-    const addEndpoint = createAdder(context, pool);
-    for (const { value } of own) added.push(addEndpoint(moveTo(value, placed.addresses, newPop)));
+    const addEndpoint = createEndpointAdder(context, pool);
+    for (const { value } of oldInPool)
+      added.push(addEndpoint(copyToNewMachine(value, placed.addresses, newPop)));
   }
 
   const warnings = [
@@ -120,8 +126,8 @@ function refuseField(status: Refusal["status"], field: string, detail: string): 
   return refused(status, detail, [{ field, detail }]);
 }
 
-function place({ served, gazetteer }: PlanContext, given: Addition["addresses"]) {
-  const placed = placeAddresses(given, served.view.sections, gazetteer);
+function assignPops({ served, gazetteer }: PlanContext, addresses: Addition["addresses"]) {
+  const placed = placeAddresses(addresses, served.view.sections, gazetteer);
   const { errors } = placed;
   return errors.length === 0 ? placed : refused(400, errors[0]!.detail, errors);
 }
@@ -133,21 +139,24 @@ function findOldEndpoints({ served }: PlanContext, text: string): OldEndpoint[] 
     return refuseField(400, "address", detail);
   }
 
-  const found = [...served.view.sections.pools].flatMap(([parent, pool]) =>
+  const endpoints = [...served.view.sections.pools].flatMap(([parent, pool]) =>
     [...endpointsOf(pool)]
       .filter(([, value]) => listWrittenAddresses(value).includes(address))
       .map(
         ([id, value]): OldEndpoint => ({ kind: "endpoints", parent, id, value: value as Written }),
       ),
   );
-  if (found.length > 0) return found.sort((a, b) => byCode(fullId(a), fullId(b)));
+  if (endpoints.length > 0) return endpoints.sort((a, b) => byCode(fullId(a), fullId(b)));
 
   const detail = `No endpoint is configured with the address ${address}. If it comes from a source or a host name, change it there.`;
   return refuseField(404, "address", detail);
 }
 
-/** An endpoint must not keep an address of the old machine unnoticed, and no new address may be dropped. */
-function refuseUnfit(
+/**
+ * Refuses new addresses whose families do not match the old endpoints. No endpoint may keep an old
+ * address unnoticed, and no new address may be dropped.
+ */
+function refuseFamilyMismatch(
   oldAddress: string,
   old: readonly OldEndpoint[],
   addresses: readonly PlacedAddress[],
@@ -175,8 +184,11 @@ function refuseUnfit(
   return null;
 }
 
-/** A second endpoint with an address would double its share of the clients. */
-function refuseTaken(
+/**
+ * Refuses an address that the pool has already, since a second endpoint would double its share of
+ * the clients.
+ */
+function refuseDuplicateAddress(
   { served }: PlanContext,
   pool: string,
   addresses: readonly PlacedAddress[],
@@ -193,7 +205,14 @@ function refuseTaken(
   return null;
 }
 
-function moveTo(old: Written, addresses: readonly PlacedAddress[], pop: string | null): Written {
+/**
+ * Copies an endpoint's settings to new addresses, without its `drain`. A null `pop` keeps the POP.
+ */
+function copyToNewMachine(
+  old: Written,
+  addresses: readonly PlacedAddress[],
+  pop: string | null,
+): Written {
   const { drain: _, ...value } = old as Record<string, unknown>;
   const probed = normaliseAddress(String(old["probeAddress"]));
   for (const { address } of addresses) {
@@ -206,8 +225,12 @@ function moveTo(old: Written, addresses: readonly PlacedAddress[], pop: string |
   return pop === null ? value : { ...value, pop };
 }
 
-function createAdder({ served, isForced }: PlanContext, pool: string) {
-  // An id of the files is not used again, even if the API has deleted it: a reset must find the files' endpoint.
+/**
+ * Returns a function that builds the change which adds an endpoint to the pool, under a free id.
+ */
+function createEndpointAdder({ served, isForced }: PlanContext, pool: string) {
+  // An id from the files is not reused even if the API has deleted it, since a reset must find the
+  // files' endpoint.
   const known = [served.view, served.files].map(({ sections }) =>
     endpointsOf(sections.pools.get(pool)),
   );

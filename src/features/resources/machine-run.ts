@@ -45,7 +45,7 @@ export function runRemoveMachine(call: Call<StepOptions>, address: string): Prom
   return runMachineStep(call, { method: "DELETE", path: machinePath(address) });
 }
 
-/** `change`: a deletion. */
+/** Deletes a resource along with those that only it used. `change` is the deletion. */
 export function runPrune(call: Call<StepOptions>, path: string, change: object): Promise<Outcome> {
   return runStep<ResultDocument>(call, {
     ...ADDS_AND_DELETES,
@@ -67,7 +67,7 @@ function runMachineStep(call: Call<StepOptions>, request: Request): Promise<Outc
   });
 }
 
-/** For a step that changes no resource which stays. */
+/** The texts of a step that only adds and deletes resources. */
 const ADDS_AND_DELETES = {
   question: "Make this change?",
   advice: "`azimuth undo` takes it back.",

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Steers a name in one step: one change of the resources of name-plan.ts, which replaces the name's addresses. */
+/**
+ * Implements `azimuth steer add` on the server: steers a name in one step. It commits the resources
+ * that name-plan.ts computes as a single change, which also deletes the name's address records.
+ */
 
 import { attempts } from "../../base/system/attempts.ts";
 import type { Readable } from "../../reconciler/resources/read.ts";
@@ -14,7 +17,7 @@ import { changesOf, sharePool, wishOf } from "./name-plan.ts";
 import { findPoolsWith } from "./pools.ts";
 import { findChange, nameKey, refusalReply, resultOf, unknownReply } from "./replies.ts";
 
-/** Another request may add the same map or POP at the same time. The next try uses that one. */
+/** A concurrent request may add the same map or POP. The next try then uses that one. */
 const TRIES_MAX = 20;
 
 export async function steerName(
@@ -28,15 +31,19 @@ export async function steerName(
     resources.store.poll();
     const served = resources.served();
     if (served === null) return unknownReply();
-    // First, so that nobody creates a zone for a request that has other errors.
+
+    // The request is checked before the zone, so that the user does not create a zone for a request
+    // that has other errors.
     const { sections } = served.view;
-    const wish = request.pool
+    const spec = request.pool
       ? sharePool(request, served)
       : wishOf(request, name, sections, gazetteer);
-    if ("refusal" in wish) return refusalReply(wish);
-    const key = newKey(served, request.name);
+    if ("refusal" in spec) return refusalReply(spec);
+
+    const key = findNewNameKey(served, request.name);
     if ("status" in key) return key;
-    const { policy, changes } = changesOf(key, wish, sections, resources.isForced);
+
+    const { policy, changes } = changesOf(key, spec, sections, resources.isForced);
     const outcome = await (dryRun ? resources.dryRun : resources.change)(changes, {
       ...options,
       replacesRecords: true,
@@ -44,18 +51,20 @@ export async function steerName(
     });
     if ("refusal" in outcome && outcome.refusal.status === 412) continue;
     if ("refusal" in outcome) return refusalReply(outcome);
+
     const result = resultOf(outcome);
     if ("status" in result) return result;
+
     const { continents = [], destinations = [] } = ("report" in outcome && outcome.report) || {};
-    const { sharedPool, copiedPolicy } = wish;
-    const addresses = wish.addresses.map(({ address }) => address);
+    const { sharedPool, copiedPolicy } = spec;
+    const addresses = spec.addresses.map(({ address }) => address);
     const offeredPools = sharedPool === undefined ? findPoolsWith(sections, addresses) : [];
     return jsonReply({
       ...result,
       name: key.id,
       policy,
-      probe: wish.probe?.url ?? "",
-      addresses: wish.addresses,
+      probe: spec.probe?.url ?? "",
+      addresses: spec.addresses,
       continents,
       destinations,
       ...(sharedPool !== undefined && { sharedPool }),
@@ -67,7 +76,11 @@ export async function steerName(
   return problemReply(503, "Too many concurrent changes: try again.");
 }
 
-function newKey(served: Readable, name: string): ResourceKey | Reply {
+/**
+ * Returns the key for a new steered name, or an error reply if it is in no zone or is steered
+ * already.
+ */
+function findNewNameKey(served: Readable, name: string): ResourceKey | Reply {
   const key = nameKey(served, name, "name", ": add its zone first, with `azimuth zone add`");
   if ("status" in key || valueIn(served.view, key) === null) return key;
   const detail = `${name} is steered already: change its addresses with \`azimuth endpoint add ${name} ADDRESS@CITY\` or \`azimuth endpoint replace\`, or remove the name with \`azimuth steer remove\`.`;

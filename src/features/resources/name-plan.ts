@@ -26,19 +26,28 @@ import {
 } from "./places.ts";
 import { findPool, findSimplePolicy, listWrittenAddresses } from "./pools.ts";
 
-/** What a request means, whatever the server has. */
+/** A validated request, with its addresses assigned to POPs. */
 export interface Wish extends Placement {
   readonly probe: { readonly url: string; readonly value: Written } | null;
-  /** An existing pool answers, and `addresses` are its first ones. */
+  /**
+   * The id of an existing pool that the name uses. `addresses` then are the first ones of that
+   * pool.
+   */
   readonly sharedPool?: string;
-  /** The policy of the name whose pool is shared. The new one is its copy, so that `learn` and the TTL hold too. */
+  /**
+   * The policy of the name whose pool is shared. The new policy is a copy of it, so that `learn`
+   * and the TTL apply too.
+   */
   readonly copiedPolicy?: string | undefined;
 }
 
-/** The default time limit is too short for a TLS handshake with another continent. Three attempts fit a round. */
+/**
+ * The default timeout is too short for a TLS handshake with another continent. Three attempts fit
+ * into one interval.
+ */
 const PROBE_TIMES = { timeoutMs: 1500, intervalMs: 5000 } as const;
 
-/** `owner`: the name without its final dot. */
+/** Validates a request with addresses. `owner` is the name without its final dot. */
 export function wishOf(
   { addresses: given = [], probe: url }: NameRequest,
   owner: string,
@@ -51,7 +60,7 @@ export function wishOf(
   }
 
   const { addresses, pops, errors: wrongPlaces } = placeAddresses(given, sections, gazetteer);
-  const probe = url ? probeOf(url.trim(), owner) : null;
+  const probe = url ? parseProbeUrl(url.trim(), owner) : null;
   const errors = [...wrongPlaces];
   if (typeof probe === "string") errors.push({ field: "probe", detail: probe });
   if (errors.length > 0 || typeof probe === "string")
@@ -59,7 +68,7 @@ export function wishOf(
   return { addresses, probe, pops };
 }
 
-/** For a request that names a pool. */
+/** Validates a request that names an existing pool. */
 export function sharePool(request: NameRequest, served: Readable): Wish | Refused {
   if (request.addresses?.length || request.probe) {
     const detail =
@@ -85,26 +94,34 @@ export function sharePool(request: NameRequest, served: Readable): Wish | Refuse
 
 const PROBE_URL = /^(?:(https?|tcp):\/\/([\w.-]*)(?::(\d{1,5}))?)?(\/[!-~]*)?$/;
 
-/** The host of a URL is the one in the request: probes always go to the addresses. A string is the error. */
-function probeOf(text: string, owner: string): Wish["probe"] | string {
-  const [all, kind = "http", given, digits, path] = PROBE_URL.exec(text) ?? [];
+/**
+ * Parses the URL of a probe. Its host is only named in the request, since probes always go to the
+ * addresses. A string is the error.
+ */
+function parseProbeUrl(text: string, owner: string): Wish["probe"] | string {
+  const [match, kind = "http", givenHost, digits, path] = PROBE_URL.exec(text) ?? [];
   const port = digits === undefined ? undefined : Number(digits);
-  const isWrong = kind === "tcp" && (port === undefined || given !== "" || path !== undefined);
-  if (!all || isWrong || port === 0 || (port ?? 0) > 65_535)
+  const isInvalidTcp =
+    kind === "tcp" && (port === undefined || givenHost !== "" || path !== undefined);
+  if (!match || isInvalidTcp || port === 0 || (port ?? 0) > 65_535)
     return `${JSON.stringify(text)} is not a probe: write /health, http://:8080/health, https:///health or tcp://:443.`;
+
   const common = { kind, ...(port && { port }), ...PROBE_TIMES };
   if (kind === "tcp") return { url: text, value: common };
-  // Any name below a wildcard stands for it.
-  const host = given || owner.replace(/^\*\./, "www.");
+  // For a wildcard name, any name that it matches will do.
+  const host = givenHost || owner.replace(/^\*\./, "www.");
   // Many pages for health checks refuse HEAD.
   const value = { ...common, method: "GET", host, path: path ?? "/" };
   return { url: `${kind}://${host}${port ? `:${port}` : ""}${value.path}`, value };
 }
 
-/** The steered name comes first, so that the history calls the change after it. */
+/**
+ * Returns the changes that create all resources, and the id of the new policy. The steered name
+ * comes first, so that the history names the change after it.
+ */
 export function changesOf(
   key: ResourceKey,
-  wish: Wish,
+  spec: Wish,
   sections: Sections,
   isForced: (endpoint: string) => boolean,
 ) {
@@ -113,35 +130,45 @@ export function changesOf(
     .replace(/[^a-z\d._-]+/g, "-")
     .replace(/^[._-]+|\.$/g, "");
   const id = freeId(stem || "root", [sections.policies, sections.pools, sections.probes]);
-  const known = mapWithPlaces(sections);
-  const map = known ?? freeId(BUILTIN_MAP.id, [sections.maps]);
-  const nameEndpoint = createEndpointNamer((own) => isForced(`${id}/${own}`));
-  const byPop = [...Map.groupBy(wish.addresses, ({ pop }) => pop).values()].flat();
+  const existingMap = findMapWithDatabase(sections);
+  const map = existingMap ?? freeId(BUILTIN_MAP.id, [sections.maps]);
+
+  const nameEndpoint = createEndpointNamer((endpointId) => isForced(`${id}/${endpointId}`));
+  const byPop = [...Map.groupBy(spec.addresses, ({ pop }) => pop).values()].flat();
   const endpoints = byPop.map(({ address, pop }) => [
     nameEndpoint(pop),
     { pop, [keyForAddress(address)]: address },
   ]);
-  const pool = { ...(wish.probe && { probes: [id] }), endpoints: Object.fromEntries(endpoints) };
-  const add = (kind: WrittenSection, own: string, value: unknown): ResourceChange => {
-    return { kind, parent: "", id: own, value, ifNoneMatch: "*" };
+  const pool = { ...(spec.probe && { probes: [id] }), endpoints: Object.fromEntries(endpoints) };
+
+  const add = (kind: WrittenSection, resourceId: string, value: unknown): ResourceChange => {
+    return { kind, parent: "", id: resourceId, value, ifNoneMatch: "*" };
   };
-  // A pick by the client's network would let resolvers reuse an answer only within one /24.
-  const policy = { map, pool: wish.sharedPool ?? id, picker: "random" };
+
+  // The picker is `random`, because picking by the client's network would let resolvers reuse an
+  // answer only within one /24.
+  const policy = { map, pool: spec.sharedPool ?? id, picker: "random" };
   const copy =
-    wish.copiedPolicy === undefined ? undefined : sections.policies.get(wish.copiedPolicy);
+    spec.copiedPolicy === undefined ? undefined : sections.policies.get(spec.copiedPolicy);
+
   const changes: ResourceChange[] = [
     { ...key, value: { policy: id }, ifNoneMatch: "*" },
     add("policies", id, copy ?? policy),
-    ...(wish.sharedPool === undefined ? [add("pools", id, pool)] : []),
-    ...(wish.probe ? [add("probes", id, wish.probe.value)] : []),
-    ...Array.from(wish.pops, ([pop, value]) => add("pops", pop, value)),
-    ...(known === undefined && copy === undefined ? [add("maps", map, BUILTIN_MAP.value)] : []),
+    ...(spec.sharedPool === undefined ? [add("pools", id, pool)] : []),
+    ...(spec.probe ? [add("probes", id, spec.probe.value)] : []),
+    ...Array.from(spec.pops, ([pop, value]) => add("pops", pop, value)),
+    ...(existingMap === undefined && copy === undefined
+      ? [add("maps", map, BUILTIN_MAP.value)]
+      : []),
   ];
   return { policy: id, changes };
 }
 
-/** A map without a database would send all clients to one POP. Finer databases come first. */
-function mapWithPlaces({ maps }: Sections): string | undefined {
+/**
+ * Finds a map with a geographic database, the finest first. A map without one would send all
+ * clients to one POP.
+ */
+function findMapWithDatabase({ maps }: Sections): string | undefined {
   const ids = [...maps.keys()].sort();
   return ["city", "database", "country"]
     .flatMap((key) => ids.filter((id) => valueAt(maps.get(id), [key]) !== undefined))

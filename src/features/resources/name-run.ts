@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth steer add` with addresses or a pool: shows who goes where, asks, and steers the name. */
+/**
+ * `azimuth steer add` with addresses or a pool: previews which clients go to which POP, asks for
+ * confirmation, and steers the name.
+ */
 import { describeSharedPool } from "../../base/common/shared-pool-text.ts";
 import type { Call, Outcome } from "../../runtime/terminal/command.ts";
 import { cell, tableText } from "../../runtime/terminal/table.ts";
@@ -49,7 +52,7 @@ export async function runSteer(
 function previewText(result: NameResult, colour: boolean): string {
   const clients = result.continents.map(({ continent, pops }) => [
     cell(continent),
-    cell(partsText(pops)),
+    cell(formatPopShares(pops)),
   ]);
   return joinParts([
     addressesText(result.addresses, colour),
@@ -72,13 +75,13 @@ function offerLines({ offeredPools = [] }: NameResult): string[] {
   );
 }
 
-/** `iad 60 %, fra 40 %`, or `IPv4: iad; IPv6: fra`. */
-function partsText(pops: NameResult["continents"][number]["pops"]): string {
+/** Formats the shares of POPs, such as `iad 60 %, fra 40 %` or `IPv4: iad; IPv6: fra`. */
+function formatPopShares(pops: NameResult["continents"][number]["pops"]): string {
   return Array.from(
     Map.groupBy(pops, ({ family }) => family),
-    ([family, own]) => {
-      const parts = own.map(({ pop, part }) =>
-        own.length === 1 ? pop : `${pop} ${Math.round(100 * part)} %`,
+    ([family, familyPops]) => {
+      const parts = familyPops.map(({ pop, part }) =>
+        familyPops.length === 1 ? pop : `${pop} ${Math.round(100 * part)} %`,
       );
       return `${family === null ? "" : `${family}: `}${parts.join(", ")}`;
     },

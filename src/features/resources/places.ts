@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Gives addresses their POPs by the names of places, and finds ids that are free. */
+/**
+ * Assigns addresses to POPs, given a city, an airport or a POP id for each, and plans new POPs
+ * where none is near. It also generates unused ids for new resources.
+ */
 import { normaliseAddress } from "../../base/common/address.ts";
 import type { FieldError } from "../../runtime/http/problem.ts";
 import type { GivenAddress, PlacedAddress } from "../../state/documents/schema-steered-name.ts";
@@ -9,18 +12,21 @@ import { type Gazetteer, kmBetween, type Place } from "./gazetteer.ts";
 
 export interface Placement {
   readonly addresses: readonly PlacedAddress[];
-  /** By id: the POPs that do not exist yet. */
+  /** The POPs that must be created, by id. */
   readonly pops: ReadonlyMap<string, Written>;
 }
 
 export type PopPlace = Omit<Place, "id" | "title">;
 
-/** A city and its airport are one POP. Kilometres. */
+/**
+ * A place within this distance of a POP belongs to it, so a city and its airport are one POP.
+ * Kilometres.
+ */
 const SAME_POP_KM = 30;
 /** An id has up to 63 characters, and may get a number. */
 const STEM_MAX = 56;
 
-/** The addresses with errors are left out. */
+/** Finds or plans the POP of each address. Addresses with errors are left out. */
 export function placeAddresses(
   wanted: readonly GivenAddress[],
   { pops: known }: Sections,
@@ -29,15 +35,17 @@ export function placeAddresses(
   const pops = new Map(known as ReadonlyMap<string, PopPlace>);
   const addresses: PlacedAddress[] = [];
   const errors: FieldError[] = [];
+
   for (const [i, given] of wanted.entries()) {
     const address = normaliseAddress(given.address.trim());
-    if (address === null || addresses.some((one) => one.address === address)) {
+    if (address === null || addresses.some((placed) => placed.address === address)) {
       const detail = address
         ? `${address} is given twice: remove one.`
         : `${JSON.stringify(given.address)} is not an IP address: write one such as 192.0.2.1.`;
       errors.push({ field: `addresses.${i}.address`, detail });
       continue;
     }
+
     const text = given.place?.trim() ?? "";
     const place = known.has(text) ? null : findPlace(gazetteer, address, text);
     if (typeof place === "string") {
@@ -45,7 +53,8 @@ export function placeAddresses(
       errors.push(text === "" ? { ...error, code: "place-required" } : error);
       continue;
     }
-    const pop = place === null ? text : popAt(pops, place);
+
+    const pop = place === null ? text : findOrAddPop(pops, place);
     const { latitude, longitude } = pops.get(pop)!;
     const isProposed = text === "";
     addresses.push({
@@ -68,6 +77,7 @@ function findPlace(gazetteer: Gazetteer, address: string, text: string): Place |
       `The place of ${address} is not known: add a city or an airport, as in ${address}@Frankfurt.`
     );
   }
+
   const [place, ...others] = gazetteer.named(text);
   if (place === undefined)
     return `No city, airport or POP is called ${JSON.stringify(text)}: name a larger city nearby, or an airport such as FRA.`;
@@ -76,19 +86,21 @@ function findPlace(gazetteer: Gazetteer, address: string, text: string): Place |
   return `Several cities are called ${JSON.stringify(text)}: write ${titles.join(" or ")}.`;
 }
 
-/** The nearest POP at a place; a new one is added to `pops`. */
-function popAt(pops: Map<string, PopPlace>, place: Place): string {
+/** Returns the id of the nearest POP at a place. If there is none, it adds a new one to `pops`. */
+function findOrAddPop(pops: Map<string, PopPlace>, place: Place): string {
   const [near] = [...pops]
     .map(([id, pop]) => ({ id, km: kmBetween(pop, place) }))
     .filter(({ km }) => km <= SAME_POP_KM)
     .sort((a, b) => a.km - b.km);
   if (near !== undefined) return near.id;
+
   const { latitude, longitude, country } = place;
   const id = freeId(place.id, [pops]);
   pops.set(id, { latitude, longitude, country });
   return id;
 }
 
+/** Returns the wanted id, with a number appended if one of the sections has it already. */
 export function freeId(wanted: string, sections: readonly ReadonlyMap<string, unknown>[]): string {
   const stem = wanted.slice(0, STEM_MAX);
   for (let number = 1; ; number += 1) {
@@ -102,13 +114,13 @@ export function freeId(wanted: string, sections: readonly ReadonlyMap<string, un
  * forced state must count as taken, or a new machine would inherit the drain of an old one.
  */
 export function createEndpointNamer(isTaken: (id: string) => boolean): (pop: string) => string {
-  const given = new Set<string>();
+  const issued = new Set<string>();
   return (pop) => {
     for (let number = 1; ; number += 1) {
       const id = `${pop.slice(0, STEM_MAX)}-${number}`;
-      if (given.has(id) || isTaken(id)) continue;
+      if (issued.has(id) || isTaken(id)) continue;
 
-      given.add(id);
+      issued.add(id);
       return id;
     }
   };

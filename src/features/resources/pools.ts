@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds pools and endpoints as they are written: by a steered name, or by an address. */
+/** Finds pools and endpoints in the configured resources, by a steered name or by an address. */
 import { normaliseAddress } from "../../base/common/address.ts";
 import { listText } from "../../base/common/list-text.ts";
 import type { Readable } from "../../reconciler/resources/read.ts";
@@ -18,13 +18,14 @@ import { nameKey } from "./replies.ts";
 
 const NAMED_MAX = 5;
 
-/** `text`: a steered name for its pool, the id of a pool, or `pool:ID`. */
+/** Returns the id of the pool that `text` means: a steered name, the id of a pool, or `pool:ID`. */
 export function findPool(served: Readable, text: string): string | Refused {
   const { view } = served;
   const id = text.replace(/^pool:/, "");
   const refuse = (detail: string) => refused(422, detail, [{ field: "pool", detail }]);
 
-  // The name comes first: the pool with the same id may be one that it no longer uses.
+  // A steered name takes precedence, since a pool with the same id may be one that the name no
+  // longer uses.
   const key = id === text ? nameKey(served, text, "pool") : null;
   const used = key === null || "status" in key ? [] : listPoolsOfName(view, key);
   if (used.length === 1) return used[0]!;
@@ -32,8 +33,8 @@ export function findPool(served: Readable, text: string): string | Refused {
     return refuse(`${text} has several pools: name one of ${listText(used, NAMED_MAX)}.`);
 
   if (view.sections.pools.has(id)) return id;
-  const meant = suggestionText(id, new Set(view.sections.pools.keys()));
-  return refuse(`There is no steered name or pool ${JSON.stringify(id)}${meant || "."}`);
+  const suggestion = suggestionText(id, new Set(view.sections.pools.keys()));
+  return refuse(`There is no steered name or pool ${JSON.stringify(id)}${suggestion || "."}`);
 }
 
 /** The policy of the steered name `text`, if it has no other policy and only one pool. */
@@ -52,22 +53,22 @@ function listPoolsOfName(view: View, name: ResourceKey): string[] {
   return listUsed(view, name).flatMap(({ kind, id }) => (kind === "pools" ? id : []));
 }
 
-/** A name, its policies, and what these refer to. */
+/** Lists a steered name, its policies, and the resources that these refer to. */
 function listUsed(view: View, name: ResourceKey): ResourceKey[] {
-  const found = new Map([[keyText(name), name]]);
-  // A map that grows while it is walked is walked to its new end.
-  for (const key of found.values()) {
+  const used = new Map([[keyText(name), name]]);
+  // The loop also visits the entries that it adds to the map.
+  for (const key of used.values()) {
     if (key.kind !== "names" && key.kind !== "policies") continue;
-    for (const next of referencesOf(view, key, valueIn(view, key))) found.set(keyText(next), next);
+    for (const next of referencesOf(view, key, valueIn(view, key))) used.set(keyText(next), next);
   }
-  return [...found.values()];
+  return [...used.values()];
 }
 
 export function listWrittenAddresses(endpoint: unknown): string[] {
   return ["v4", "v6"].flatMap((key) => normaliseAddress(String(valueAt(endpoint, [key]))) ?? []);
 }
 
-/** Of one pool: the ids of its endpoints by their addresses. */
+/** Maps each address in a pool to the id of its endpoint. */
 export function indexAddresses(pool: unknown): ReadonlyMap<string, string> {
   const pairs = [...endpointsOf(pool)].flatMap(([id, endpoint]) =>
     listWrittenAddresses(endpoint).map((address) => [address, id] as const),
@@ -78,8 +79,8 @@ export function indexAddresses(pool: unknown): ReadonlyMap<string, string> {
 /** The first pools that have all of these addresses. */
 export function findPoolsWith({ pools }: Sections, addresses: readonly string[]): string[] {
   const hasAll = (pool: unknown): boolean => {
-    const own = indexAddresses(pool);
-    return addresses.every((address) => own.has(address));
+    const poolAddresses = indexAddresses(pool);
+    return addresses.every((address) => poolAddresses.has(address));
   };
   return [...pools].flatMap(([id, pool]) => (hasAll(pool) ? id : [])).slice(0, NAMED_MAX);
 }

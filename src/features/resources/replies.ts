@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the routes of resources share: the key of a name, and outcomes as replies. */
+/**
+ * Helpers for the API routes of steering resources: they find the key of a steered name, and turn
+ * the outcome of a change into a reply.
+ */
 import { listAbsent } from "../../base/common/absent-text.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { NOT_COMBINED } from "../../reconciler/resources/lags.ts";
@@ -18,7 +21,10 @@ import { documentOf } from "./list.ts";
 export const unknownReply = (): Reply =>
   problemReply(503, `No resources are known: ${NOT_COMBINED}.`);
 
-/** In the zone that steers the name already, or else in the closest one. */
+/**
+ * Returns the key of a steered name, in the zone that steers it already or else in the closest
+ * enclosing zone. Returns an error reply if there is none.
+ */
 export function nameKey(
   { view, suspended }: Readable,
   text: string,
@@ -27,6 +33,7 @@ export function nameKey(
 ): ResourceKey | Reply {
   const name = nameFromText(text);
   if (name === null) return fieldReply(field, `${JSON.stringify(text)} is not a domain name.`);
+
   const owner = lowerName(name);
   const keys: ResourceKey[] = [];
   for (let from = 0; from < owner.length; from += 1 + owner[from]!) {
@@ -39,15 +46,18 @@ export function nameKey(
   );
 }
 
-export function refusalReply({ refusal: { status, detail, errors: all } }: Refused): Reply {
-  const errors = all.slice(0, ERRORS_MAX);
+export function refusalReply({ refusal: { status, detail, errors: allErrors } }: Refused): Reply {
+  const errors = allErrors.slice(0, ERRORS_MAX);
   const reasons = errors.map((error) => error.detail).filter((reason) => reason !== detail);
   return errors.length === 0
     ? problemReply(status, detail)
     : problemReply(status, detail, reasons, errors);
 }
 
-/** A reply if the change has failed on a server. */
+/**
+ * Builds the result document of a change or a dry run, or an error reply if a server has failed to
+ * serve the change.
+ */
 export function resultOf(outcome: Changed | DryRun): ResultDocument | Reply {
   const dryRun = "report" in outcome;
   const unserved = dryRun ? [] : outcome.unserved;
@@ -56,6 +66,7 @@ export function resultOf(outcome: Changed | DryRun): ResultDocument | Reply {
     const reasons = failed.map(({ name, reason }) => `${name}: ${reason}`);
     return problemReply(503, "The change is stored, but not every server serves it.", reasons);
   }
+
   const { added = [], gone = [], cases = [] } = (dryRun && outcome.report) || {};
   const { resources, warnings } = outcome;
   return {
@@ -78,8 +89,8 @@ export function resultOf(outcome: Changed | DryRun): ResultDocument | Reply {
 
 /** The field `change` of a reply: the last change of this resource in the history. */
 export function findChange(reader: StoreReader, key: ResourceKey): Pick<ResultDocument, "change"> {
-  const found = readHistory(reader).find(({ resources = [] }) =>
+  const entry = readHistory(reader).find(({ resources = [] }) =>
     resources.some((former) => keyText(former) === keyText(key)),
   );
-  return found === undefined ? {} : { change: found.id };
+  return entry === undefined ? {} : { change: entry.id };
 }

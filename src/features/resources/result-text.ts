@@ -19,7 +19,10 @@ export const warningLines = (warnings: readonly string[]) =>
 export const titleOf = ({ kind, id }: ResourceDocument): string =>
   `${KIND_WORDS[kind as ResourceKind] ?? kind} ${id}`;
 
-/** What was done to resources that exist afterwards. `Saved`: each was added or changed. */
+/**
+ * The verb that reports a change of resources that still exist. `Saved` covers both adding and
+ * changing.
+ */
 export type DoneVerb = "Added" | "Changed" | "Saved" | "Reset";
 
 export function resultText(result: ResultDocument, colour: boolean, verb: DoneVerb): string {
@@ -42,7 +45,7 @@ export function describeDone(resource: ResourceDocument, verb: DoneVerb): string
   return `${verb} ${title}${remark}.`;
 }
 
-/** With an empty line between them. */
+/** Joins the non-empty parts with a blank line between them. */
 export const joinParts = (parts: readonly string[]): string =>
   parts.filter((part) => part !== "").join("\n");
 
@@ -54,15 +57,19 @@ export function movesText(result: ResultDocument, colour: boolean): string {
     scopeBits: [0, 0] as const,
     pops: pops.map((pop) => ({ ...pop, filled: null })),
   }));
+
   const moves = whatIfText({ clients: "networks", skippedLines: 0, added, gone, cases }, colour);
   const predicted = result.impact === undefined ? "" : impactText(result.impact, colour);
   const parts = [predicted || describeStandstill(result), moves]
-    .filter((one) => one !== "")
+    .filter((part) => part !== "")
     .join("\nBy networks, with all endpoints up:\n");
   return parts || "No client moves.\n";
 }
 
-/** Without this line, the table of networks would announce moves that do not happen. */
+/**
+ * Notes that no current traffic moves. Otherwise the table by networks would announce moves that do
+ * not happen.
+ */
 function describeStandstill({ impact, cases }: ResultDocument): string {
   const isOnlyInTheory = cases.some(({ policyBefore, moved }) => policyBefore && moved > 0);
   return impact !== undefined && isOnlyInTheory ? "No client moves at present.\n" : "";

@@ -47,9 +47,9 @@ import { service } from "./service.ts";
 const route = routeOf(service);
 
 const PATH = "/api/v1/resources";
-/** Changes of one request. */
+/** The most changes in one request. */
 const CHANGES_MAX = 1000;
-/** Characters. The control thread reads them in one turn. */
+/** The most characters of YAML in a request, since the control thread parses it without a pause. */
 const YAML_MAX = 16_384;
 
 const RESOURCE = { name: "Resource", shape: resourceShape };
@@ -98,8 +98,11 @@ const changeShape = deferStrictObject(() => ({
 }));
 type ChangeDocument = z.infer<typeof changeShape>;
 
-/** A slash in a path would have to be escaped, so endpoints have paths of their own. */
-const PLACES = [
+/**
+ * The two kinds of path to a resource. The slash in an endpoint's id would have to be escaped, so
+ * endpoints have their own.
+ */
+const RESOURCE_PATHS = [
   {
     name: "Resource",
     what: "a POP, probe, map, pool, policy or steered name",
@@ -142,7 +145,7 @@ export const routes: readonly RouteRow[] = [
     })),
     replies: CHANGE_REPLIES.filter((row) => row !== CHANGED),
     handle: (resources, query, request, { changes }) =>
-      changeReply(resources, changes, query, request, (i) => `changes.${i}.`),
+      applyChanges(resources, changes, query, request, (i) => `changes.${i}.`),
   }),
   route({
     id: "parseResource",
@@ -175,15 +178,19 @@ export const routes: readonly RouteRow[] = [
       ...CHANGE_REPLIES.slice(-2),
     ],
     handle: async (resources, query, request, body) =>
-      (await import("./name-change.ts")).steerName(resources, body, readStep(query, request)),
+      (await import("./name-change.ts")).steerName(
+        resources,
+        body,
+        readStepOptions(query, request),
+      ),
   }),
   ...listMachineRoutes(),
-  ...PLACES.flatMap(routesAt),
+  ...RESOURCE_PATHS.flatMap(listResourceRoutes),
 ];
 
 type StepQuery = z.infer<typeof stepQuery>;
 
-function readStep({ dryRun, force }: StepQuery, request: RouteRequest) {
+function readStepOptions({ dryRun, force }: StepQuery, request: RouteRequest) {
   const author = { by: nameAuthor(request) };
   return { role: request.role, author, dryRun: dryRun === "true", force: force === "true" };
 }
@@ -209,7 +216,11 @@ function listMachineRoutes(): readonly RouteRow[] {
     request: RouteRequest,
     task: MachineTask,
   ): Promise<Reply> =>
-    (await import("./machine-change.ts")).changeMachine(resources, task, readStep(query, request));
+    (await import("./machine-change.ts")).changeMachine(
+      resources,
+      task,
+      readStepOptions(query, request),
+    );
 
   return [
     route({
@@ -242,8 +253,13 @@ function listMachineRoutes(): readonly RouteRow[] {
   ];
 }
 
-function routesAt({ name, what, path, params }: (typeof PLACES)[number]): readonly RouteRow[] {
-  const changing = {
+function listResourceRoutes({
+  name,
+  what,
+  path,
+  params,
+}: (typeof RESOURCE_PATHS)[number]): readonly RouteRow[] {
+  const changeRouteFields = {
     needsMember: true,
     path,
     params,
@@ -258,8 +274,8 @@ function routesAt({ name, what, path, params }: (typeof PLACES)[number]): readon
     part: Partial<ChangeDocument>,
   ): Promise<Reply> | Reply => {
     const { ifMatch, ifNoneMatch } = request;
-    const whole = { ...namedBy(request), ...part, ifMatch, ifNoneMatch } as ChangeDocument;
-    return changeReply(resources, [whole], query, request, () => "");
+    const whole = { ...readKindAndId(request), ...part, ifMatch, ifNoneMatch } as ChangeDocument;
+    return applyChanges(resources, [whole], query, request, () => "");
   };
   return [
     route({
@@ -272,10 +288,10 @@ function routesAt({ name, what, path, params }: (typeof PLACES)[number]): readon
       query: noQuery,
       replies: [one(RESOURCE, "The resource."), MISSING],
       handle: (resources, _, request) =>
-        withServed(resources, (served) => readReply(served, namedBy(request))),
+        withServed(resources, (served) => readReply(served, readKindAndId(request))),
     }),
     route({
-      ...changing,
+      ...changeRouteFields,
       id: `put${name}`,
       method: "PUT",
       canCreateOnly: true,
@@ -285,7 +301,7 @@ function routesAt({ name, what, path, params }: (typeof PLACES)[number]): readon
       handle: change,
     }),
     route({
-      ...changing,
+      ...changeRouteFields,
       id: `patch${name}`,
       method: "PATCH",
       doc: `Changes some fields of ${what}.`,
@@ -294,7 +310,7 @@ function routesAt({ name, what, path, params }: (typeof PLACES)[number]): readon
       handle: change,
     }),
     route({
-      ...changing,
+      ...changeRouteFields,
       id: `delete${name}`,
       method: "DELETE",
       doc: `Deletes ${what}, even if the files define it.`,
@@ -304,12 +320,14 @@ function routesAt({ name, what, path, params }: (typeof PLACES)[number]): readon
   ];
 }
 
-interface Named {
+interface KindAndId {
   readonly kind: string;
   readonly id: string;
 }
 
-function namedBy({ params: { kind = "endpoints", id, pool, endpoint } }: RouteRequest): Named {
+function readKindAndId({
+  params: { kind = "endpoints", id, pool, endpoint },
+}: RouteRequest): KindAndId {
   return { kind, id: id ?? `${pool}/${endpoint}` };
 }
 
@@ -318,55 +336,75 @@ function withServed<T>(resources: Resources, reply: (served: Readable) => T): T 
   return served === null ? unknownReply() : reply(served);
 }
 
-/** `prefix`: of the fields in a refusal. */
-function keyFrom(served: Readable, { kind: text, id }: Named, prefix = ""): ResourceKey | Reply {
-  const kind = resourceKinds.find((one) => one === text);
+/**
+ * Converts a kind and an id to the key of a resource, or to an error reply. `prefix` precedes the
+ * field names in that reply.
+ */
+function parseResourceKey(
+  served: Readable,
+  { kind: text, id }: KindAndId,
+  prefix = "",
+): ResourceKey | Reply {
+  const kind = resourceKinds.find((known) => known === text);
   if (kind === undefined) {
     return fieldReply(`${prefix}kind`, `The kind must be one of ${resourceKinds.join(", ")}.`);
   }
+
   if (kind === "names") return nameKey(served, id, `${prefix}id`);
   if (kind !== "endpoints") return { kind, parent: "", id };
-  const [, parent, own] = /^([^/\s]+)\/([^/]+)$/.exec(id) ?? [];
-  if (parent !== undefined) return { kind, parent, id: own! };
+
+  const [, parent, endpointId] = /^([^/\s]+)\/([^/]+)$/.exec(id) ?? [];
+  if (parent !== undefined) return { kind, parent, id: endpointId! };
   return fieldReply(`${prefix}id`, "An endpoint is named with its pool, such as edge/fra1.");
 }
 
-function readReply(served: Readable, named: Named): Reply {
-  const key = keyFrom(served, named);
+function readReply(served: Readable, named: KindAndId): Reply {
+  const key = parseResourceKey(served, named);
   if ("status" in key) return key;
-  const found = resourceIn(served, key);
-  if (found.value === null && !found.problem) return refusalReply(missing(served, key));
-  return { ...jsonReply(documentOf(found)), headers: { etag: found.etag } };
+
+  const resource = resourceIn(served, key);
+  if (resource.value === null && !resource.problem) return refusalReply(missing(served, key));
+  return { ...jsonReply(documentOf(resource)), headers: { etag: resource.etag } };
 }
 
-function changeOf(served: Readable, asked: ChangeDocument, prefix: string): ResourceChange | Reply {
-  const key = keyFrom(served, asked, prefix);
+function parseChange(
+  served: Readable,
+  document: ChangeDocument,
+  prefix: string,
+): ResourceChange | Reply {
+  const key = parseResourceKey(served, document, prefix);
   if ("status" in key) return key;
-  const { value = null, set, ifMatch, ifNoneMatch } = asked;
-  const given = [value !== null, set !== undefined, asked.delete, asked.reset].filter(Boolean);
-  if (given.length !== 1) {
+
+  const { value = null, set, ifMatch, ifNoneMatch } = document;
+  const operations = [value !== null, set !== undefined, document.delete, document.reset].filter(
+    Boolean,
+  );
+  if (operations.length !== 1) {
     const detail = "Give one of value, set, delete and reset.";
     return fieldReply(`${prefix}value`, prefix === "" ? "The body needs a value." : detail);
   }
+
   const change = { ...key, ifMatch, ifNoneMatch };
-  if (set === undefined) return asked.reset ? { ...change, reset: true } : { ...change, value };
+  if (set === undefined) return document.reset ? { ...change, reset: true } : { ...change, value };
   return isMapping(set) ? { ...change, set } : fieldReply(`${prefix}set`, "set must be a mapping.");
 }
 
-function changeReply(
+/** Makes the requested changes together, or their dry run, and builds the reply. */
+function applyChanges(
   resources: Resources,
-  asked: readonly ChangeDocument[],
+  documents: readonly ChangeDocument[],
   query: z.infer<typeof changeQuery>,
   { role, caller, user }: RouteRequest,
   prefixOf: (index: number) => string,
 ): Reply | Promise<Reply> {
   return withServed(resources, async (served) => {
     const changes: ResourceChange[] = [];
-    for (const [i, document] of asked.entries()) {
-      const change = changeOf(served, document, prefixOf(i));
+    for (const [i, document] of documents.entries()) {
+      const change = parseChange(served, document, prefixOf(i));
       if ("status" in change) return change;
       changes.push(change);
     }
+
     const method = query.dryRun === "true" ? resources.dryRun : resources.change;
     const options = {
       role,
@@ -375,21 +413,27 @@ function changeReply(
       replacesRecords: query.replace === "true",
       prunes: query.prune === "true",
     };
-    const all = [...changes, ...firstMap(served, changes)];
-    const outcome = await method(all, options);
+    const allChanges = [...changes, ...addDefaultMap(served, changes)];
+    const outcome = await method(allChanges, options);
     if ("refusal" in outcome) return refusalReply(outcome);
-    const made = resultOf(outcome);
-    if ("status" in made) return made;
-    const pruned = made.dryRun ? undefined : outcome.resources[all.length];
-    const result = { ...made, ...(pruned && findChange(resources.store.reader, pruned)) };
+
+    const baseResult = resultOf(outcome);
+    if ("status" in baseResult) return baseResult;
+
+    // Resources that were pruned follow the requested ones in the outcome.
+    const pruned = baseResult.dryRun ? undefined : outcome.resources[allChanges.length];
+    const result = { ...baseResult, ...(pruned && findChange(resources.store.reader, pruned)) };
     const [first] = outcome.resources;
     const hasTag = !result.dryRun && changes.length === 1 && first!.value !== null;
     return hasTag ? { ...jsonReply(result), headers: { etag: first!.etag } } : jsonReply(result);
   });
 }
 
-/** The first policy of a server needs a map, and the built-in one is right for nearly everybody. */
-function firstMap({ view }: Readable, changes: readonly ResourceChange[]): ResourceChange[] {
+/**
+ * Adds the built-in map if the server has no map and a new policy names none. It suits nearly all
+ * users.
+ */
+function addDefaultMap({ view }: Readable, changes: readonly ResourceChange[]): ResourceChange[] {
   const lacksMap = ({ kind, value }: ResourceChange): boolean =>
     kind === "policies" && isMapping(value) && !("map" in value);
   const hasMap = view.sections.maps.size > 0 || changes.some(({ kind }) => kind === "maps");

@@ -40,20 +40,22 @@ export type ChangeCall = Call<ChangeOptions, ResourceActions>;
 
 const PATH = "/api/v1/resources";
 
-/** `known`: the kind, unless it is the first argument. */
+/** Runs one verb. `fixedKind` is the kind of resource, or null if the first argument names it. */
 export async function runAction(
   call: ChangeCall,
   action: Action,
-  known: ResourceKind | null,
+  fixedKind: ResourceKind | null,
 ): Promise<Outcome> {
   // The parser gives the fields as one list.
   const words = call.args.flat();
-  const [kind, id, ...pairs] = known === null ? words : [known, ...words];
+  const [kind, id, ...pairs] = fixedKind === null ? words : [fixedKind, ...words];
   if (action === "show")
-    return id === undefined ? runList(call, `kind=${kind}`) : show(call, kind!, id);
+    return id === undefined ? runList(call, `kind=${kind}`) : showResource(call, kind!, id);
+
   const { file, ifMatch, probe, pool, prune } = call.options;
   const hasFields = file !== undefined || pairs.some((word) => word!.includes("="));
-  if (known === "names" && action === "add") {
+  // With addresses instead of fields, these verbs change several resources in one step.
+  if (fixedKind === "names" && action === "add") {
     if (!hasFields) return runSteer(call, id!, pairs as string[]);
     if (probe !== undefined)
       return {
@@ -62,47 +64,53 @@ export async function runAction(
     if (pool !== undefined)
       return { misuse: "--pool cannot be used with key=value fields or --file" };
   }
-  if (known === "endpoints" && action === "add" && !hasFields && !id!.includes("/"))
+  if (fixedKind === "endpoints" && action === "add" && !hasFields && !id!.includes("/"))
     return runAddMachine(call, id!, pairs as string[]);
-  if (known === "endpoints" && action === "remove" && normaliseAddress(id!) !== null) {
+  if (fixedKind === "endpoints" && action === "remove" && normaliseAddress(id!) !== null) {
     if (ifMatch !== undefined)
       return {
         misuse: "--if-match cannot be used with an address: name one endpoint, as pool/endpoint",
       };
     return runRemoveMachine(call, id!);
   }
-  // A shell removes the quotes of an ETag.
-  const named = { kind, id, ...(ifMatch && { ifMatch: ifMatch.replace(/^\w+$/, '"$&"') }) };
-  if (action === "remove" && prune) return runPrune(call, PATH, { ...named, delete: true });
-  if (action === "remove") return send(call, [{ ...named, delete: true }]);
-  if (action === "reset") return send(call, [{ ...named, reset: true }], "Reset");
+
+  // The quotes of an ETag are restored, since a shell removes them.
+  const target = { kind, id, ...(ifMatch && { ifMatch: ifMatch.replace(/^\w+$/, '"$&"') }) };
+  if (action === "remove" && prune) return runPrune(call, PATH, { ...target, delete: true });
+  if (action === "remove") return sendChanges(call, [{ ...target, delete: true }]);
+  if (action === "reset") return sendChanges(call, [{ ...target, reset: true }], "Reset");
+
   if (pairs.length === 0 && file === undefined) {
     return { misuse: "give fields as key=value, or a file with --file" };
   }
-  const set = patchOf(pairs as string[]);
-  if (typeof set === "string") return { misuse: set };
-  if (action === "set" && file === undefined) return send(call, [{ ...named, set }], "Changed");
-  const read = file === undefined ? { value: {} } : await call.actions.readYaml(pathOf(call, file));
-  if ("error" in read) return refuse(call, read);
-  const value = pairs.length === 0 ? read.value : mergePatch(read.value, set);
-  if (action === "add") return send(call, [{ ...named, value, ifNoneMatch: "*" }], "Added");
-  return send(call, [{ ...named, value }]);
+  const patch = patchOf(pairs as string[]);
+  if (typeof patch === "string") return { misuse: patch };
+  if (action === "set" && file === undefined)
+    return sendChanges(call, [{ ...target, set: patch }], "Changed");
+
+  const base = file === undefined ? { value: {} } : await call.actions.readYaml(pathOf(call, file));
+  if ("error" in base) return refuse(call, base);
+  const value = pairs.length === 0 ? base.value : mergePatch(base.value, patch);
+  if (action === "add") return sendChanges(call, [{ ...target, value, ifNoneMatch: "*" }], "Added");
+  return sendChanges(call, [{ ...target, value }]);
 }
 
-/** The fields of a command line as a merge patch; a string is the usage error. */
+/** Parses the `key=value` arguments into a JSON merge patch. A string is the usage error. */
 export function patchOf(pairs: readonly string[]): Written | string {
   const patch: Record<string, unknown> = Object.create(null);
   for (const pair of pairs) {
     const [, path, text] = /^([^=]+)=(.*)$/s.exec(pair) ?? [];
     if (path === undefined) return `${JSON.stringify(pair)} is not key=value`;
+
     const keys = path.split(".");
     let parent = patch;
     for (const key of keys.slice(0, -1)) {
       parent[key] = Object.assign(Object.create(null), isMapping(parent[key]) && parent[key]);
       parent = parent[key] as typeof patch;
     }
+
     try {
-      // An IPv6 address that ends with a colon would be a key.
+      // YAML would read an IPv6 address that ends with a colon as the key of a mapping.
       parent[keys.at(-1)!] = /^[\da-f:]+:$/i.test(text!)
         ? text
         : parse(text!, { logLevel: "error" });
@@ -127,15 +135,16 @@ export async function runChanges(call: ChangeCall): Promise<Outcome> {
   if (!isMapping(read.value) || !Object.values(read.value).every(isMapping)) {
     return refuse(call, { error: `${file} must have sections such as pools, each a mapping` });
   }
+
   const changes = Object.entries(read.value).flatMap(([kind, rows]) =>
     Object.entries(rows as Written).map(([id, value]) => {
       return value === null ? { kind, id, delete: true } : { kind, id, value };
     }),
   );
-  return send(call, changes);
+  return sendChanges(call, changes);
 }
 
-function send(
+function sendChanges(
   call: ChangeCall,
   changes: readonly object[],
   verb: DoneVerb = "Saved",
@@ -156,15 +165,15 @@ function send(
   );
 }
 
-function show(call: Call, kind: string, id: string): Promise<Outcome> {
+function showResource(call: Call, kind: string, id: string): Promise<Outcome> {
   return withServer(call, (server) =>
     ask(server, {
       path: `${PATH}/${kind}/${encodeURIComponent(id)}`,
       read: () => (value) => resourceShape.safeParse(value).data ?? null,
-      print: (one) => {
-        const head = `# ${titleOf(one)}, source ${one.source}, ETag ${one.etag}`;
-        const problem = one.problem === undefined ? [] : [`# Not served: ${one.problem}`];
-        const lines = [head, ...problem, ...stringify(one.value).trimEnd().split("\n")];
+      print: (resource) => {
+        const head = `# ${titleOf(resource)}, source ${resource.source}, ETag ${resource.etag}`;
+        const problem = resource.problem === undefined ? [] : [`# Not served: ${resource.problem}`];
+        const lines = [head, ...problem, ...stringify(resource.value).trimEnd().split("\n")];
         return linesText(lines);
       },
     }),
@@ -176,24 +185,26 @@ export function runList(call: Call, query: string): Promise<Outcome> {
     ask(server, {
       path: `${PATH}?${query}`,
       read: () => (value) => resourceShape.array().safeParse(value).data ?? null,
-      print: listText,
+      print: formatResourceList,
     }),
   );
 }
 
-/** Characters of a value in a list. */
+/** The most characters of a value that a list shows. */
 const VALUE_MAX = 80;
 
-function listText(resources: readonly ResourceDocument[], colour: boolean): string {
+function formatResourceList(resources: readonly ResourceDocument[], colour: boolean): string {
   if (resources.length === 0) return "There are no such resources.\n";
-  const rows = resources.map((one) => {
+  const rows = resources.map((resource) => {
     const flow = { collectionStyle: "flow", lineWidth: 0 } as const;
     const text =
-      one.value === null ? "deleted" : stringify(one.value, flow).replaceAll(/\s+/g, " ").trim();
+      resource.value === null
+        ? "deleted"
+        : stringify(resource.value, flow).replaceAll(/\s+/g, " ").trim();
     const value = text.length > VALUE_MAX ? `${text.slice(0, VALUE_MAX - 1)}…` : text;
-    const last =
-      one.problem === undefined ? cell(value) : cell(`not served: ${one.problem}`, "bad");
-    return [cell(titleOf(one), "bold"), cell(one.source), last];
+    const valueCell =
+      resource.problem === undefined ? cell(value) : cell(`not served: ${resource.problem}`, "bad");
+    return [cell(titleOf(resource), "bold"), cell(resource.source), valueCell];
   });
   return tableText(
     [{ heading: "RESOURCE" }, { heading: "SOURCE" }, { heading: "VALUE" }],

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The commands that do a task in one step: each shows its preview, asks, and makes one change. */
+/**
+ * The common flow of commands that do a whole task in one step, such as `azimuth steer add`: show
+ * the preview of a dry run, ask for confirmation, and make one change.
+ */
 import { absentLines } from "../../base/common/absent-text.ts";
 import { addressFromText } from "../../base/common/address.ts";
 import type { Method } from "../../runtime/terminal/client.ts";
@@ -22,6 +25,7 @@ export interface Step<Result extends ResultDocument> {
   readonly path: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly body?: object;
+  /** The question that asks for confirmation. */
   readonly question: string;
   read(value: unknown): Result | null;
   previewText(result: Result, colour: boolean): string;
@@ -48,8 +52,8 @@ export function runStep<Result extends ResultDocument>(
       return ask(server, { ...common, path: pathWith(true, force), print });
     }
 
-    // A person who confirms has read the warnings, so they need no --force.
-    let shown: readonly string[] = [];
+    // A user who confirms has read the warnings, so --force is implied.
+    let shownWarnings: readonly string[] = [];
     if (!(json && yes)) {
       const reply = await request(server, pathWith(true, force || !yes), method, body);
       if (reply.kind !== "document") return printRefusal(server, reply);
@@ -57,23 +61,23 @@ export function runStep<Result extends ResultDocument>(
       if (preview === null) return printUnreadable(server);
       const stream = json ? "err" : "out";
       terminal[stream](step.previewText(preview, isColoured(terminal, stream, color)));
-      shown = preview.warnings;
+      shownWarnings = preview.warnings;
     }
     if (!yes && !(await isConfirmed(terminal, step.question))) return exitCodes.NEGATIVE;
 
     const print = (result: Result): string =>
       linesText([
-        ...warningLines(result.warnings.filter((warning) => !shown.includes(warning))),
+        ...warningLines(result.warnings.filter((warning) => !shownWarnings.includes(warning))),
         ...step.doneLines(result),
         ...absentLines(result),
         step.advice,
       ]);
-    const path = pathWith(false, force || (!yes && shown.length > 0));
+    const path = pathWith(false, force || (!yes && shownWarnings.length > 0));
     return ask(server, { ...common, path, print });
   });
 }
 
-/** Each word is an address, or an address, `@` and its place. `usage` is the remedy of the usage error. */
+/** Parses words of the form `address` or `address@place`. `usage` is the hint in a usage error. */
 export function parseAddresses(
   words: readonly string[],
   usage: string,

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the text of a resource by the rules of azimuth.yaml, for clients that have no parser. */
+/**
+ * Parses the YAML text of a resource by the rules of azimuth.yaml, for API clients that have no
+ * YAML parser.
+ */
 import { severityOf } from "../../base/common/faults.ts";
 import { jsonReply, problemReply, type Reply } from "../../runtime/http/problem.ts";
 import { ERRORS_MAX } from "../../runtime/http/route.ts";
@@ -8,7 +11,7 @@ import { parseYaml } from "../../state/config/yaml.ts";
 export function parsedReply(yaml: string): Reply {
   const { value, faults } = parseYaml("yaml", Buffer.from(yaml));
   const reasons = faults
-    .filter((one) => severityOf(one) === "error")
+    .filter((fault) => severityOf(fault) === "error")
     .slice(0, ERRORS_MAX)
     .map(({ place: { line }, detail }) => (line === 0 ? detail : `line ${line}: ${detail}`));
   if (reasons.length === 0) return jsonReply({ value });
