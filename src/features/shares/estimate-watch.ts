@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tells operators whose estimate of demand is in use, and which load reports are doubted. */
+/**
+ * Reports on load sharing in status, warnings, metrics and transitions: which server's estimate of
+ * demand is in use, and which load reports are doubted because they contradict the answers that
+ * were given.
+ */
 
 import type { CoreView } from "../../reconciler/core/state.ts";
 import { type Family, family, single } from "../../runtime/telemetry/metrics.ts";
@@ -7,36 +11,45 @@ import type { TransitionRing } from "../../runtime/telemetry/transitions.ts";
 import type { Status } from "../../state/documents/documents.ts";
 import { type DoubtedSite, doubtedSites, doubtText } from "../../steering/planning/estimate.ts";
 
-/** Doubts that are warnings of their own. */
+/** The most doubts that get a warning each. The rest are counted. */
 const WARNINGS_MAX = 5;
 
 export function watchEstimate(core: CoreView, transitions: Pick<TransitionRing, "record">) {
-  let seen = core.planned.balance;
+  let lastBalance = core.planned.balance;
   let doubted: ReadonlyMap<string, DoubtedSite> = new Map();
-  const note = ({ pool, pop }: DoubtedSite, from: string, to: string, reason: string): void => {
+  const recordTransition = (
+    { pool, pop }: DoubtedSite,
+    from: string,
+    to: string,
+    reason: string,
+  ): void => {
     const subject = `${pool} at ${pop}`;
     transitions.record({ atMs: Date.now(), kind: "load", subject, from, to, reason });
   };
-  const servers = (): number => core.sharedEstimate?.servers ?? 1 + (core.gathered?.servers ?? 0);
+  const countServers = (): number =>
+    core.sharedEstimate?.servers ?? 1 + (core.gathered?.servers ?? 0);
+
   return {
     tick(): void {
-      if (seen === core.planned.balance) return;
-      seen = core.planned.balance;
+      if (lastBalance === core.planned.balance) return;
+      lastBalance = core.planned.balance;
+
       const next = doubtedSites(core);
-      for (const [key, one] of next) {
-        if (!doubted.has(key)) note(one, "believed", "doubted", doubtText(one));
+      for (const [key, site] of next) {
+        if (!doubted.has(key)) recordTransition(site, "believed", "doubted", doubtText(site));
       }
-      for (const [key, one] of doubted) {
-        if (!next.has(key)) note(one, "doubted", "believed", "no report contradicts the answers");
+      for (const [key, site] of doubted) {
+        if (!next.has(key))
+          recordTransition(site, "doubted", "believed", "no report contradicts the answers");
       }
       doubted = next;
     },
     warnings(): readonly string[] {
-      const all = [...doubted.values()].map((one) => `pool ${one.pool}: ${doubtText(one)}`);
-      const more = all.length - WARNINGS_MAX;
+      const lines = [...doubted.values()].map((site) => `pool ${site.pool}: ${doubtText(site)}`);
+      const more = lines.length - WARNINGS_MAX;
       return more > 0
-        ? [...all.slice(0, WARNINGS_MAX), `${more} more load reports are implausible`]
-        : all;
+        ? [...lines.slice(0, WARNINGS_MAX), `${more} more load reports are implausible`]
+        : lines;
     },
     statusPart(): Partial<Status> {
       if (core.loads.size === 0) return {};
@@ -44,8 +57,8 @@ export function watchEstimate(core: CoreView, transitions: Pick<TransitionRing, 
       return {
         loadSharing: {
           estimatedBy,
-          servers: servers(),
-          doubted: [...doubted.values()].map((one) => ({ ...one })),
+          servers: countServers(),
+          doubted: [...doubted.values()].map((site) => ({ ...site })),
         },
       };
     },
@@ -60,7 +73,7 @@ export function watchEstimate(core: CoreView, transitions: Pick<TransitionRing, 
             value: 1,
           })),
         ),
-        single("azimuth_load_estimate_servers", servers()),
+        single("azimuth_load_estimate_servers", countServers()),
       ];
     },
   };

@@ -8,25 +8,32 @@
  * not help then, and would delay a failover. So an overload begins only with repeated drops.
  */
 
-/** Milliseconds. */
+/** An overload ends after this time without drops. Milliseconds. */
 const OVER_AFTER_MS = 600_000;
-/** Looks that have to find new drops, and in what time. The drops of one pause can fall into two. */
-const LOOKS_MIN = 3;
-const LOOKS_WITHIN_MS = 60_000;
+/**
+ * An overload begins when this many checks within the time below find new drops. The drops of one
+ * pause can span two checks.
+ */
+const CHECKS_MIN = 3;
+const CHECKS_WITHIN_MS = 60_000;
 
-/** Gives since when it is so, or null; `dropped` is the number of dropped queries since the start. */
+/**
+ * Returns a check that gives the time at which the overload began, or null. `dropped` is the number
+ * of dropped queries since the start.
+ */
 export function createOverloadWatch(): (dropped: number, now: number) => number | null {
-  let before: number | null = null;
+  let lastDropped: number | null = null;
   let since: number | null = null;
-  let foundAt: readonly number[] = [];
-  let lastAt = 0;
+  let dropTimes: readonly number[] = [];
+  let lastDropAt = 0;
+
   return (dropped, now) => {
-    if (before !== null && dropped > before) {
-      foundAt = [...foundAt.filter((at) => at >= now - LOOKS_WITHIN_MS), now];
-      if (foundAt.length >= LOOKS_MIN) since ??= now;
-      lastAt = now;
-    } else if (now >= lastAt + OVER_AFTER_MS) since = null;
-    before = dropped;
+    if (lastDropped !== null && dropped > lastDropped) {
+      dropTimes = [...dropTimes.filter((at) => at >= now - CHECKS_WITHIN_MS), now];
+      if (dropTimes.length >= CHECKS_MIN) since ??= now;
+      lastDropAt = now;
+    } else if (now >= lastDropAt + OVER_AFTER_MS) since = null;
+    lastDropped = dropped;
     return since;
   };
 }

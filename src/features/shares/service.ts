@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the counters of the data plane every few seconds: to know where clients are while there are
- * load reports, to compare the actual shares of POPs with the planned ones, and to notice an
- * overload.
+ * Reads the data plane's counters of answers every few seconds, for three purposes: to give load
+ * sharing the demand of each region, to compare the actual share of each POP with the planned one,
+ * and to detect that this server is overloaded.
  */
 
 import { COUNTER_DROPPED_LATE } from "../../base/layout/gen/counters.ts";
@@ -28,7 +28,7 @@ import { createOverloadWatch } from "./overload.ts";
 export interface AnswerCounter {
   /** To be called often. */
   poll(now: number): void;
-  /** Shares that are not as wanted. */
+  /** The shares of POPs that differ from the plan. */
   differences(): readonly PopShare[];
   metrics(): readonly Family[];
 }
@@ -43,7 +43,10 @@ export const service = defineService("shares", ({ data, loop, now, transitions }
     },
     metrics: () => [...metrics(), ...estimate.metrics()],
     warnings: estimate.warnings,
-    symptoms: () => [...warned("load-doubted", estimate.warnings()), ...symptomsOf(differences())],
+    symptoms: () => [
+      ...warned("load-doubted", estimate.warnings()),
+      ...listShareSymptoms(differences()),
+    ],
     statusPart: () => ({
       shares: differences().map(({ differs: _differs, ...share }) => share),
       ...estimate.statusPart(),
@@ -56,55 +59,63 @@ export function createAnswerCounter(
   { core, feed, publisher }: Pick<Loop, "core" | "feed" | "publisher">,
 ): AnswerCounter {
   const { tallies } = publisher;
-  const end = Math.max(xdpReader ?? 0, ...readers.map(({ reader }) => reader)) + 1;
+  const readerCount = Math.max(xdpReader ?? 0, ...readers.map(({ reader }) => reader)) + 1;
   let countedAt = Number.NEGATIVE_INFINITY;
   const watch: ShareWatch = new Map();
-  const hasNews = watchTallies(tallies, end);
-  let planned = core.planned.strengths;
-  /** Steps without an answer are taken when their result is needed. */
+  const hasNewAnswers = watchTallies(tallies, readerCount);
+  let lastStrengths = core.planned.strengths;
+
+  /** Steps without any new answer. Their decay is applied only when the shares are read. */
   let idleSteps = 0;
-  const caughtUp = (): ShareWatch => {
+  const applyIdleSteps = (): ShareWatch => {
     fadeShares(watch, idleSteps);
     idleSteps = 0;
     return watch;
   };
-  const overloadedSince = createOverloadWatch();
-  const droppedLate = (): number =>
+
+  const checkOverload = createOverloadWatch();
+  const countDroppedLate = (): number =>
     readers.reduce((sum, { reader }) => {
       return sum + counterBlock(publisher.memory.shared, reader)[COUNTER_DROPPED_LATE]!;
     }, 0);
+
   return {
     poll(now) {
       if (now < countedAt + SHARE_STEP_MS) return;
       countedAt = now;
-      const since = overloadedSince(droppedLate(), now);
+
+      const since = checkOverload(countDroppedLate(), now);
       if (since !== core.overloadedSince) feed({ kind: "overloaded", now, since });
-      if (hasNews() || planned !== core.planned.strengths) {
-        watchShares(core, caughtUp(), answersByCell(tallies, end));
+
+      if (hasNewAnswers() || lastStrengths !== core.planned.strengths) {
+        watchShares(core, applyIdleSteps(), answersByCell(tallies, readerCount));
       } else idleSteps += 1;
-      planned = core.planned.strengths;
+      lastStrengths = core.planned.strengths;
+
       if (core.loads.size === 0) return;
       feed({
         kind: "answers-counted",
         now,
-        answers: answersByPart(tallies, end),
+        answers: answersByPart(tallies, readerCount),
       });
     },
-    differences: () => popShares(core, caughtUp()).filter(({ differs }) => differs),
-    metrics: () => familiesOf(popShares(core, caughtUp())),
+    differences: () => popShares(core, applyIdleSteps()).filter(({ differs }) => differs),
+    metrics: () => buildShareMetrics(popShares(core, applyIdleSteps())),
   };
 }
 
-function symptomsOf(differences: readonly PopShare[]): readonly Symptom[] {
+function listShareSymptoms(differences: readonly PopShare[]): readonly Symptom[] {
   const percent = (part: number): string => `${Math.round(100 * part)} %`;
   return [...Map.groupBy(differences, ({ policy }) => policy)].map(([subject, pops]) => ({
     kind: "share-differs",
     subject,
-    details: pops.map((one) => `${one.pop} gets ${percent(one.given)}, not ${percent(one.wanted)}`),
+    details: pops.map(
+      (share) => `${share.pop} gets ${percent(share.given)}, not ${percent(share.wanted)}`,
+    ),
   }));
 }
 
-function familiesOf(shares: readonly PopShare[]): readonly Family[] {
+function buildShareMetrics(shares: readonly PopShare[]): readonly Family[] {
   const byPop = (
     name: Extract<MetricName, `azimuth_steered_share_${string}`>,
     figure: (share: PopShare) => number,
