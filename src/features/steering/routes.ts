@@ -41,7 +41,7 @@ export const routes: readonly RouteRow[] = KINDS.flatMap(({ kind, word, summary,
           : rankedQuery.extend({ scope: scopeField.unwrap().optional() }),
       replies: [list(summary, `The ${kind}. The header X-Total-Count has their number.`)],
       async handle(steering, query) {
-        const { rows, coverage } = await summariesOf(steering, kind, query);
+        const { rows, coverage } = await listSummaries(steering, kind, query);
         return withCoverage(rankedReply<unknown>(rows, query, path), coverage);
       },
     }),
@@ -55,16 +55,16 @@ export const routes: readonly RouteRow[] = KINDS.flatMap(({ kind, word, summary,
       query: kind === "pools" ? noQuery : scopeQuery,
       replies: [one(summary, `The ${word}.`), one("Problem", `No such ${word} is in force.`, 404)],
       async handle(steering, query, { params: { [word]: id } }) {
-        const { rows, coverage } = await summariesOf(steering, kind, query);
-        const found = rows.find((row) => row.id === id);
-        if (found === undefined) return problemReply(404, `There is no ${word} ${id} in force.`);
-        return withCoverage(jsonReply(found.document(true)), coverage);
+        const { rows, coverage } = await listSummaries(steering, kind, query);
+        const match = rows.find((row) => row.id === id);
+        if (match === undefined) return problemReply(404, `There is no ${word} ${id} in force.`);
+        return withCoverage(jsonReply(match.document(true)), coverage);
       },
     }),
   ];
 });
 
-async function summariesOf(steering: Steering, kind: "policies" | "pools", query: object) {
+async function listSummaries(steering: Steering, kind: "policies" | "pools", query: object) {
   if (kind === "pools") return { rows: await steering.pools(), coverage: undefined };
   const { traffic, coverage } = await steering.trafficIn(
     (query as { scope?: Scope }).scope ?? "server",

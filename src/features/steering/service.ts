@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Gives the summaries of policies and pools. It does nothing until they are asked for. */
+/**
+ * The service that provides summaries of policies and pools for the API. It does no work until they
+ * are requested.
+ */
 
 import { type ImpactService, impactService } from "../../reconciler/impact/service.ts";
 import { defineService, type Service } from "../../reconciler/service-host/service.ts";
@@ -10,7 +13,7 @@ import type { Summary } from "./summaries.ts";
 
 export interface Steering extends Service {
   readonly trafficIn: ImpactService["trafficIn"];
-  /** Without `traffic`, with that of this server. */
+  /** `traffic` defaults to that of this server. */
   policies(traffic?: Traffic): Promise<readonly Summary<PolicySummary>[]>;
   pools(): Promise<readonly Summary<PoolSummary>[]>;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Summaries of policies and pools. What depends on the configuration alone is kept until it changes. */
+/**
+ * Builds the API's summaries of policies and pools: their settings, users and health. Whatever
+ * depends only on the configuration is cached until that changes.
+ */
 
 import { isHidden } from "../../base/common/alias-id.ts";
 import { groupKeys, type PackedMap } from "../../base/common/packed-map.ts";
@@ -15,64 +18,81 @@ import { isPacked } from "../../steering/resource/steered-names.ts";
 import type { DesiredState, GeoMatch, Policy, Steering } from "../../steering/resource/types.ts";
 import type { PolicySummary, PoolSummary } from "./schemas.ts";
 
-/** Ids of other resources in an entry of a list, and in a document by itself. */
+/**
+ * The most ids of other resources in an entry of a list, and in a document that is requested alone.
+ */
 const LISTED_MAX = 5;
 const NAMED_MAX = 100;
 
-/** `isWhole`: for one document by itself. */
+/** `isWhole` gives the full document, for a request of this one resource. */
 export interface Summary<T> extends Ranked<T> {
   document(isWhole?: boolean): T;
 }
 
-const linksOf = remembered((policies: readonly Policy[]) => {
+/**
+ * Indexes the visible policies: the pools that each can reach, and the policies that use each pool
+ * and each policy.
+ */
+const indexPolicyLinks = remembered((policies: readonly Policy[]) => {
   const byId = new Map(policies.map((policy) => [policy.id, policy]));
   const shown = policies.filter(({ id }) => !isHidden(id));
   const pools = new Map(shown.map((policy) => [policy.id, [...reachOf(policy, byId).pools]]));
-  const usersBy = (used: (policy: Policy) => readonly string[]) => {
+  const groupUsers = (used: (policy: Policy) => readonly string[]) => {
     const pairs = shown.flatMap((policy) => used(policy).map((id) => [id, policy.id] as const));
     const groups = Map.groupBy(pairs, ([id]) => id);
-    return new Map([...groups].map(([id, own]) => [id, own.map(([, user]) => user)]));
+    return new Map([...groups].map(([id, links]) => [id, links.map(([, user]) => user)]));
   };
-  return { shown, pools, ofPool: usersBy(({ id }) => pools.get(id)!), ofPolicy: usersBy(namedBy) };
+
+  return {
+    shown,
+    pools,
+    ofPool: groupUsers(({ id }) => pools.get(id)!),
+    ofPolicy: groupUsers(namedBy),
+  };
 });
 
-const nameCountsOf = remembered((zones: DesiredState["zones"]) => {
+const countNamesByPolicy = remembered((zones: DesiredState["zones"]) => {
   const counts = new Map<string, number>();
   const add = (policy: string, count: number) =>
     counts.set(policy, (counts.get(policy) ?? 0) + count);
+
   for (const { steered } of zones) {
     if (!isPacked(steered)) for (const { policy } of steered) add(policy, 1);
     else
-      for (const { value, count } of groupsOf(steered))
-        for (const one of value) add(one.policy, count);
+      for (const { value, count } of groupPackedNames(steered))
+        for (const row of value) add(row.policy, count);
   }
   return counts;
 });
 
-const groupsOf = remembered((names: PackedMap<Steering>) => groupKeys(names, 0));
+const groupPackedNames = remembered((names: PackedMap<Steering>) => groupKeys(names, 0));
 
-const membersOf = remembered(({ endpoints }: CoreView["endpoints"]) =>
+const groupEndpointsByPool = remembered(({ endpoints }: CoreView["endpoints"]) =>
   Map.groupBy(endpoints.keys(), (i) => endpoints[i]!.pool),
 );
 
-/** Counts each pool once. */
+/** Returns a function that summarizes the health of a pool, and caches the result. */
 function createPoolHealth(core: CoreView): (pool: string) => EndpointSummary {
-  const members = membersOf(served(core).endpoints);
-  const known = new Map<string, EndpointSummary>();
+  const members = groupEndpointsByPool(served(core).endpoints);
+  const cache = new Map<string, EndpointSummary>();
   return (pool) =>
-    known.get(pool) ?? known.set(pool, summaryOf(core, members.get(pool) ?? [])).get(pool)!;
+    cache.get(pool) ?? cache.set(pool, summaryOf(core, members.get(pool) ?? [])).get(pool)!;
 }
 
-function rankOf({ total, up, degraded, down }: EndpointCounts, isFull = false): number {
+/**
+ * The sort order, worst first: 0 nothing is up, 1 some fail or the pool is full, 2 some are not up
+ * or there are none, 3 all are up.
+ */
+function rankHealth({ total, up, degraded, down }: EndpointCounts, isFull = false): number {
   if (total > 0 && up + degraded === 0) return 0;
   if (down + degraded > 0 || isFull) return 1;
   return up < total || total === 0 ? 2 : 3;
 }
 
-function sumOf(all: readonly EndpointCounts[]): EndpointCounts {
+function sumCounts(list: readonly EndpointCounts[]): EndpointCounts {
   const sum = { total: 0, up: 0, degraded: 0, down: 0, unknown: 0, draining: 0, forced: 0 };
   const keys = Object.keys(sum) as (keyof typeof sum)[];
-  for (const counts of all) for (const key of keys) sum[key] += counts[key];
+  for (const counts of list) for (const key of keys) sum[key] += counts[key];
   return sum;
 }
 
@@ -80,11 +100,15 @@ export function poolSummaries(core: CoreView): readonly Summary<PoolSummary>[] {
   const { desired, endpoints: index } = served(core);
   const healthOf = createPoolHealth(core);
   const shown = desired.pools.filter(({ id }) => !isHidden(id));
+
   return shown.map(({ id, probes, load = null, discover = [] }) => {
     const health = healthOf(id);
     const document = (isWhole = false): PoolSummary => {
-      const users = linksOf(desired.policies).ofPool.get(id) ?? [];
-      const byPop = Map.groupBy(membersOf(index).get(id) ?? [], (i) => index.endpoints[i]!.pop.id);
+      const users = indexPolicyLinks(desired.policies).ofPool.get(id) ?? [];
+      const byPop = Map.groupBy(
+        groupEndpointsByPool(index).get(id) ?? [],
+        (i) => index.endpoints[i]!.pop.id,
+      );
       return {
         pool: id,
         ...health,
@@ -96,11 +120,12 @@ export function poolSummaries(core: CoreView): readonly Summary<PoolSummary>[] {
         policies: users.slice(0, isWhole ? NAMED_MAX : LISTED_MAX),
         popCount: byPop.size,
         ...(isWhole && {
-          pops: [...byPop].map(([pop, own]) => ({ pop, ...summaryOf(core, own) })),
+          pops: [...byPop].map(([pop, indexes]) => ({ pop, ...summaryOf(core, indexes) })),
         }),
       };
     };
-    const rank = rankOf(health.endpoints, (health.fullRatio ?? 0) >= 1);
+
+    const rank = rankHealth(health.endpoints, (health.fullRatio ?? 0) >= 1);
     return { id, rank, words: () => [id, ...probes, ...discover].join(" "), document };
   });
 }
@@ -110,23 +135,25 @@ export function policySummaries(
   rateOf: (policy: string) => number | null,
 ): readonly Summary<PolicySummary>[] {
   const { desired, endpoints: index } = served(core);
-  const { shown, pools, ofPolicy } = linksOf(desired.policies);
+  const { shown, pools, ofPolicy } = indexPolicyLinks(desired.policies);
   const healthOf = createPoolHealth(core);
-  const ruleOf = (row: GeoMatch): PolicySummary["rules"][number] => ({
+
+  const describeRule = (row: GeoMatch): PolicySummary["rules"][number] => ({
     location: row.location,
     steps: stepsOf(row).map((step) => {
-      const all = typeof step === "string" ? [{ entry: step, weight: 1 }] : step;
-      const sum = all.reduce((total, { weight }) => total + weight, 0);
-      const entries = all.map(({ entry: id, weight }) => {
+      const weighted = typeof step === "string" ? [{ entry: step, weight: 1 }] : step;
+      const sum = weighted.reduce((total, { weight }) => total + weight, 0);
+      const entries = weighted.map(({ entry: id, weight }) => {
         const health = index.pools.has(id) && { endpoints: healthOf(id).endpoints };
         return { id, part: weight / sum, ...health };
       });
       return { entries };
     }),
   });
+
   return shown.map((policy) => {
     const { id, map, match, order, spread, scorer, allocator, strategy, picker } = policy;
-    const endpoints = sumOf(pools.get(id)!.map((pool) => healthOf(pool).endpoints));
+    const endpoints = sumCounts(pools.get(id)!.map((pool) => healthOf(pool).endpoints));
     const document = (isWhole = false): PolicySummary => {
       const { answers, allDown, client, ttlSecs, ttlDegradedSecs, slowStartSecs } = policy;
       const isLast = ({ location }: GeoMatch): number => Number(location === "default");
@@ -134,12 +161,12 @@ export function policySummaries(
       return {
         policy: id,
         map,
-        names: nameCountsOf(desired.zones).get(id) ?? 0,
+        names: countNamesByPolicy(desired.zones).get(id) ?? 0,
         usedBy: (ofPolicy.get(id) ?? []).slice(0, isWhole ? NAMED_MAX : LISTED_MAX),
         queriesPerSecond: rateOf(id),
         endpoints,
         ruleCount: match.length,
-        rules: rows.map(ruleOf),
+        rules: rows.map(describeRule),
         order,
         spread,
         ...(scorer && { scorer }),
@@ -154,7 +181,8 @@ export function policySummaries(
         slowStartSecs,
       };
     };
+
     const words = () => [id, ...pools.get(id)!].join(" ");
-    return { id, rank: rankOf(endpoints), words, document };
+    return { id, rank: rankHealth(endpoints), words, document };
   });
 }
