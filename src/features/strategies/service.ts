@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs the operator's own strategies: watches their folder, has each file compute its scores every few
- * seconds (strategy-file.ts), and shows which of them fail.
+ * Runs the operator's own strategies, which are files of code that score POPs for each region. It
+ * watches their folder, has each file compute its scores every few seconds (strategy-file.ts), and
+ * reports those that fail.
  */
 
 import { basename, parse } from "node:path";
@@ -29,7 +30,7 @@ import {
   type StrategyHost,
 } from "./strategy-file.ts";
 
-/** Between two polls of the folder and the questions. Milliseconds. */
+/** Time between two rounds, each of which polls the folder and computes scores. Milliseconds. */
 const STEP_MS = 5000;
 
 export interface Strategies {
@@ -46,7 +47,7 @@ export interface Strategies {
 }
 
 export interface StrategiesOptions {
-  /** Null: there are none. */
+  /** Null if no folder is configured. */
   readonly folder: string | null;
   readonly entry: URL;
   readonly loop: Pick<Loop, "core" | "feed">;
@@ -57,14 +58,14 @@ export interface StrategiesOptions {
 }
 
 interface State extends StrategiesOptions {
-  /** The content of the folder at the last poll. */
+  /** A fingerprint of the folder's content at the last poll. */
   stamp: string;
   checkedAt: number;
   /** By path. */
   readonly files: Map<string, StrategyFile>;
   /** Strategies that policies name and no file has. */
   missing: readonly string[];
-  /** By strategy: those of this round, once one was asked for. */
+  /** The inputs to score in this round, by strategy; null until first needed. */
   questions: ReadonlyMap<string, readonly StrategyQuestion[]> | null;
 }
 
@@ -82,7 +83,7 @@ export const service = defineService(
 );
 
 export function createStrategies(options: StrategiesOptions): Strategies {
-  const s: State = {
+  const state: State = {
     ...options,
     stamp: "",
     checkedAt: Number.NEGATIVE_INFINITY,
@@ -90,22 +91,26 @@ export function createStrategies(options: StrategiesOptions): Strategies {
     missing: [],
     questions: null,
   };
-  const host = hostOf(s);
+  const host = createStrategyHost(state);
+
   return {
     tick() {
-      if (s.now() < s.checkedAt + STEP_MS) return;
-      s.checkedAt = s.now();
-      s.questions = null;
-      if (s.folder !== null) checkFolder(s, s.folder, host);
-      const wanted = wantedStrategies(s.loop.core);
-      for (const file of s.files.values()) runFile(file, wanted);
-      forgetMissing(s, wanted);
+      if (state.now() < state.checkedAt + STEP_MS) return;
+      state.checkedAt = state.now();
+      state.questions = null;
+
+      if (state.folder !== null) checkFolder(state, state.folder, host);
+      const wanted = wantedStrategies(state.loop.core);
+      for (const file of state.files.values()) runFile(file, wanted);
+      forgetMissing(state, wanted);
     },
     warnings: () => [
-      ...[...s.files.values()].flatMap((file) =>
-        [file.refusal, file.error].flatMap((failure) => (failure ? textOf(file, failure) : [])),
+      ...[...state.files.values()].flatMap((file) =>
+        [file.refusal, file.error].flatMap((failure) =>
+          failure ? describeFailure(file, failure) : [],
+        ),
       ),
-      ...s.missing.map(
+      ...state.missing.map(
         (name) =>
           `there is no strategy ${name} in node.strategies, so policies that name it use their scorer instead`,
       ),
@@ -114,9 +119,10 @@ export function createStrategies(options: StrategiesOptions): Strategies {
       return warned("strategies", this.warnings());
     },
     versions() {
-      const accepted = [...s.files.values()].flatMap((file) => file.accepted ?? []);
+      const accepted = [...state.files.values()].flatMap((file) => file.accepted ?? []);
       if (accepted.length === 0) return "";
-      const wanted = wantedStrategies(s.loop.core);
+
+      const wanted = wantedStrategies(state.loop.core);
       const used = accepted.filter(({ name }) => wanted.has(name));
       return used
         .map(({ name, digest }) => `${name} ${digest}`)
@@ -124,92 +130,104 @@ export function createStrategies(options: StrategiesOptions): Strategies {
         .join();
     },
     lacks(name) {
-      const isPolled = s.folder === null || strategyFiles(s.folder).stamp === s.stamp;
-      return isPolled && isMissing(s, name);
+      const isPolled = state.folder === null || strategyFiles(state.folder).stamp === state.stamp;
+      return isPolled && isMissing(state, name);
     },
-    metrics: () => familiesOf(s),
+    metrics: () => buildStrategyMetrics(state),
     async close() {
-      await Promise.all([...s.files.values()].map(closeFile));
+      await Promise.all([...state.files.values()].map(closeFile));
     },
   };
 }
 
-function checkFolder(s: State, folder: string, host: StrategyHost): void {
+function checkFolder(state: State, folder: string, host: StrategyHost): void {
   const { files, stamp } = strategyFiles(folder);
-  if (stamp === s.stamp) return;
-  s.stamp = stamp;
-  for (const [path, file] of s.files) {
+  if (stamp === state.stamp) return;
+  state.stamp = stamp;
+
+  for (const [path, file] of state.files) {
     if (files.includes(path)) reloadFile(file);
     else {
       void closeFile(file);
-      s.files.delete(path);
+      state.files.delete(path);
     }
   }
   for (const path of files) {
-    if (!s.files.has(path)) s.files.set(path, createStrategyFile(host, path));
+    if (!state.files.has(path)) state.files.set(path, createStrategyFile(host, path));
   }
 }
 
-/** A file that was never loaded may have any name. */
-function isMissing(s: State, wanted: string): boolean {
-  const names = [...s.files.values()].flatMap(({ name, current }) => [name, current?.name]);
+/**
+ * Whether no file has this strategy. That is uncertain while a file has never been loaded, since it
+ * may have any name.
+ */
+function isMissing(state: State, wanted: string): boolean {
+  const names = [...state.files.values()].flatMap(({ name, current }) => [name, current?.name]);
   return !names.includes(null) && !names.includes(wanted);
 }
 
 /** Drops the scores of strategies that are gone. */
-function forgetMissing(s: State, wanted: ReadonlySet<string>): void {
-  s.missing = [...wanted].filter((name) => isMissing(s, name));
-  const { core, feed } = s.loop;
-  const scores = keepScores(core, (name) => !s.missing.includes(name));
-  if (scores.size < core.scores.size) feed({ kind: "scored", now: s.now(), scores });
+function forgetMissing(state: State, wanted: ReadonlySet<string>): void {
+  state.missing = [...wanted].filter((name) => isMissing(state, name));
+  const { core, feed } = state.loop;
+  const scores = keepScores(core, (name) => !state.missing.includes(name));
+  if (scores.size < core.scores.size) feed({ kind: "scored", now: state.now(), scores });
 }
 
-function hostOf(s: State): StrategyHost {
-  const { entry, now, loop, answerMs = STRATEGY_ANSWER_MS } = s;
+function createStrategyHost(state: State): StrategyHost {
+  const { entry, now, loop, answerMs = STRATEGY_ANSWER_MS } = state;
   return {
     entry,
     answerMs,
     now,
     questions(name) {
-      s.questions ??= Map.groupBy(strategyQuestions(loop.core), ({ strategy }) => strategy);
-      return s.questions.get(name) ?? [];
+      state.questions ??= Map.groupBy(strategyQuestions(loop.core), ({ strategy }) => strategy);
+      return state.questions.get(name) ?? [];
     },
     scored(questions, answers) {
       if (questions.length === 0) return;
-      const own = answers.map(({ scores }) => scores);
-      loop.feed({ kind: "scored", now: now(), scores: mergeScores(loop.core, questions, own) });
+      const answerScores = answers.map(({ scores }) => scores);
+      loop.feed({
+        kind: "scored",
+        now: now(),
+        scores: mergeScores(loop.core, questions, answerScores),
+      });
     },
     isTaken: (name, by) =>
-      [...s.files.values()].some(
+      [...state.files.values()].some(
         (file) =>
           file !== by && file.name === name && [file.current?.name, file.next?.name].includes(name),
       ),
     report(file, failure) {
-      if (failure !== null) s.log.error({ reason: failure.reason }, textOf(file, failure));
-      s.transitions.record({
+      if (failure !== null)
+        state.log.error({ reason: failure.reason }, describeFailure(file, failure));
+      state.transitions.record({
         atMs: Date.now(),
         kind: "server",
         subject: "strategies",
         from: failure === null ? "loaded" : "running",
         to: failure?.state ?? "running",
-        reason: failure === null ? basename(file.path) : reasonOf(file, failure),
+        reason: failure === null ? basename(file.path) : prefixReason(file, failure),
       });
     },
   };
 }
 
-/** Errors of a strategy begin with its name, and those of a file with the file's. Others get it here. */
-function reasonOf({ path, name }: StrategyFile, { reason }: Failure): string {
-  const isNamed = [basename(path), name].some((own) => reason.startsWith(`${own}: `));
+/**
+ * Prefixes a reason with the file's name, unless it begins with that or the strategy's name
+ * already.
+ */
+function prefixReason({ path, name }: StrategyFile, { reason }: Failure): string {
+  const isNamed = [basename(path), name].some((prefix) => reason.startsWith(`${prefix}: `));
   return isNamed ? reason : `${basename(path)}: ${reason}`;
 }
 
-function textOf(file: StrategyFile, failure: Failure): string {
+function describeFailure(file: StrategyFile, failure: Failure): string {
   const state = failure.state === "put aside" ? "cannot be used" : "is failing";
-  return `a strategy ${state}: ${reasonOf(file, failure)}; ${failure.effect}`;
+  return `a strategy ${state}: ${prefixReason(file, failure)}; ${failure.effect}`;
 }
 
-function familiesOf({ files, missing }: State): readonly Family[] {
+function buildStrategyMetrics({ files, missing }: State): readonly Family[] {
   const failed = new Map(missing.map((name) => [name, 1]));
   for (const { path, name, refusal, error } of files.values()) {
     const strategy = name ?? parse(path).name;
