@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The kind of probe `command`: passes commands to the launcher, a limited number at a time.
+ * Runs probes of the kind `command`, in which the exit code of a program decides whether an
+ * endpoint is up. It passes the commands to the launcher process (launcher.ts), a limited number at
+ * a time.
  *
  * Invariants
  *   C1  Only programs in the folder `node.commands` run. That key is never shared, so the operator of a
  *       machine decides what a revision of the cluster can run there.
- *   C2  What is no result of the command, such as a missing program or a full queue, counts against no
- *       endpoint: the prober abstains.
- *   C3  The queue is short, because each entry is a round that other probes cannot have.
+ *   C2  A failure that is not the command's result, such as a missing program or a full queue,
+ *       counts against no endpoint: the prober abstains.
+ *   C3  The queue is short, because each entry occupies one of the prober's limited rounds.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
@@ -27,9 +29,11 @@ export interface CommandOptions {
 
 export const RUNNING_MAX = 32;
 export const WAITING_MAX = 256;
-/** Each start of the launcher is a fork of the server. Milliseconds. */
+/** Least time between starts of the launcher, each of which forks the server. Milliseconds. */
 const RESTART_MS = 5000;
-/** A launcher that is so much later than the time limit hangs. */
+/**
+ * A launcher that exceeds a command's time limit by this much is considered hung, and is killed.
+ */
 const LATE_MS = 10_000;
 
 interface Running {
@@ -41,9 +45,10 @@ export function createCommandProbes({ folder, launcher: entry }: CommandOptions)
   const launcher = createLauncher(entry);
   const waiting: (() => void)[] = [];
   let running = 0;
+
   const run = async ({ probe, address }: ProbeTarget): Promise<Finding> => {
     const [name = "", ...args] = probe.command!;
-    // C1.
+    // Only programs in the configured folder may run (C1).
     if (folder === null) return abstain("commands do not run on this server: set node.commands");
     if (!PROGRAM_NAME.test(name))
       return abstain("a command must be the name of a file in the folder node.commands");
@@ -52,17 +57,21 @@ export function createCommandProbes({ folder, launcher: entry }: CommandOptions)
         state: "unknown",
         reason: "the endpoint has no address or name to pass to the command",
       };
+
     if (waiting.length >= WAITING_MAX)
       return abstain("too many commands are queued: raise intervalMs");
     if (running < RUNNING_MAX) running += 1;
     else await new Promise<void>((resume) => waiting.push(resume));
+
     const { timeoutMs } = probe;
     const finding = await launcher.run({ program: join(folder, name), args, timeoutMs });
+    // The slot passes directly to the next waiting command.
     const next = waiting.shift();
     if (next === undefined) running -= 1;
     else next();
     return finding;
   };
+
   return { setTargets: (targets) => launcher.setWanted(targets.length > 0), run };
 }
 
@@ -75,31 +84,35 @@ function createLauncher(entry: string) {
   let startAt = 0;
   let lastId = 0;
   let isWanted = true;
+
   const start = (): ChildProcess => {
     const [program, args] = dropCapabilities(process.execPath, [entry], [CAP_NET_RAW]);
     startAt = performance.now() + RESTART_MS;
-    const own = spawn(program, args, {
+    const spawned = spawn(program, args, {
       env: {},
       stdio: ["ignore", "ignore", "ignore", "ipc"],
     });
+
     const onEnd = (): void => {
-      if (child !== own) return;
+      if (child !== spawned) return;
       child = null;
       for (const { pid, end } of running.values()) {
         if (pid !== null) killGroup(pid);
         end(GONE);
       }
     };
-    return own
+
+    return spawned
       .on("error", onEnd)
       .on("exit", onEnd)
       .on("message", (notice: Notice) => {
-        const one = running.get(notice.id);
-        if (one === undefined) return;
-        if ("pid" in notice) one.pid = notice.pid;
-        else one.end(notice);
+        const command = running.get(notice.id);
+        if (command === undefined) return;
+        if ("pid" in notice) command.pid = notice.pid;
+        else command.end(notice);
       });
   };
+
   return {
     setWanted(wanted: boolean): void {
       isWanted = wanted;
@@ -110,19 +123,22 @@ function createLauncher(entry: string) {
     run: (order: Omit<Order, "id">): Promise<Finding> =>
       new Promise<Finding>((resolve) => {
         if (isWanted && performance.now() >= startAt) child ??= start();
-        const own = child;
-        if (!own?.connected) return resolve(GONE);
+        const launcher = child;
+        if (!launcher?.connected) return resolve(GONE);
+
         lastId += 1;
         const id = lastId;
-        const timer = setTimeout(() => own.kill("SIGKILL"), order.timeoutMs + LATE_MS);
+        const timer = setTimeout(() => launcher.kill("SIGKILL"), order.timeoutMs + LATE_MS);
         const end = ({ state, reason }: Finding): void => {
           clearTimeout(timer);
           running.delete(id);
           resolve({ state, reason });
         };
+
         running.set(id, { pid: null, end });
-        // If that fails, the launcher has ended.
-        own.send({ id, ...order }, () => {});
+        // A failure to send is ignored: it means that the launcher has ended, which `onEnd`
+        // handles.
+        launcher.send({ id, ...order }, () => {});
       }).catch((error) => abstain(reasonOf(error))),
   };
 }

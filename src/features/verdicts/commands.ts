@@ -21,7 +21,7 @@ interface Options {
   readonly reason?: string;
 }
 
-interface Taken {
+interface SendResult {
   readonly changed: number;
   readonly unmatched: readonly string[];
   readonly absent: readonly string[];
@@ -86,18 +86,20 @@ function runSend(
   [probe = "", state = "", subjects = ""]: readonly (string | undefined)[],
   { for: duration, reason = "" }: Options,
 ): Promise<number> {
-  const verdicts = subjects.split(",").map((one) => ({ subject: one.trim(), state, reason }));
-  return ask<Taken>(context, {
+  const verdicts = subjects
+    .split(",")
+    .map((subject) => ({ subject: subject.trim(), state, reason }));
+  return ask<SendResult>(context, {
     method: "POST",
     path: `${PATH}/${encodeURIComponent(probe)}`,
     body: { verdicts, for: duration },
     read: () => (document) =>
-      Array.isArray((document as Taken)?.absent) ? (document as Taken) : null,
+      Array.isArray((document as SendResult)?.absent) ? (document as SendResult) : null,
     print({ changed, unmatched, ...servers }) {
       const lines = [
         `${changed} of ${verdicts.length} changed.`,
         ...unmatched.map(
-          (one) => `No endpoint with the probe ${probe} matches ${one} at the moment.`,
+          (subject) => `No endpoint with the probe ${probe} matches ${subject} at the moment.`,
         ),
         ...absentLines(servers),
       ];
@@ -112,10 +114,10 @@ function runList(context: ServerContext): Promise<number> {
   return ask<readonly VerdictStatus[]>(context, {
     path: PATH,
     read: () => (document) => (Array.isArray(document) ? document : null),
-    print(all, colour) {
-      if (all.length === 0) return "There are no verdicts.\n";
+    print(verdicts, colour) {
+      if (verdicts.length === 0) return "There are no verdicts.\n";
       const headings = ["PROBE", "SUBJECT", "STATE", "UNTIL", "BY", "REASON"];
-      const rows = all.map(({ probe, subject, state, until, by, reason }) => [
+      const rows = verdicts.map(({ probe, subject, state, until, by, reason }) => [
         cell(probe),
         cell(subject, "bold"),
         cell(state, state === "up" ? "good" : "warn"),

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads a file of verdicts: a mapping of subjects to states in JSON, in YAML, or as the plugin extfile of
- * gdnsd has it (gdnsd-plugin-extfile(8)). One wrong entry refuses the whole file, since a truncated file
- * looks the same. A refusal quotes no long text: a wrong path may lead to a secret, and every reader of the status
- * sees the message.
+ * Parses the file of a `file` probe. It maps subjects (endpoints, addresses or host names) to up or
+ * down, in JSON, in YAML, or in the format of gdnsd-plugin-extfile(8). One wrong entry refuses the
+ * whole file, since a truncated file looks the same. An error message quotes no long text: a wrong
+ * path may lead to a secret, and every reader of the status sees the message.
  */
 
 import { parse } from "yaml";
@@ -17,18 +17,19 @@ export type Verdicts = ReadonlyMap<string, Verdict>;
 
 type Entries = Iterable<readonly [unknown, unknown]>;
 
-/** The YAML parser is slow, and probes wait while it runs. Characters. */
+/** The most characters of YAML. Its parser is slow, and blocks the probes. */
 const YAML_MAX = 128 * 1024;
 
 /** The verdicts, or why the file is refused. */
 export function parseVerdicts(octets: Uint8Array): Verdicts | string {
   const verdicts = new Map<string, Verdict>();
   try {
-    for (const [key, value] of entriesOf(decode(octets))) {
+    for (const [key, value] of parseEntries(decode(octets))) {
       const subject = subjectOf(String(key).trim());
       if (subject === null) return `${quoted(key)} is not a pool/endpoint, address or host name`;
-      const verdict = verdictOf(value);
+      const verdict = parseVerdict(value);
       if (verdict === null) return `${subject} must be up or down, not ${quoted(value)}`;
+      // If a subject appears twice, down wins.
       if (verdicts.get(subject)?.state !== "down") verdicts.set(subject, verdict);
     }
   } catch (error) {
@@ -40,19 +41,26 @@ export function parseVerdicts(octets: Uint8Array): Verdicts | string {
 const quoted = (value: unknown): string =>
   shownMessage(JSON.stringify(value) ?? "nothing").slice(0, 80);
 
-/** Windows PowerShell writes UTF-16. */
+/** Decodes by the byte order mark, since Windows PowerShell writes UTF-16. */
 function decode(octets: Uint8Array): string {
   const mark = 256 * (octets[0] ?? 0) + (octets[1] ?? 0);
-  const encoding = mark === 0xfffe ? "utf-16le" : mark === 0xfeff ? "utf-16be" : "utf-8";
+  let encoding = "utf-8";
+  if (mark === 0xfffe) encoding = "utf-16le";
+  else if (mark === 0xfeff) encoding = "utf-16be";
   return new TextDecoder(encoding).decode(octets).replace(/\r\n?/g, "\n");
 }
 
-function entriesOf(text: string): Entries {
+/**
+ * Detects the format by the first line that is not a comment, and returns the pairs of subject and
+ * state.
+ */
+function parseEntries(text: string): Entries {
   const first = /^[ \t]*([^\s#;].*)/m.exec(text)?.[1];
   if (first === undefined) return [];
-  if (/^("[^"]*"|[^\s"={]+)\s*=/.test(first)) return gdnsdEntries(text);
+  if (/^("[^"]*"|[^\s"={]+)\s*=/.test(first)) return parseGdnsdEntries(text);
+
   const document = parseJson(text) ?? parseYaml(text);
-  // Only the marks of a YAML document.
+  // An empty YAML document has only markers such as `---`.
   if (document === "") return [];
   if (typeof document === "object" && !Array.isArray(document))
     return Object.entries(document ?? {});
@@ -72,17 +80,20 @@ function parseYaml(text: string): unknown {
   return parse(text, { schema: "failsafe", logLevel: "error" });
 }
 
+/**
+ * The grammar of gdnsd's format: space or comments, a quoted or bare word, and one `key => value`.
+ */
 const GAP = String.raw`(?:\s|[#;][^\n]*(?![^\n]))*`;
 const WORD = String.raw`(?:"([^"\n]*)"|([^\s\]\[}{;#,"=]+))`;
 const ENTRY = `${GAP}(?:$|${WORD}${GAP}(?:=>|=(?!>))${GAP}${WORD}${GAP},?)`;
 
-function* gdnsdEntries(text: string): Entries {
+function* parseGdnsdEntries(text: string): Entries {
   const pattern = new RegExp(ENTRY, "y");
   while (pattern.lastIndex < text.length) {
-    const at = pattern.lastIndex;
+    const offset = pattern.lastIndex;
     const match = pattern.exec(text);
     if (match === null) {
-      const line = text.slice(0, at).split("\n").length;
+      const line = text.slice(0, offset).split("\n").length;
       throw new Error(`line ${line} does not have the form \`192.0.2.1 => DOWN\``);
     }
     const key = match[1] ?? match[2];
@@ -90,13 +101,17 @@ function* gdnsdEntries(text: string): Entries {
   }
 }
 
-/** gdnsd may have a TTL behind the state. Here TTLs belong to policies. */
-function verdictOf(value: unknown): Verdict | null {
+/**
+ * Parses a state, or an object with state and reason. A TTL after the state, as in gdnsd's `UP/60`,
+ * is ignored, since TTLs belong to policies.
+ */
+function parseVerdict(value: unknown): Verdict | null {
   const fields = typeof value === "object" && value !== null ? value : { state: value };
   const { state: text, reason = "" } = fields as Record<string, unknown>;
-  const found = typeof text === "string" ? /^\s*(up|down)(?:\/\d+)?\s*$/i.exec(text) : null;
-  if (found === null) return null;
+  const match = typeof text === "string" ? /^\s*(up|down)(?:\/\d+)?\s*$/i.exec(text) : null;
+  if (match === null) return null;
+
   const isShown = typeof reason === "string" && isPlainText(reason);
-  const state = found[1]!.toLowerCase() as Verdict["state"];
+  const state = match[1]!.toLowerCase() as Verdict["state"];
   return { state, reason: isShown ? reason.slice(0, REASON_MAX) : "" };
 }

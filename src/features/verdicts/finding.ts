@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the kinds `file` and `command` have in common in the prober. */
+/** The types that the probe kinds `file` and `command` share in the prober. */
 import type { ProbeTarget } from "../../steering/health/types.ts";
 
 export interface Finding {
-  /** unknown: there is no verdict about it. abstained: this server cannot find out. */
+  /** unknown: the source has no verdict on the endpoint. abstained: this server cannot find out. */
   readonly state: "up" | "down" | "unknown" | "abstained";
   readonly reason: string;
   /** For the status of the server. */
@@ -11,7 +11,7 @@ export interface Finding {
 }
 
 export interface OutsideRunner {
-  /** All targets of its kind. */
+  /** Sets all targets of this runner's kind. */
   setTargets(targets: readonly ProbeTarget[]): void;
   /** Never rejects. */
   run(target: ProbeTarget): Promise<Finding>;

@@ -2,8 +2,9 @@
 /**
  * Runs the commands of probes, in a small process beside the server (workers/launcher.ts).
  *
- * Node.js starts a program with fork(2), which copies the page tables of the caller and stops its other
- * threads at their next page fault. In a server with large tables that takes many milliseconds each time.
+ * Node.js starts a program with fork(2), which copies the caller's page tables and stops its other
+ * threads at their next page fault. In a server with large tables that takes many milliseconds each
+ * time, so a small process does it instead.
  *
  * Invariant
  *   L1  A command has a process group of its own. The group is killed when the command ends, when its time is
@@ -22,11 +23,11 @@ export interface Order {
 
 export type Notice = { readonly id: number } & ({ readonly pid: number } | Finding);
 
-/** All that a command gets. The environment of the server may have secrets. */
+/** The whole environment of a command. The server's own may contain secrets. */
 export const ENVIRONMENT = { PATH: "/usr/local/bin:/usr/bin:/bin", LANG: "C.UTF-8" };
 /** Characters of the output that are kept. */
 const OUTPUT_MAX = 200;
-/** After the exit, for output that is still in the pipes. Milliseconds. */
+/** The wait after the exit, for output that is still in the pipes. Milliseconds. */
 const DRAIN_MS = 100;
 
 export function killGroup(pid: number): void {
@@ -37,7 +38,7 @@ export function killGroup(pid: number): void {
   }
 }
 
-/** `onStart` gets the id of the process group. */
+/** Runs one command. Exit code 0 means up. `onStart` gets the id of the process group. */
 export function launch(order: Order, onStart: (pid: number) => void): Promise<Finding> {
   const { program, args, timeoutMs } = order;
   return new Promise<Finding>((resolve) => {
@@ -47,16 +48,18 @@ export function launch(order: Order, onStart: (pid: number) => void): Promise<Fi
       detached: true,
       stdio: ["ignore", "pipe", "pipe"],
     });
-    child.on("error", (error) => resolve(notStarted(program, error)));
+    child.on("error", (error) => resolve(describeStartFailure(program, error)));
     const { pid } = child;
     if (pid === undefined) return;
     onStart(pid);
+
     let output = "";
     const pipes = [child.stdout, child.stderr];
-    const take = (part: Buffer): void => {
+    const collectOutput = (part: Buffer): void => {
       if (output.length < OUTPUT_MAX) output += part.toString("utf8", 0, OUTPUT_MAX);
     };
-    for (const pipe of pipes) pipe.on("data", take).on("error", () => {});
+    for (const pipe of pipes) pipe.on("data", collectOutput).on("error", () => {});
+
     const end = (state: Finding["state"], how: string): void => {
       clearTimeout(timer);
       for (const pipe of pipes) pipe.destroy();
@@ -68,6 +71,7 @@ export function launch(order: Order, onStart: (pid: number) => void): Promise<Fi
         .trim();
       resolve({ state, reason: line === "" ? how : `${how}: ${line}` });
     };
+
     let timer = setTimeout(() => {
       killGroup(pid);
       end("down", `not finished within ${timeoutMs} ms`);
@@ -81,10 +85,10 @@ export function launch(order: Order, onStart: (pid: number) => void): Promise<Fi
       timer = setTimeout(finish, DRAIN_MS);
       child.on("close", finish);
     });
-  }).catch((error) => notStarted(program, error));
+  }).catch((error) => describeStartFailure(program, error));
 }
 
-function notStarted(program: string, { code, message }: NodeJS.ErrnoException): Finding {
+function describeStartFailure(program: string, { code, message }: NodeJS.ErrnoException): Finding {
   const why = { ENOENT: "it or its interpreter does not exist", EACCES: "it is not executable" };
   const text = why[code as keyof typeof why] ?? code ?? message;
   return { state: "abstained", reason: `${program} cannot be started: ${text}` };

@@ -24,9 +24,9 @@ import { service } from "./service.ts";
 const route = routeOf(service);
 
 const PATH = "/api/v1/verdicts";
-/** Of one request. */
+/** The most verdicts in one request. */
 const VERDICTS_MAX = 10_000;
-/** Subjects that a reply lists. */
+/** The most unmatched subjects that a reply lists. */
 const UNMATCHED_MAX = 100;
 
 const subject = z
@@ -120,22 +120,29 @@ export const routes: readonly RouteRow[] = [
         503,
       ),
     ],
-    async handle(own, _, { params: { probe = "" }, caller: by }, sent) {
-      if (!own.hasProbe(probe)) {
+    async handle(verdictService, _, { params: { probe = "" }, caller: by }, body) {
+      if (!verdictService.hasProbe(probe)) {
         return problemReply(404, `There is no probe ${JSON.stringify(probe)} of the kind push.`);
       }
+
       const verdicts = new Map<string, Verdict | null>();
-      const errors = sent.verdicts.flatMap(({ state, reason, subject: text }, i) => {
+      const errors = body.verdicts.flatMap(({ state, reason, subject: text }, i) => {
         const field = `verdicts.${i}.subject`;
-        const found = subjectOf(text);
-        if (found === null)
+        const parsedSubject = subjectOf(text);
+        if (parsedSubject === null)
           return { field, detail: "is not a pool/endpoint, address or host name" };
-        if (verdicts.has(found)) return { field, detail: "is in the list twice" };
-        verdicts.set(found, state === "none" ? null : { state, reason });
+        if (verdicts.has(parsedSubject)) return { field, detail: "is in the list twice" };
+        verdicts.set(parsedSubject, state === "none" ? null : { state, reason });
         return [];
       });
       if (errors.length > 0) return errorsReply("The body is not valid.", errors);
-      const result = await own.send({ probe, verdicts, forMs: parseDuration(sent.for)!, by });
+
+      const result = await verdictService.send({
+        probe,
+        verdicts,
+        forMs: parseDuration(body.for)!,
+        by,
+      });
       if ("refusal" in result) return problemReply(503, `${result.refusal}.`);
       const reply = jsonReply({ ...result, unmatched: result.unmatched.slice(0, UNMATCHED_MAX) });
       return result.changed === 0 ? { ...reply, isRoutine: true } : reply;

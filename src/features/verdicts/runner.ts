@@ -6,7 +6,7 @@ import type { CommandOptions } from "./command-probe.ts";
 import type { OutsideRunner } from "./finding.ts";
 
 export interface OutsideProbes {
-  /** Of all kinds. */
+  /** Takes the targets of all kinds, and passes each runner its own. */
   setTargets(targets: readonly ProbeTarget[]): void;
   run(target: ProbeTarget): Promise<ProbeResult>;
 }
@@ -20,9 +20,9 @@ export function startOutsideProbes(options: CommandOptions): OutsideProbes {
   return {
     setTargets(targets) {
       for (const [kind, load] of Object.entries(loaders)) {
-        const own = targets.filter(({ probe }) => probe.kind === kind);
-        if (own.length > 0 && !runners.has(kind)) runners.set(kind, load());
-        void runners.get(kind)?.then((runner) => runner.setTargets(own));
+        const ofKind = targets.filter(({ probe }) => probe.kind === kind);
+        if (ofKind.length > 0 && !runners.has(kind)) runners.set(kind, load());
+        void runners.get(kind)?.then((runner) => runner.setTargets(ofKind));
       }
     },
     async run(target) {

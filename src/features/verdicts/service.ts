@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Verdicts by API: probes of the kind `push`.
+ * Implements probes of the kind `push`: an outside monitoring system reports endpoints as up or
+ * down through the API.
  *
- * A verdict is a lease in the store. Each server and follower turns it into an outcome by itself, so it
- * counts everywhere, whichever server got it. A server that is cut off ends no lease, since it would get no
- * renewal: otherwise a lost majority would take out all endpoints that send heartbeats.
+ * A verdict is a lease, an expiring row, in the store. Each server and follower turns it into a
+ * probe outcome by itself, so it counts everywhere, whichever server received it. A server that is
+ * cut off from its cluster lets no lease expire, since it would get no renewal. Otherwise the loss
+ * of a majority would take out all endpoints that send heartbeats.
  */
 
 import { plainId } from "../../base/common/staged-id.ts";
@@ -20,9 +22,9 @@ import { createUnshared, type UnsharedVerdicts } from "./unshared.ts";
 import type { StoredVerdict, Writer, Written } from "./writer.ts";
 
 export const VERDICT_SCOPE = "verdicts";
-/** Rows at a time. */
+/** The most verdicts that may exist at a time. */
 const VERDICTS_MAX = 200_000;
-/** A stopping server waits so long for its renewals to be written. Milliseconds. */
+/** How long a stopping server waits for its renewals to be written. Milliseconds. */
 const FLUSH_MS = 500;
 
 export interface VerdictStatus extends StoredVerdict {
@@ -51,12 +53,12 @@ export interface VerdictService extends Service {
 interface Index {
   readonly plans: readonly TargetPlan[];
   readonly targets: readonly ProbeTarget[];
-  /** By key of a row. */
+  /** The targets that each verdict concerns, by the key of its row. */
   readonly concerned: ReadonlyMap<string, readonly ProbeTarget[]>;
 }
 
 const isPush = ({ kind }: { kind: string }): boolean => kind === "push";
-const keyOf = (probe: string, subject: string): string => `${probe} ${subject}`;
+const buildRowKey = (probe: string, subject: string): string => `${probe} ${subject}`;
 
 export const service = defineService("verdicts", (host): VerdictService => {
   const { core } = host.loop;
@@ -64,81 +66,101 @@ export const service = defineService("verdicts", (host): VerdictService => {
   const leases: Leases<StoredVerdict> = createLeases(leaseHost(host), {
     scope: VERDICT_SCOPE,
     isValue: isVerdict,
-    onChange: (keys) => changed(keys),
+    onChange: (keys) => reportChangedKeys(keys),
   });
-  const present = createUnshared(leases, host.now);
-  const changed = (keys: readonly string[]): void =>
-    report(host, present, new Set(keys.flatMap((key) => index.concerned.get(key) ?? [])));
+
+  const verdictsInForce = createUnshared(leases, host.now);
+  const reportChangedKeys = (keys: readonly string[]): void =>
+    reportOutcomes(
+      host,
+      verdictsInForce,
+      new Set(keys.flatMap((key) => index.concerned.get(key) ?? [])),
+    );
   const isCutOff = (): boolean => getCluster(host.services).role() === "alone";
+
   let opened: Promise<Writer> | undefined;
   let writer: Writer | undefined;
   const openWriter = async (): Promise<Writer> =>
     (writer = (await import("./writer.ts")).createWriter(leaseHost(host), leases));
-  const findTargets = (): void => {
+
+  const updateIndex = (): void => {
     const plans = [...new Set([core.targets, served(core).targets])];
-    if (plans.length === index.plans.length && plans.every((one, i) => one === index.plans[i]))
+    if (plans.length === index.plans.length && plans.every((plan, i) => plan === index.plans[i]))
       return;
+
     const known = new Set(index.targets.map(({ key }) => key));
-    index = indexOf(
+    index = buildIndex(
       plans,
       [core, served(core)].some(({ desired }) => desired.probes.some(isPush)),
     );
-    // Observers have results only for the configuration that serves, which may be another one now.
+    // Probes that only observe are always reported again: their results are kept only for the
+    // served configuration, which may have changed.
     const isNew = ({ key, probe }: ProbeTarget): boolean => probe.observe || !known.has(key);
-    report(host, present, index.targets.filter(isNew));
+    reportOutcomes(host, verdictsInForce, index.targets.filter(isNew));
   };
+
   return {
     onStore(changes) {
-      present.written(
+      verdictsInForce.written(
         (changes ?? []).flatMap((row) => (row.scope === VERDICT_SCOPE ? row.key : [])),
       );
       leases.onStore(changes);
     },
     onCommand: leases.onCommand,
-    configured: findTargets,
+    configured: updateIndex,
     tick() {
-      findTargets();
+      updateIndex();
       leases.pause(isCutOff());
       leases.tick();
-      changed(present.tick(isCutOff()));
+      reportChangedKeys(verdictsInForce.tick(isCutOff()));
       writer?.tick();
     },
-    metrics: () => (core.desired.probes.some(isPush) ? [familyOf(present)] : []),
+    metrics: () => (core.desired.probes.some(isPush) ? [buildVerdictMetric(verdictsInForce)] : []),
     async close() {
       if (writer === undefined) return;
       const limit = new Promise((resolve) => setTimeout(resolve, FLUSH_MS).unref());
       await Promise.race([writer.flush(), limit]);
     },
-    hasProbe: (id) => core.desired.probes.some((one) => isPush(one) && plainId(one.id) === id),
-    list: () => listOf(host, present, writer),
+    hasProbe: (id) =>
+      core.desired.probes.some((probe) => isPush(probe) && plainId(probe.id) === id),
+    list: () => listVerdictStatuses(host, verdictsInForce, writer),
     async send(request) {
       const { probe, verdicts } = request;
-      const rows = rowsOf(request, host.now());
+      const rows = requestToLeases(request, host.now());
       const unmatched = [...verdicts.keys()].filter(
-        (one) => !index.concerned.has(keyOf(probe, one)),
+        (subject) => !index.concerned.has(buildRowKey(probe, subject)),
       );
-      const added = rows.filter(([key, lease]) => lease && present.get(key) === undefined).length;
-      if (added > 0 && Math.max(leases.size(), present.size()) + added > VERDICTS_MAX) {
+
+      const added = rows.filter(
+        ([key, lease]) => lease && verdictsInForce.get(key) === undefined,
+      ).length;
+      if (added > 0 && Math.max(leases.size(), verdictsInForce.size()) + added > VERDICTS_MAX) {
         return {
           refusal: `there would be more than ${VERDICTS_MAX} verdicts, which is the limit: cancel some, or let them expire`,
           unmatched,
         };
       }
-      if (isCutOff()) changed(present.take(keyOf(probe, ""), new Map(rows)));
+
+      if (isCutOff())
+        reportChangedKeys(verdictsInForce.take(buildRowKey(probe, ""), new Map(rows)));
       opened ??= openWriter();
       return { ...(await (await opened).write(new Map(rows))), unmatched };
     },
   };
 });
 
-function rowsOf({ probe, verdicts, forMs, by }: VerdictRequest, now: number) {
+function requestToLeases({ probe, verdicts, forMs, by }: VerdictRequest, now: number) {
   return Array.from(verdicts, ([subject, verdict]) => {
     const lease = verdict && { value: { ...verdict, by }, forMs, endsAt: now + forMs };
-    return [keyOf(probe, subject), lease] as const;
+    return [buildRowKey(probe, subject), lease] as const;
   });
 }
 
-function listOf(host: Host, leases: UnsharedVerdicts, writer?: Writer): readonly VerdictStatus[] {
+function listVerdictStatuses(
+  host: Host,
+  leases: UnsharedVerdicts,
+  writer?: Writer,
+): readonly VerdictStatus[] {
   return Array.from(leases.entries(), ([key, { value, endsAt }]) => {
     const [probe = "", subject = ""] = key.split(" ");
     const until = host.timeText(Math.max(endsAt, writer?.endOf(key) ?? endsAt));
@@ -153,14 +175,15 @@ function isVerdict(value: unknown): value is StoredVerdict {
   );
 }
 
-function indexOf(plans: readonly TargetPlan[], isUsed: boolean): Index {
-  const all = isUsed ? plans.flatMap((plan) => [...plan.targets, ...plan.observed]) : [];
-  const pushed = all.filter(({ key }) => isPushed(key));
-  const targets = [...new Map(pushed.map((one) => [one.key, one])).values()];
+function buildIndex(plans: readonly TargetPlan[], isUsed: boolean): Index {
+  const allTargets = isUsed ? plans.flatMap((plan) => [...plan.targets, ...plan.observed]) : [];
+  const pushed = allTargets.filter(({ key }) => isPushed(key));
+  const targets = [...new Map(pushed.map((target) => [target.key, target])).values()];
+
   const concerned = new Map<string, ProbeTarget[]>();
   for (const target of targets) {
     for (const subject of target.subjects!) {
-      const key = keyOf(probeIdOf(target.probe), subject);
+      const key = buildRowKey(probeIdOf(target.probe), subject);
       if (concerned.has(key)) concerned.get(key)!.push(target);
       else concerned.set(key, [target]);
     }
@@ -168,29 +191,35 @@ function indexOf(plans: readonly TargetPlan[], isUsed: boolean): Index {
   return { plans, targets, concerned };
 }
 
-function report(host: Host, leases: UnsharedVerdicts, targets: Iterable<ProbeTarget>): void {
+/** Passes the current verdict on each target to the core, as if it were the outcome of a probe. */
+function reportOutcomes(
+  host: Host,
+  leases: UnsharedVerdicts,
+  targets: Iterable<ProbeTarget>,
+): void {
   const at = host.now();
   const outcomes = Array.from(targets, (target): Outcome => {
     const probe = probeIdOf(target.probe);
-    const verdict = verdictOn(target, (subject) => leases.get(keyOf(probe, subject))?.value);
+    const verdict = verdictOn(target, (subject) => leases.get(buildRowKey(probe, subject))?.value);
     const state = verdict?.state ?? target.probe.otherwise ?? "unknown";
-    const reason = verdict === undefined ? `no verdict for ${probe}` : reasonOf(verdict);
+    const reason = verdict === undefined ? `no verdict for ${probe}` : describeVerdict(verdict);
     const outcome = { key: target.key, passed: state === "up", rttMs: 0, reason, at };
     return state === "unknown" ? { ...outcome, noVerdict: true } : outcome;
   });
   if (outcomes.length > 0) host.reportProbes({ kind: "outcomes", outcomes });
 }
 
-function reasonOf({ state, reason, by }: StoredVerdict): string {
+function describeVerdict({ state, reason, by }: StoredVerdict): string {
   return `reported ${state}${by === "" ? "" : ` by ${by}`}${reason === "" ? "" : `: ${reason}`}`;
 }
 
-function familyOf(leases: UnsharedVerdicts): Family {
+function buildVerdictMetric(leases: UnsharedVerdicts): Family {
   const counts = new Map<string, number>();
   for (const [key, { value }] of leases.entries()) {
-    const labels = keyOf(key.slice(0, key.indexOf(" ")), value.state);
+    const labels = buildRowKey(key.slice(0, key.indexOf(" ")), value.state);
     counts.set(labels, (counts.get(labels) ?? 0) + 1);
   }
+
   return family(
     "azimuth_verdicts",
     Array.from(counts, ([labels, value]) => {

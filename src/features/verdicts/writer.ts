@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes the verdicts of the API to the store, with as few transactions as possible.
+ * Writes the verdicts of `push` probes to the store, with as few transactions as possible. A
+ * verdict is a lease, which the sender renews by sending it again.
  *
  * Invariants
  *   W1  A request that changes a verdict returns when all servers have it. Requests that arrive while one is
  *       written share the next transaction.
- *   W2  A renewal waits in memory until half of the stored lease is over. Those that are due are written
- *       together, at most once in RENEWALS_MS. If the server dies before, the lease ends earlier, never later.
+ *   W2  A renewal waits in memory until half of the stored lease is over. Due renewals are written
+ *       together, at most once in RENEWALS_MS. If the server dies before that, the lease ends
+ *       earlier, never later.
  *   W3  A waiting renewal is dropped if the verdict was changed or removed meanwhile, on any server.
  */
 
@@ -21,16 +23,19 @@ export interface StoredVerdict extends Verdict {
   readonly by: string;
 }
 
-/** By key; null removes. */
+/** Leases by key; null removes one. */
 export type Changes = ReadonlyMap<string, Lease<StoredVerdict> | null>;
 
 export type Written =
-  /** `changed`: the verdicts that are not merely renewed. `absent`: servers that do not have them yet. */
+  /**
+   * `changed` counts the verdicts that were not merely renewed. `absent` names the servers that do
+   * not have them yet.
+   */
   ({ readonly changed: number } & ReturnType<typeof listAbsent>) | { readonly refusal: string };
 
 export interface Writer {
   write(changes: Changes): Promise<Written>;
-  /** With the renewal that waits. */
+  /** When a lease ends, including a renewal that is not written yet. */
   endOf(key: string): number | undefined;
   tick(): void;
   /** Writes all renewals. */
@@ -41,23 +46,26 @@ export interface Writer {
 export const RENEWALS_MS = 2000;
 /** A lease with less time left is renewed at once. */
 const URGENT_MS = 2 * RENEWALS_MS + 1000;
-/** Between two transactions of requests. */
+/** The pause between two transactions of requests. */
 const GAP_MS = 50;
 
 interface State {
   readonly host: LeaseHost;
   readonly leases: Leases<StoredVerdict>;
   readonly renewals: Map<string, Lease<StoredVerdict>>;
-  /** Of the requests that wait for the next transaction. */
+  /** The changes of the requests that wait for the next transaction, and its result. */
   next: {
     changes: Map<string, Lease<StoredVerdict> | null>;
     done: Promise<Committed<null>>;
   } | null;
-  /** Resolves when the next one may begin. */
+  /** Resolves when the next transaction may begin. */
   turn: Promise<unknown>;
-  /** Keys in transactions of requests that have not ended, with their number. */
+  /** For each key, the number of unfinished requests that write it. */
   readonly underWay: Map<string, number>;
-  /** The last transaction has failed, so senders must learn whether theirs does. */
+  /**
+   * The last transaction has failed. Renewals are then written at once, so that their senders learn
+   * of a failure.
+   */
   isFailing: boolean;
 }
 
@@ -73,7 +81,7 @@ export function createWriter(host: LeaseHost, leases: Leases<StoredVerdict>): Wr
   };
   let renewAt = 0;
   return {
-    write: (changes) => write(state, changes),
+    write: (changes) => writeChanges(state, changes),
     endOf(key) {
       const renewal = state.renewals.get(key);
       const stored = leases.get(key);
@@ -84,24 +92,28 @@ export function createWriter(host: LeaseHost, leases: Leases<StoredVerdict>): Wr
       renewAt = Number.POSITIVE_INFINITY;
       const isDue = ({ endsAt, forMs }: Lease<StoredVerdict>): boolean =>
         endsAt - host.now() < Math.max(forMs / 2, URGENT_MS);
-      void renew(state, isDue).then(() => {
+      void writeRenewals(state, isDue).then(() => {
         renewAt = host.now() + RENEWALS_MS;
       });
     },
-    flush: () => renew(state, () => true),
+    flush: () => writeRenewals(state, () => true),
   };
 }
 
-/** The reason is no part of it, since it often has a figure that changes all the time. */
+/**
+ * Whether only the end of the lease differs. The reason is ignored, since it often contains a
+ * number that keeps changing.
+ */
 function isRenewal(stored: Lease<StoredVerdict> | undefined, next: Lease<StoredVerdict>): boolean {
   return stored?.value.state === next.value.state && stored.forMs === next.forMs;
 }
 
-async function write(state: State, changes: Changes): Promise<Written> {
+async function writeChanges(state: State, changes: Changes): Promise<Written> {
   const { host, leases, renewals, underWay } = state;
   const urgent = new Map<string, Lease<StoredVerdict> | null>();
   let changed = 0;
   host.store.poll();
+
   for (const [key, lease] of changes) {
     const stored = leases.get(key);
     if (stored?.value.state !== lease?.value.state) changed += 1;
@@ -111,48 +123,54 @@ async function write(state: State, changes: Changes): Promise<Written> {
     else urgent.set(key, lease);
   }
   if (urgent.size === 0) return { changed, absent: [] };
+
   for (const key of urgent.keys()) underWay.set(key, (underWay.get(key) ?? 0) + 1);
-  const result = await inNextTransaction(state, urgent);
+  const result = await joinNextTransaction(state, urgent);
   for (const key of urgent.keys()) {
     const left = underWay.get(key)! - 1;
     if (left === 0) underWay.delete(key);
     else underWay.set(key, left);
   }
+
   if (result.kind === "unavailable") return { refusal: result.reason };
   return { changed, ...listAbsent(result.kind === "done" ? result.unserved : []) };
 }
 
-/** W1. */
-function inNextTransaction(state: State, changes: Changes): Promise<Committed<null>> {
+/** Adds changes to the transaction that all waiting requests share (W1). */
+function joinNextTransaction(state: State, changes: Changes): Promise<Committed<null>> {
   if (state.next === null) {
-    const all = new Map<string, Lease<StoredVerdict> | null>();
+    const batch = new Map<string, Lease<StoredVerdict> | null>();
     const done = state.turn.then(() => {
       state.next = null;
-      return commit(state, () => all);
+      return commit(state, () => batch);
     });
-    state.next = { changes: all, done };
+    state.next = { changes: batch, done };
     state.turn = done.then(() => pause(GAP_MS));
   }
   for (const [key, lease] of changes) state.next.changes.set(key, lease);
   return state.next.done;
 }
 
-/** W2, W3. */
-async function renew(state: State, isDue: (stored: Lease<StoredVerdict>) => boolean) {
+/**
+ * Writes the renewals that are due (W2), and drops those whose verdict has changed meanwhile (W3).
+ */
+async function writeRenewals(state: State, isDue: (stored: Lease<StoredVerdict>) => boolean) {
   const { leases, renewals } = state;
-  const due = (): Changes => {
-    const found = new Map<string, Lease<StoredVerdict>>();
+  const collectDue = (): Changes => {
+    const dueRenewals = new Map<string, Lease<StoredVerdict>>();
     for (const [key, renewal] of renewals) {
       const stored = leases.get(key);
-      // Ends are stored in whole milliseconds.
+      // Ends are stored in whole milliseconds, so a renewal that gains almost nothing counts as
+      // written.
       if (!isRenewal(stored, renewal) || stored!.endsAt + 10 > renewal.endsAt) renewals.delete(key);
-      else if (isDue(stored!)) found.set(key, renewal);
+      else if (isDue(stored!)) dueRenewals.set(key, renewal);
     }
-    return found;
+    return dueRenewals;
   };
-  let written = due();
+
+  let written = collectDue();
   if (written.size === 0) return;
-  const result = await commit(state, () => (written = due()));
+  const result = await commit(state, () => (written = collectDue()));
   if (result.kind !== "done") return;
   for (const [key, lease] of written) if (renewals.get(key) === lease) renewals.delete(key);
 }
