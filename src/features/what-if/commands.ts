@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The commands that try a configuration before it is in force. */
+/**
+ * `azimuth what-if` and `azimuth test`: they evaluate a configuration before it is in force,
+ * without a running server.
+ */
 
 import { percent, whatIfText } from "../../reconciler/what-if/text.ts";
 import { must, percentCheck, timeCheck } from "../../runtime/terminal/checks.ts";
@@ -26,12 +29,12 @@ import { parseMoment } from "../../steering/resource/moment.ts";
 import { testText } from "./text.ts";
 
 /** Imported on first use. */
-const own = {
+const actions = {
   whatIf: lazy(async () => (await import("../../reconciler/what-if/what-if.ts")).whatIf),
   test: lazy(async () => (await import("./expectations.ts")).testConfig),
 };
 
-export type WhatIfActions = typeof own;
+export type WhatIfActions = typeof actions;
 
 interface WhatIfOptions {
   readonly queries?: string;
@@ -69,7 +72,10 @@ const verbs: readonly Verb<WhatIfActions>[] = [
       {
         flags: "--resources <amounts>",
         check: must(
-          (text) => Object.values(amountsOf(text)).every((one) => one > 0 && Number.isFinite(one)),
+          (text) =>
+            Object.values(parseAmounts(text)).every(
+              (amount) => amount > 0 && Number.isFinite(amount),
+            ),
           "It must be names with positive numbers, such as bandwidth=4e10.",
         ),
         doc: "With `--load`: what these clients use of additional resources, such as `bandwidth=4e10`, separated by commas. The fullest resource of each POP is shown.",
@@ -128,11 +134,11 @@ const verbs: readonly Verb<WhatIfActions>[] = [
   },
 ];
 
-export const commands: Commands = { heading: "Configuration", verbs: withActions(own, verbs) };
+export const commands: Commands = { heading: "Configuration", verbs: withActions(actions, verbs) };
 
-/** `a=1,b=2` */
-function amountsOf(text: string): Readonly<Record<string, number>> {
-  const pairs = text.split(",").map((one) => one.split("="));
+/** Parses a text such as `a=1,b=2`. */
+function parseAmounts(text: string): Readonly<Record<string, number>> {
+  const pairs = text.split(",").map((pair) => pair.split("="));
   return Object.fromEntries(pairs.map(([name, amount]) => [name, Number(amount)]));
 }
 
@@ -140,6 +146,7 @@ async function runWhatIf(call: WhatIfCall, before: string): Promise<number> {
   const { actions, terminal, args, options } = call;
   if (options.resources !== undefined && options.load === undefined)
     return refuse(call, { error: "--resources needs --load" });
+
   const report = await actions.whatIf({
     before,
     after: pathOf(call, args[0]!),
@@ -147,16 +154,19 @@ async function runWhatIf(call: WhatIfCall, before: string): Promise<number> {
     queries: options.queries === undefined ? null : pathOf(call, options.queries),
     ...(options.roundTrips !== undefined && { roundTrips: pathOf(call, options.roundTrips) }),
     load: options.load === undefined ? null : Number(options.load),
-    ...(options.resources !== undefined && { resources: amountsOf(options.resources) }),
-    down: options.down?.split(",").filter((one) => one !== "") ?? [],
+    ...(options.resources !== undefined && { resources: parseAmounts(options.resources) }),
+    down: options.down?.split(",").filter((subject) => subject !== "") ?? [],
     atMs: options.at === undefined ? null : parseMoment(options.at),
   });
   if ("error" in report) return refuse(call, report);
+
   printDocument(call, report, whatIfText);
-  const most = Math.max(0, ...report.cases.map(({ moved }) => moved));
+  const mostMoved = Math.max(0, ...report.cases.map(({ moved }) => moved));
   const limit = Number(options.maxMoved ?? Number.POSITIVE_INFINITY);
-  if (most * 100 <= limit) return exitCodes.GOOD;
-  terminal.err(`azimuth: ${percent(most)} of the clients would move; the limit is ${limit} %\n`);
+  if (mostMoved * 100 <= limit) return exitCodes.GOOD;
+  terminal.err(
+    `azimuth: ${percent(mostMoved)} of the clients would move; the limit is ${limit} %\n`,
+  );
   return exitCodes.NEGATIVE;
 }
 
@@ -164,6 +174,7 @@ async function runTest(call: TestCall, config: string): Promise<number> {
   const file = call.options.file ?? config.replace(/(\.ya?ml)?$/, ".tests.yaml");
   const report = await call.actions.test(config, pathOf(call, file), findDistrust(call.terminal));
   if ("error" in report) return refuse(call, report);
+
   for (const line of report.warnings ?? [])
     call.terminal.err(`azimuth: warning: ${printable(line)}\n`);
   printDocument(call, report, testText);

@@ -47,13 +47,13 @@ export interface TestResult {
 }
 
 export interface TestReport {
-  /** What is not known here. */
+  /** Warnings about what cannot be known without a server, such as the results of lookups. */
   readonly warnings?: readonly string[];
   readonly file: string;
   readonly results: readonly TestResult[];
 }
 
-const words = z.union([z.string().transform((one) => [one]), z.array(z.string())]);
+const words = z.union([z.string().transform((word) => [word]), z.array(z.string())]);
 
 const expectation = z.strictObject({
   name: nameField("Steered name."),
@@ -78,7 +78,7 @@ const fileShape = z
 
 type Expectation = z.infer<typeof expectation>;
 
-/** Clients that show how the load is shared. */
+/** The number of sample clients from which the distribution of load is estimated. */
 const SAMPLES = 5000;
 
 export async function testConfig(
@@ -91,127 +91,160 @@ export async function testConfig(
   const refusal = bounds && isAtOrBelow(bounds.folder, resolve(file)) && refuseFile(bounds, file);
   if (refusal) return { error: `${file}: ${refusal}` };
 
-  const read = readFile(file);
-  if ("error" in read) return read;
+  const tests = readTestFile(file);
+  if ("error" in tests) return tests;
   const { trial, faults } = tryConfig(config, undefined, { distrust });
   if (trial === null) return { error: `${config} has errors`, faults };
+
   try {
     const results: TestResult[] = [];
-    for (const one of read.expect) results.push(await judge(trial, one));
+    for (const expected of tests.expect) results.push(await checkExpectation(trial, expected));
     trial.setMoment(Date.now());
-    const { survive: what, load = null } = read;
-    if (what !== undefined)
-      results.push(...(await survive(trial, what, load, mixOf(load, read.resources))));
+    const { survive: scope, load = null } = tests;
+    if (scope !== undefined)
+      results.push(...(await checkSurvival(trial, scope, load, mixOf(load, tests.resources))));
     return { file, results, ...lookupWarnings(faults) };
   } finally {
     await trial.close();
   }
 }
 
-function readFile(file: string): z.infer<typeof fileShape> | Refusal {
+function readTestFile(file: string): z.infer<typeof fileShape> | Refusal {
   let octets: Uint8Array;
   try {
     octets = readConfig(resolve(file));
   } catch (error) {
     return { error: `${file}: ${reasonOf(error)}` };
   }
+
   const { value, faults, placeOf } = parseYaml(file, octets);
   if (hasError(faults)) return { error: `${file} has errors`, faults };
   const checked = check(fileShape, value ?? {}, [], placeOf);
   if (checked.value === null) return { error: `${file} has errors`, faults: checked.faults };
+
   const { expect, survive } = checked.value;
   // A file that was cut off must not pass.
   if (expect.length > 0 || survive !== undefined) return checked.value;
   return { error: `${file} has no tests: it needs expect or survive` };
 }
 
-async function judge(trial: Trial, one: Expectation): Promise<TestResult> {
-  const { name, client, down, from, type, at } = one;
-  const while_ =
-    down.length === 0 ? "" : ` while ${down.join(", ")} ${down.length > 1 ? "are" : "is"} down`;
-  const when = at === undefined ? "" : ` at ${at}`;
-  const what = `${name} for ${client}${when}${while_}: from ${from.join(" or ")}`;
+/** Checks one entry of `expect` against the trial, the configuration as compiled without a server. */
+async function checkExpectation(trial: Trial, expected: Expectation): Promise<TestResult> {
+  const { name, client, down, from, type, at } = expected;
+  const what = describeExpectation(expected);
   const fail = (why: string): TestResult => ({ what, why });
+
   const owner = nameToText(nameFromText(name)!).toLowerCase();
   const rows = trial.names.filter((row) => type === undefined || row.types.includes(type));
   const steered = findSteered(rows, owner);
   // A name under a wildcard may have records of its own.
   if (steered === undefined || trial.select(steered, null, type) === null)
     return fail("the name is not steered");
+
   const site = SITE_CLIENT.exec(client);
   if (site !== null && !asksSite(trial, steered)) {
     return fail(`policy ${steered.policy} does not have the setting \`client: site\``);
   }
-  const addresses = site === null ? addressesOf(trial, steered, client) : [null];
+  const addresses = site === null ? sampleClientAddresses(trial, steered, client) : [null];
   if (addresses.length === 0) {
-    const meant = meantRegion(client, trial.networks(steered.policy)?.regions ?? []);
-    return fail(`${client} is not an address, network or region of its map${meant}`);
+    const suggestion = suggestRegion(client, trial.networks(steered.policy)?.regions ?? []);
+    return fail(`${client} is not an address, network or region of its map${suggestion}`);
   }
-  for (const word of [...down, ...from]) {
-    const refusal = trial.refuse(word);
+
+  for (const subject of [...down, ...from]) {
+    const refusal = trial.refuse(subject);
     if (refusal !== null) return fail(refusal);
   }
-  const lost = trial.setMoment(at === undefined ? Date.now() : parseMoment(at)!, site?.[1]);
-  if (lost !== null) return fail(lost);
+  const momentFault = trial.setMoment(at === undefined ? Date.now() : parseMoment(at)!, site?.[1]);
+  if (momentFault !== null) return fail(momentFault);
   const refused = await trial.setScene(down);
   if (refused !== null) return fail(refused.refusal);
+
   const index = trial.compiled.core.endpoints;
-  const wrong = new Set<string>();
+  const unexpected = new Set<string>();
   for (const address of addresses) {
     const endpoints = trial.select(steered, address, type)?.endpoints ?? [];
     if (endpoints.length === 0) return fail("no endpoint is in the answer");
+
     for (const id of endpoints) {
-      const one = index.endpoints[index.at.get(id)!]!;
-      const { pool, pop } = one;
-      const names = [id, writtenId(one), pool, pop.id, `pool:${pool}`, `pop:${pop.id}`];
-      if (!names.some((word) => from.includes(word))) wrong.add(id);
+      const endpoint = index.endpoints[index.at.get(id)!]!;
+      const { pool, pop } = endpoint;
+      const names = [id, writtenId(endpoint), pool, pop.id, `pool:${pool}`, `pop:${pop.id}`];
+      if (!names.some((word) => from.includes(word))) unexpected.add(id);
     }
   }
-  const some = addresses.length > 1 ? "some answers have" : "the answer has";
-  return wrong.size === 0 ? { what, why: null } : fail(`${some} ${[...wrong].sort().join(", ")}`);
+  if (unexpected.size === 0) return { what, why: null };
+
+  const answersHave = addresses.length > 1 ? "some answers have" : "the answer has";
+  return fail(`${answersHave} ${[...unexpected].sort().join(", ")}`);
 }
 
-/** A resolver without client subnet that asks this server, or one at another place. */
+function describeExpectation({ name, client, down, from, at }: Expectation): string {
+  const verb = down.length > 1 ? "are" : "is";
+  const whileDown = down.length === 0 ? "" : ` while ${down.join(", ")} ${verb} down`;
+  const when = at === undefined ? "" : ` at ${at}`;
+  return `${name} for ${client}${when}${whileDown}: from ${from.join(" or ")}`;
+}
+
+/**
+ * The client `site` or `site/PLACE`: a resolver without a client subnet that queries this server,
+ * or the server at that place.
+ */
 const SITE_CLIENT = /^site(?:\/(.+))?$/;
 
-/** Clients of a network or region that are asked about. */
+/** How many clients of a network or region are tested. */
 const CLIENTS_MAX = 64;
 
-/** An address; or clients from all over a network, or a region such as EU/DE. */
-function addressesOf(trial: Trial, { policy }: SteeredName, client: string): readonly Uint8Array[] {
+/**
+ * Returns the addresses to test for `client`: one address, or samples from all over a network or a
+ * region such as EU/DE.
+ */
+function sampleClientAddresses(
+  trial: Trial,
+  { policy }: SteeredName,
+  client: string,
+): readonly Uint8Array[] {
   const address = parseAddress(client);
   if (address !== null) return [address.octets];
+
   const prefix = parsePrefix(client);
   if (typeof prefix !== "string") {
     if (prefix.family === 6 || prefix.length > 24) return [prefix.octets];
-    return spread([[keyHigh(prefix.octets), 2 ** (32 - prefix.length)]]);
+    return spreadAddresses([[keyHigh(prefix.octets), 2 ** (32 - prefix.length)]]);
   }
+
   const networks = trial.networks(policy);
   if (networks === null) return [];
-  // Ids of networks may differ in case alone.
+  // An exact match comes first, since ids of networks may differ only in case.
   const exact = networks.regions.indexOf(client);
   const lower = client.toLowerCase();
   const region =
-    exact >= 0 ? exact : networks.regions.findIndex((one) => one.toLowerCase() === lower);
-  // There a country stands for its states too.
+    exact >= 0 ? exact : networks.regions.findIndex((name) => name.toLowerCase() === lower);
+
+  // In a map with `isRouted`, a country also includes its states.
   const { policies, maps } = trial.compiled.core.desired;
   const isRouted = resourceOf(maps, resourceOf(policies, policy)?.map ?? "")?.isRouted;
-  const isMeant = networks.regions.map(
-    (one, i) =>
+  const isSelected = networks.regions.map(
+    (name, i) =>
       i === region ||
-      stripProvider(one) === networks.regions[region] ||
-      (isRouted && one.toLowerCase().startsWith(`${lower}/`)),
+      stripProvider(name) === networks.regions[region] ||
+      (isRouted && name.toLowerCase().startsWith(`${lower}/`)),
   );
-  const own: [number, number][] = [];
+
+  // A leaf has the prefix length in bits 16 to 23, and the index of the region below.
+  const ranges: [number, number][] = [];
   networks.leaves.forEach((leaf, i) => {
     const size = 2 ** (32 - ((leaf >>> 16) & 0xff));
-    if (isMeant[leaf & 0xffff]) own.push([networks.starts[i]!, size]);
+    if (isSelected[leaf & 0xffff]) ranges.push([networks.starts[i]!, size]);
   });
-  return own.length === 0 ? [] : spread(own);
+  return ranges.length === 0 ? [] : spreadAddresses(ranges);
 }
 
-/** A country without its continent, or an id with a slip of typing; codes are too short for slips. */
-function meantRegion(client: string, regions: readonly string[]): string {
+/**
+ * Suggests a region for a country without its continent, or for a mistyped id. Country codes are
+ * too short to guess typos.
+ */
+function suggestRegion(client: string, regions: readonly string[]): string {
   const end = `/${client.toLowerCase()}`;
   const whole = regions.find((region) => region.toLowerCase().endsWith(end));
   if (whole !== undefined) return `; did you mean ${whole}?`;
@@ -219,24 +252,27 @@ function meantRegion(client: string, regions: readonly string[]): string {
   return suggestionText(client, ids);
 }
 
-/** Addresses in even steps through networks, given by start and size. */
-function spread(networks: readonly (readonly [number, number])[]): readonly Uint8Array[] {
+/** Picks evenly spaced addresses from networks, each given by its start and size. */
+function spreadAddresses(networks: readonly (readonly [number, number])[]): readonly Uint8Array[] {
   const total = networks.reduce((sum, [, size]) => sum + size, 0);
   const step = total / CLIENTS_MAX;
   const addresses: Uint8Array[] = [];
   let passed = 0;
   for (const [start, size] of networks) {
     while ((addresses.length + 0.5) * step < passed + size) {
-      const at = Math.floor((addresses.length + 0.5) * step - passed);
-      addresses.push(v4Octets(start + at));
+      const offset = Math.floor((addresses.length + 0.5) * step - passed);
+      addresses.push(v4Octets(start + offset));
     }
     passed += size;
   }
   return addresses;
 }
 
-/** Takes out one POP or endpoint after the other: all clients are served, and no other one is overloaded. */
-async function survive(
+/**
+ * Checks `survive`: takes out each POP or endpoint in turn, and tests that all clients are still
+ * served and no POP is overloaded.
+ */
+async function checkSurvival(
   trial: Trial,
   what: "pop" | "endpoint",
   load: number | null,
@@ -248,47 +284,61 @@ async function survive(
     .filter(({ endpoint, parent }) => endpoint.weight > 0 && parent === undefined);
   const subjects =
     what === "pop" ? inUse.map(({ pop }) => `pop:${pop.id}`) : inUse.map(({ id }) => id);
+
+  // One name represents each policy.
   const policies = Map.groupBy(trial.names, ({ policy }) => policy);
-  const names = [...policies.values()].map((all): AskedName => {
-    const name = all[0]!;
-    const alike = all.filter(({ types }) => types.join() === name.types.join());
+  const names = [...policies.values()].map((namesOfPolicy): AskedName => {
+    const name = namesOfPolicy[0]!;
+    const alike = namesOfPolicy.filter(({ types }) => types.join() === name.types.join());
     return trial.isByName(name.policy) ? { ...name, among: alike.map(({ owner }) => owner) } : name;
   });
   const sample = createSampler(SAMPLES);
-  const asking = names.map((name) => {
+  const samples = names.map((name) => {
     return { name, clients: sample([trial.networks(name.policy)!]) };
   });
-  const broken = await trial.setScene([]);
-  if (broken !== null) return [{ what: `without each ${what}`, why: broken.refusal }];
-  const usual = load === null ? undefined : loadsOf(trial, asking, load);
-  const policiesById = new Map(trial.compiled.core.desired.policies.map((one) => [one.id, one]));
-  /** A second name, which has no answer while only the POP of the first one works. */
-  const isSecond = ({ policy }: SteeredName): boolean =>
+
+  const baselineRefusal = await trial.setScene([]);
+  if (baselineRefusal !== null)
+    return [{ what: `without each ${what}`, why: baselineRefusal.refusal }];
+  const normalLoads = load === null ? undefined : loadsOf(trial, samples, load);
+
+  const policiesById = new Map(
+    trial.compiled.core.desired.policies.map((policy) => [policy.id, policy]),
+  );
+  /**
+   * Whether the policy skips the best POPs, as for a secondary name. It has no answer while only
+   * one POP works.
+   */
+  const skipsBestPops = ({ policy }: SteeredName): boolean =>
     [...reachOf(policiesById.get(policy)!, policiesById).policies].some(({ skip = 0 }) => skip > 0);
-  /** Types that somebody gets an answer for while all is well. */
-  const given = asking.map(({ name, clients }) => {
+  /** For each name, the record types that are answered while everything is up. */
+  const answeredTypes = samples.map(({ name, clients }) => {
     const first = clients.filter(({ part }) => part > 0).slice(0, 1);
-    const types = isSecond(name) ? [] : name.types;
+    const types = skipsBestPops(name) ? [] : name.types;
     return types.filter((type) => !isLost(trial, name, first, type));
   });
-  const judgeWithout = async (subject: string): Promise<TestResult> => {
+
+  const checkWithout = async (subject: string): Promise<TestResult> => {
     const full = load === null ? "" : " and no POP is too full";
     const what = `without ${subject.replace(/^pop:/, "")} everybody is served${full}`;
-    const refused = await trial.setScene([subject], usual, mix);
+    const refused = await trial.setScene([subject], normalLoads, mix);
     if (refused !== null) return { what, why: refused.refusal };
-    const lost = asking.flatMap(({ name, clients }, i) =>
-      given[i]!.flatMap((type) =>
+
+    const lost = samples.flatMap(({ name, clients }, i) =>
+      answeredTypes[i]!.flatMap((type) =>
         isLost(trial, name, clients, type) ? [`${name.owner} ${type}`] : [],
       ),
     );
     if (lost.length > 0) return { what, why: `${lost.join(", ")}: no healthy endpoint is left` };
-    const over = [
-      ...(load === null ? [] : fullness(trial, loadsOf(trial, asking, load), mix)),
+
+    const overloaded = [
+      ...(load === null ? [] : fullness(trial, loadsOf(trial, samples, load), mix)),
     ].flatMap(([pop, part]) => (part > 1.005 ? [`${pop} at ${Math.round(100 * part)} %`] : []));
-    return { what, why: over.length === 0 ? null : over.join(", ") };
+    return { what, why: overloaded.length === 0 ? null : overloaded.join(", ") };
   };
+
   const results: TestResult[] = [];
-  for (const subject of new Set(subjects)) results.push(await judgeWithout(subject));
+  for (const subject of new Set(subjects)) results.push(await checkWithout(subject));
   return results;
 }
 

@@ -10,6 +10,6 @@ export function testText({ results }: TestReport, colour: boolean): string {
       : `${paint("FAILED", "bad", colour)}  ${printable(what)}\n        ${printable(why)}\n`,
   );
   const failed = results.filter(({ why }) => why !== null).length;
-  const all = `${results.length} expectation${results.length === 1 ? "" : "s"}`;
-  return `${lines.join("")}${all}, ${failed} failed\n`;
+  const total = `${results.length} expectation${results.length === 1 ? "" : "s"}`;
+  return `${lines.join("")}${total}, ${failed} failed\n`;
 }
