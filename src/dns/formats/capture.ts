@@ -3,9 +3,9 @@
  * Finds the clients of DNS queries in a packet capture, as tcpdump, dumpcap and Wireshark write it:
  * pcap or pcapng.
  *
- * A client is the subnet that the query names (RFC 7871), or else the address that it comes from.
- * Queries over TCP and fragments are passed over: they are few, and come from the same clients.
- * Damaged packets are passed over, too, since the last one of a capture is often incomplete.
+ * The client is the EDNS Client Subnet of the query (RFC 7871), or else its source address. Queries
+ * over TCP and IP fragments are skipped: they are few, and come from the same clients. Damaged
+ * packets are skipped too, since the last packet of a capture is often incomplete.
  */
 
 import {
@@ -16,7 +16,7 @@ import {
 import { EdnsOption } from "../protocol/iana.ts";
 import { isMessage, type Question, readClientSubnet, readMessage } from "../protocol/message.ts";
 
-/** What stands before the IP header, by the number of the link type (tcpdump.org/linktypes.html). */
+/** The size of the link-layer header in octets, by link type (tcpdump.org/linktypes.html). */
 const LINK_HEADERS: Readonly<Record<number, number>> = {
   0: 4, // BSD loopback
   1: 14, // Ethernet
@@ -30,32 +30,32 @@ const LINK_HEADERS: Readonly<Record<number, number>> = {
   276: 20, // Linux, tcpdump -i any since 2020
 };
 const ETHERNET = 1;
-const VLAN = [0x8100, 0x88a8, 0x9100];
+const VLAN_ETHERTYPES = [0x8100, 0x88a8, 0x9100];
 
-const PCAP = [0xa1b2c3d4, 0xa1b23c4d];
-const PCAPNG = 0x0a0d0d0a;
-const PCAPNG_ORDER = 0x1a2b3c4d;
+const PCAP_MAGICS = [0xa1b2c3d4, 0xa1b23c4d];
+const PCAPNG_SECTION_HEADER = 0x0a0d0d0a;
+const PCAPNG_BYTE_ORDER_MAGIC = 0x1a2b3c4d;
 const UDP = 17;
 
 export function isCapture(octets: Uint8Array): boolean {
   if (octets.length < 24) return false;
   const view = viewOf(octets);
   const [big, little] = [view.getUint32(0), view.getUint32(0, true)];
-  return big === PCAPNG || PCAP.includes(big) || PCAP.includes(little);
+  return big === PCAPNG_SECTION_HEADER || PCAP_MAGICS.includes(big) || PCAP_MAGICS.includes(little);
 }
 
 export interface CapturedQuery {
   readonly question: Question;
-  /** Of a subnet its first address. */
+  /** The client's address, or the first address of its subnet. */
   readonly client: Uint8Array;
-  /** The length of that subnet, or of the whole address. */
+  /** The prefix length of the subnet, or the length of the whole address. */
   readonly bits: number;
 }
 
 export function* capturedQueries(reader: OctetReader): Generator<CapturedQuery> {
-  const isNg = viewOf(reader.peek(4)).getUint32(0) === PCAPNG;
-  for (const { link, frame } of isNg ? packetsOfNg(reader) : packetsOf(reader)) {
-    const query = queryIn(ipOf(link, frame));
+  const isNg = viewOf(reader.peek(4)).getUint32(0) === PCAPNG_SECTION_HEADER;
+  for (const { link, frame } of isNg ? readPcapngPackets(reader) : readPcapPackets(reader)) {
+    const query = readQueryFromIp(stripLinkHeader(link, frame));
     if (query !== null) yield query;
   }
 }
@@ -73,67 +73,77 @@ function viewOf({ buffer, byteOffset, byteLength }: Uint8Array): DataView {
   return new DataView(buffer, byteOffset, byteLength);
 }
 
-/** pcap: a header of 24 octets, then packets with one of 16. */
-function* packetsOf(reader: OctetReader): Generator<Packet> {
+/** Reads pcap: a file header of 24 octets, then packets with a header of 16 octets each. */
+function* readPcapPackets(reader: OctetReader): Generator<Packet> {
   const view = viewOf(reader.take(24));
-  const little = PCAP.includes(view.getUint32(0, true));
-  // The upper half has other facts.
-  const link = view.getUint32(20, little) & 0xffff;
+  const isLittleEndian = PCAP_MAGICS.includes(view.getUint32(0, true));
+  // Only the lower 16 bits hold the link type.
+  const link = view.getUint32(20, isLittleEndian) & 0xffff;
+
   for (let head = reader.take(16); head.length === 16; head = reader.take(16)) {
-    const size = viewOf(head).getUint32(8, little);
+    const size = viewOf(head).getUint32(8, isLittleEndian);
     if (size > PIECE_SIZE_MAX) return;
     yield { link, frame: reader.take(size) };
   }
 }
 
 /** pcapng: blocks with type and length; each section may have another byte order and other interfaces. */
-function* packetsOfNg(reader: OctetReader): Generator<Packet> {
-  let little = true;
+function* readPcapngPackets(reader: OctetReader): Generator<Packet> {
+  let isLittleEndian = true;
   let links: number[] = [];
+
   for (let start = reader.peek(12); start.length === 12; start = reader.peek(12)) {
     const head = viewOf(start);
-    if (head.getUint32(0) === PCAPNG) {
-      little = head.getUint32(8, true) === PCAPNG_ORDER;
+    if (head.getUint32(0) === PCAPNG_SECTION_HEADER) {
+      isLittleEndian = head.getUint32(8, true) === PCAPNG_BYTE_ORDER_MAGIC;
       links = [];
     }
-    const [type, size] = [head.getUint32(0, little), head.getUint32(4, little)];
+
+    const [type, size] = [head.getUint32(0, isLittleEndian), head.getUint32(4, isLittleEndian)];
     if (size < 12 || size > PIECE_SIZE_MAX) return;
     const block = reader.take(size);
     if (block.length < size) return;
+
     const view = viewOf(block);
-    if (type === 1) links.push(view.getUint16(8, little));
+    // Block types: 1 describes an interface, 6 is an enhanced packet, 3 is a simple packet.
+    if (type === 1) links.push(view.getUint16(8, isLittleEndian));
     if (type === 6 && size >= 32) {
-      const link = links[view.getUint32(8, little)] ?? -1;
-      yield { link, frame: block.subarray(28, 28 + view.getUint32(20, little)) };
+      const link = links[view.getUint32(8, isLittleEndian)] ?? -1;
+      yield { link, frame: block.subarray(28, 28 + view.getUint32(20, isLittleEndian)) };
     }
-    // A simple packet is of the first interface.
+    // A simple packet belongs to the first interface.
     if (type === 3) yield { link: links[0] ?? -1, frame: block.subarray(12, size - 4) };
   }
 }
 
 /** The IP packet of a frame; empty for an unknown link type. */
-function ipOf(link: number, frame: Uint8Array): Uint8Array {
+function stripLinkHeader(link: number, frame: Uint8Array): Uint8Array {
   let header = LINK_HEADERS[link];
   if (header === undefined) return frame.subarray(0, 0);
-  const typeAt = (at: number): number => ((frame[at] ?? 0) << 8) | (frame[at + 1] ?? 0);
-  if (link === ETHERNET) while (VLAN.includes(typeAt(header - 2))) header += 4;
+  const typeAt = (offset: number): number => ((frame[offset] ?? 0) << 8) | (frame[offset + 1] ?? 0);
+  if (link === ETHERNET) while (VLAN_ETHERTYPES.includes(typeAt(header - 2))) header += 4;
   return frame.subarray(header);
 }
 
-function queryIn(ip: Uint8Array): CapturedQuery | null {
+function readQueryFromIp(ip: Uint8Array): CapturedQuery | null {
   const version = (ip[0] ?? 0) >> 4;
   const header = version === 4 ? (ip[0]! & 15) * 4 : 40;
   const protocol = version === 4 ? ip[9] : version === 6 ? ip[6] : undefined;
   if (protocol !== UDP || ip.length < header + 8) return null;
+
   const source = version === 4 ? ip.subarray(12, 16) : ip.subarray(8, 24);
   return queryOf(ip.subarray(header + 8), source);
 }
 
-/** Null for an answer, an update and anything else. */
+/**
+ * Parses a DNS query and finds its client. Returns null for any other message, such as a response
+ * or an UPDATE.
+ */
 export function queryOf(message: Uint8Array, source: Uint8Array): CapturedQuery | null {
   const query = readMessage(message);
   if (!isMessage(query) || query.qr || query.opcode !== 0 || query.questions.length !== 1)
     return null;
+
   const question = query.questions[0]!;
   const option = query.edns?.options.find(({ code }) => code === EdnsOption.ECS);
   const subnet = option === undefined ? null : readClientSubnet(option.data);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Recognises the format of an export, and converts it to a zone file. Only the scanner of zone files
- * parses record data, so all formats get the same checks.
+ * Recognises the format of a zone that another DNS provider exported, and converts it to a zone
+ * file. Record data is parsed later, by the zone file scanner, so all formats get the same checks.
  *
  * The functions are generators that yield between their steps, so that the thread can do other work.
  * They throw `Unreadable`.
@@ -33,31 +33,34 @@ import { yamlDocuments } from "./yaml.ts";
 
 export interface Export {
   readonly text: string;
-  /** The file was not Unicode, and each character stands for one of its octets. */
+  /** Set if the file was not Unicode. Each character of `text` is then one octet of the file. */
   readonly encoding?: "latin1" | undefined;
 }
 
 export interface Converted {
-  /** In words, such as "Route 53 (JSON)". */
+  /** The name of the format for the user, such as "Route 53 (JSON)". */
   readonly format: string;
   readonly text: string;
-  /** So many lines at the start of `text` have the number that they have in the export. */
+  /** The number of leading lines of `text` that have the same line number as in the export. */
   readonly ownLines: number;
   readonly notes: readonly RecordNote[];
 }
 
-/** Before any comment, or after a quote. */
-const LETTERS_IN_DATA = /^[^;"\n]*(?:"[^\n]*)?[\x80-\xff]/m;
+/** Matches a non-ASCII octet that comes before any comment on its line, or after a quote. */
+const NON_ASCII_IN_DATA = /^[^;"\n]*(?:"[^\n]*)?[\x80-\xff]/m;
 const NOT_UTF8 = "The file is not valid UTF-8, and its bytes are served as they are";
 
-/** `apex`: absolute, in lower case. */
-export function* convert(given: Export, apex: string): Generator<void, Converted> {
-  const text = withNewlines(given.text);
-  const other = yield* readOther({ ...given, text }, apex);
-  if (other === null) {
-    const { lines, records, ...rest } = yield* repairZoneFile(withOctets(text, given), apex);
+/** Converts an export to a zone file. `apex` is absolute and in lower case. */
+export function* convert(exported: Export, apex: string): Generator<void, Converted> {
+  const text = normalizeNewlines(exported.text);
+  const foreign = yield* readForeignFormat({ ...exported, text }, apex);
+  if (foreign === null) {
+    const { lines, records, ...rest } = yield* repairZoneFile(
+      escapeHighOctets(text, exported),
+      apex,
+    );
     // The scanner takes escaped octets as intended, and would not warn of them.
-    const isLatin = given.encoding !== undefined && LETTERS_IN_DATA.test(text);
+    const isLatin = exported.encoding !== undefined && NON_ASCII_IN_DATA.test(text);
     const notes = isLatin ? [...rest.notes, { reason: NOT_UTF8 }] : rest.notes;
     return {
       ...rest,
@@ -66,9 +69,11 @@ export function* convert(given: Export, apex: string): Generator<void, Converted
       ownLines: lines.length,
     };
   }
-  const { format, records, notes } = other;
+
+  const { format, records, notes } = foreign;
   if (records.length === 0)
     throw new Unreadable(`is an export of ${format} without records of ${apex}`);
+
   const lines = new Set<string>();
   for (const record of records) {
     lines.add(lineOf(record));
@@ -78,63 +83,83 @@ export function* convert(given: Export, apex: string): Generator<void, Converted
 }
 
 /** The name that an export gives its zone; null if it gives none, or several. */
-export function* zoneNameOf(given: Export): Generator<void, string | null> {
-  const text = withNewlines(given.text);
-  const other = yield* readOther({ ...given, text }, null);
-  if (other === null) return yield* zoneNameIn(text.split("\n"));
-  const names = other.records.filter(({ type, name }) => type === "SOA" && name.endsWith("."));
-  return names.length === 1 ? names[0]!.name : null;
+export function* zoneNameOf(exported: Export): Generator<void, string | null> {
+  const text = normalizeNewlines(exported.text);
+  const foreign = yield* readForeignFormat({ ...exported, text }, null);
+  if (foreign === null) return yield* zoneNameIn(text.split("\n"));
+
+  const soaRecords = foreign.records.filter(
+    ({ type, name }) => type === "SOA" && name.endsWith("."),
+  );
+  return soaRecords.length === 1 ? soaRecords[0]!.name : null;
 }
 
-/** A carriage return alone ends a line only in a text that has no other line ends. */
-const withNewlines = (text: string): string =>
+/**
+ * Removes a byte order mark and converts line ends to LF. A lone CR ends a line only in a text
+ * without LF.
+ */
+const normalizeNewlines = (text: string): string =>
   text.replace(/^\ufeff/, "").replace(text.includes("\n") ? /\r\n/g : /\r/g, "\n");
 
-/** A server would serve the very octets of a zone file. */
-function withOctets(text: string, { encoding }: Export): string {
+/**
+ * Escapes the octets above 127 of a Latin-1 file, so that they are served unchanged, as other
+ * servers do.
+ */
+function escapeHighOctets(text: string, { encoding }: Export): string {
   if (encoding === undefined) return text;
   return text.replace(/\\\\|\\?([\x80-\xff])/g, (all, high?: string) =>
     high === undefined ? all : escapeOf(high.charCodeAt(0)),
   );
 }
 
-type Other = PlainRecords & { readonly format: string };
+type ForeignExport = PlainRecords & { readonly format: string };
 
 const TINYDNS = /^[.&=+@'^CSZ:%36-][^\s:]*:\S|^%\w\w?$/;
 const YAML = /^([?-] |[^\s:]+:(\s|$))/;
 /** The title above a zone file may look like YAML. */
-const OF_ZONE_FILE = /^\$(ORIGIN|TTL)\s|[ \t]IN[ \t]{1,20}SOA[ \t]/im;
+const ZONE_FILE_MARKER = /^\$(ORIGIN|TTL)\s|[ \t]IN[ \t]{1,20}SOA[ \t]/im;
 
-/** Null for what is to be read as a zone file. */
-function* readOther(
+/**
+ * Recognises the format by the first significant line, and reads the records. Returns null for a
+ * zone file.
+ */
+function* readForeignFormat(
   { text, encoding }: Export,
   apex: string | null,
-): Generator<void, Other | null> {
-  const first = /^(?!#|---|%YAML)[ \t]*[^\s#].*/m.exec(text)?.[0].trim() ?? ";";
-  const line = new TextEncoder().encode(`$TTL 1\n${first}`);
-  if (/^[;$]/.test(first) || scanZone(line, { apex: ROOT_NAME, file: "" }).value.recordCount > 0)
+): Generator<void, ForeignExport | null> {
+  const firstLine = /^(?!#|---|%YAML)[ \t]*[^\s#].*/m.exec(text)?.[0].trim() ?? ";";
+  const trialZone = new TextEncoder().encode(`$TTL 1\n${firstLine}`);
+  if (
+    /^[;$]/.test(firstLine) ||
+    scanZone(trialZone, { apex: ROOT_NAME, file: "" }).value.recordCount > 0
+  )
     return null;
-  if (/^[{[]/.test(first)) return readDocuments([parseJson(text)], "JSON");
-  if (TINYDNS.test(first))
+
+  if (/^[{[]/.test(firstLine)) return readDocuments([parseJson(text)], "JSON");
+  if (TINYDNS.test(firstLine))
     return { format: "tinydns", ...(yield* tinydnsRecords(text, encoding ?? "utf8", apex)) };
-  if (!YAML.test(first) || OF_ZONE_FILE.test(text)) return null;
+  if (!YAML.test(firstLine) || ZONE_FILE_MARKER.test(text)) return null;
   return readDocuments(yield* yamlDocuments(text), "YAML");
 }
 
-function readDocuments(documents: readonly unknown[], syntax: "JSON" | "YAML"): Other {
+/** Recognises the provider by the keys of the parsed JSON or YAML, and reads the records. */
+function readDocuments(documents: readonly unknown[], syntax: "JSON" | "YAML"): ForeignExport {
   const [first] = documents;
   const has = (value: unknown, key: string): boolean => Object.hasOwn(Object(value), key);
   const { rrsets } = Object(first) as { rrsets?: unknown };
   const items = Array.isArray(rrsets) ? rrsets : documents.flat();
+
   if (has(first, "ResourceRecordSets") || (has(items[0], "Name") && has(items[0], "Type"))) {
     const sets = route53Sets(documents.length === 1 ? first : documents);
     return { format: `Route 53 (${syntax})`, ...plainRecords(sets) };
   }
+
   if (isGoogleSet(items[0])) {
     if (has(first, "nextPageToken"))
       throw new Unreadable("is only one page of a Google Cloud DNS record list");
     return { format: `Google Cloud DNS (${syntax})`, ...googleRecords(items) };
   }
+
   if (isPowerDnsZone(first)) return { format: `PowerDNS (${syntax})`, ...powerDnsRecords(first) };
   if (syntax === "YAML" && documents.length === 1 && isOctodnsZone(first))
     return { format: "octoDNS", ...octodnsRecords(first) };

@@ -1,58 +1,67 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The records of a zone file as words, for those that the scanner would refuse or misread. It judges
- * nothing: a line that it does not understand stays as it is, for the scanner to report.
+ * Splits the lines of an exported zone file into entries (owner, type, data), so that `repair.ts`
+ * can fix records that the zone file scanner would refuse or misread. Nothing is validated here: a
+ * line that is not understood is skipped, and the scanner reports it later.
  */
 import { absolute } from "./records.ts";
 
 /** The first line of a record, or a line with `$ORIGIN`, which is then its type. */
 export interface Entry {
-  /** From 0. */
+  /** The line number, counted from 0. */
   readonly line: number;
-  /** As written; "" if it is that of the record before. */
+  /** The owner as written; "" if it is inherited from the previous record. */
   readonly owner: string;
-  /** Absolute, in lower case. */
+  /** The owner as an absolute name in lower case. */
   readonly name: string;
-  /** In force on this line; "" if it is not known. */
+  /** The origin in force on this line; "" if it is not known. */
   readonly origin: string;
-  /** Between owner and type, such as TTL and class. */
+  /** The words between owner and type, such as TTL and class. */
   readonly words: readonly string[];
   /** In upper case. */
   readonly type: string;
   readonly data: string;
-  /** From its semicolon on. */
+  /** The comment on the line, including its semicolon. */
   readonly comment: string;
 }
 
 const RECORD =
   /^(\S*)[ \t]+((?:(?:\d\w*|IN|ANY|AWS|AZURE|\[AGE:\d+\])[ \t]+){0,3})([a-z][\w-]*)[ \t]+(\S.*)$/is;
 
-/** `apex`: absolute and in lower case; "" if it is not known. */
+/**
+ * Lists the entries, and yields every 256 lines. `apex` is absolute and in lower case, or "" if it
+ * is not known.
+ */
 export function* readEntries(lines: readonly string[], apex: string): Generator<void, Entry[]> {
   const entries: Entry[] = [];
-  let [origin, name, depth] = [apex, apex, 0];
+  let [origin, name, parenDepth] = [apex, apex, 0];
   for (const [line, text] of lines.entries()) {
     if (line % 256 === 0) yield;
+
     const { code, comment, opens } = splitLine(text);
-    const isContinued = depth > 0;
-    depth = Math.max(0, depth + opens);
+    const isContinued = parenDepth > 0;
+    parenDepth = Math.max(0, parenDepth + opens);
     if (isContinued) continue;
-    const next = /^\$ORIGIN[ \t]+(\S+)$/i.exec(code)?.[1];
-    if (next !== undefined) {
-      const own = lacksDot(next, origin, apex) ? apex : nameOf(next, origin);
+
+    const writtenOrigin = /^\$ORIGIN[ \t]+(\S+)$/i.exec(code)?.[1];
+    if (writtenOrigin !== undefined) {
+      const newOrigin = lacksDot(writtenOrigin, origin, apex)
+        ? apex
+        : nameOf(writtenOrigin, origin);
       entries.push({
         line,
         owner: "",
-        name: own,
+        name: newOrigin,
         origin,
         words: [],
         type: "$ORIGIN",
-        data: next,
+        data: writtenOrigin,
         comment,
       });
-      origin = own;
+      origin = newOrigin;
       continue;
     }
+
     const record = code.startsWith("$") ? null : splitRecord(code);
     if (record === null) continue;
     if (record.owner !== "") name = nameOf(record.owner, origin);
@@ -61,25 +70,32 @@ export function* readEntries(lines: readonly string[], apex: string): Generator<
   return entries;
 }
 
-/** `code`: a line without its comment. */
+/**
+ * Splits a line that has no comment into the parts of a record. Returns null if it is not a record.
+ */
 export function splitRecord(code: string): Pick<Entry, "owner" | "words" | "type" | "data"> | null {
   const [, owner, words, type, data] = RECORD.exec(code) ?? [];
   if (data === undefined) return null;
   return { owner: owner!, words: words!.match(/\S+/g) ?? [], type: type!.toUpperCase(), data };
 }
 
-/** `opens`: how many more parentheses it opens than it closes. */
+/**
+ * Separates a line from its comment. `opens` is the number of opening minus closing parentheses.
+ */
 function splitLine(text: string): { code: string; comment: string; opens: number } {
-  let [at, opens, isQuoted] = [0, 0, false];
-  for (; at < text.length && (isQuoted || text[at] !== ";"); at += 1) {
-    if (text[at] === "\\") at += 1;
-    else if (text[at] === '"') isQuoted = !isQuoted;
-    else if (!isQuoted) opens += Number(text[at] === "(") - Number(text[at] === ")");
+  let [offset, opens, isQuoted] = [0, 0, false];
+  for (; offset < text.length && (isQuoted || text[offset] !== ";"); offset += 1) {
+    if (text[offset] === "\\") offset += 1;
+    else if (text[offset] === '"') isQuoted = !isQuoted;
+    else if (!isQuoted) opens += Number(text[offset] === "(") - Number(text[offset] === ")");
   }
-  return { code: text.slice(0, at).trimEnd(), comment: text.slice(at), opens };
+  return { code: text.slice(0, offset).trimEnd(), comment: text.slice(offset), opens };
 }
 
-/** Longer ones are no names, and repeated origins could make them grow without end. Characters. */
+/**
+ * In characters. No valid name is longer, and repeated relative origins could make a name grow
+ * without end.
+ */
 const NAME_TEXT_MAX = 1024;
 
 export function nameOf(written: string, origin: string): string {
@@ -88,13 +104,19 @@ export function nameOf(written: string, origin: string): string {
   return whole.slice(-NAME_TEXT_MAX).toLowerCase();
 }
 
-/** Whether this is the name of the zone, and would be doubled for want of its final dot. */
+/**
+ * Whether `written` is the zone's name without its final dot, so that the origin would wrongly be
+ * appended.
+ */
 export function lacksDot(written: string, origin: string, apex: string): boolean {
   const isApex = written.includes(".") && absolute(written).toLowerCase() === apex;
   return isApex && nameOf(written, origin) !== apex;
 }
 
-/** The owner of the SOA, or else the first `$ORIGIN`; null if neither tells. */
+/**
+ * Finds the zone's name: the owner of the SOA, or else the first `$ORIGIN`. Returns null if neither
+ * gives one.
+ */
 export function* zoneNameIn(lines: readonly string[]): Generator<void, string | null> {
   const entries = yield* readEntries(lines, "");
   const soa = entries.find(({ type }) => type === "SOA");

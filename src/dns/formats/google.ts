@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the record sets of Google Cloud DNS, as `gcloud dns record-sets export` and `list` write them. */
+/**
+ * Converts an export of Google Cloud DNS (`gcloud dns record-sets export` or `list`) to plain
+ * records. Routing policies are not imported: the values that get traffic while all are healthy
+ * become records, and every routed value gets a note.
+ */
 import * as z from "zod";
 import {
   absolute,
@@ -21,9 +25,9 @@ const targetsShape = z
     externalEndpoints: texts,
     internalLoadBalancers: z.array(z.object({ ipAddress: z.string() })).default([]),
   })
-  .transform((all) => [
-    ...all.externalEndpoints,
-    ...all.internalLoadBalancers.map(({ ipAddress }) => ipAddress),
+  .transform((targets) => [
+    ...targets.externalEndpoints,
+    ...targets.internalLoadBalancers.map(({ ipAddress }) => ipAddress),
   ]);
 
 const itemShape = z
@@ -44,7 +48,7 @@ const setShape = z
     name: z.string().min(1),
     type: z.string().min(1),
     ttl: number,
-    rrdatas: z.union([z.string().transform((one) => [one]), texts]),
+    rrdatas: z.union([z.string().transform((rdata) => [rdata]), texts]),
     routingPolicy: z
       .object({
         wrr: itemsShape,
@@ -68,27 +72,39 @@ export const isGoogleSet = (value: unknown): boolean =>
 export function googleRecords(sets: readonly unknown[]): PlainRecords {
   const records: PlainRecord[] = [];
   const notes: RecordNote[] = [];
+
   for (const set of shaped(z.array(setShape), sets, "an export of Google Cloud DNS")) {
     const { type, ttl, rrdatas, routingPolicy } = set;
     const name = absolute(set.name);
-    const { chosen, all } = routingPolicy ? choose(routingPolicy) : { chosen: rrdatas, all: [] };
+    const { chosen, all } = routingPolicy
+      ? chooseServedValues(routingPolicy)
+      : { chosen: rrdatas, all: [] };
     const served = new Set(routingPolicy && type === "CNAME" ? chosen.slice(0, 1) : chosen);
+
     for (const data of served)
       records.push({ name, type, ttl, data: withAbsoluteNames(type, data) });
+
     for (const data of new Set(all)) {
       const reason = served.has(data) ? ROUTED : UNCHOSEN;
       notes.push({ reason, record: recordText({ name, type, data }) });
     }
     if (served.size === 0) notes.push({ reason: UNCHOSEN, record: `${name} ${type}` });
   }
+
   return { records, notes };
 }
 
-/** The values that get traffic while all are healthy, the heaviest first. */
-function choose({ wrr, geo, primaryBackup }: Policy): { chosen: string[]; all: string[] } {
+/**
+ * `chosen`: the values that get traffic while all are healthy, by falling weight. `all` includes
+ * the others.
+ */
+function chooseServedValues({ wrr, geo, primaryBackup }: Policy): {
+  chosen: string[];
+  all: string[];
+} {
   const items = (wrr ?? geo ?? primaryBackup?.backupGeoTargets)?.items ?? [];
-  const valuesOf = (some: typeof items) => some.flatMap(({ values }) => values);
-  const weighty = items.filter(({ weight }) => weight > 0).sort((a, b) => b.weight - a.weight);
-  const chosen = primaryBackup?.primaryTargets ?? valuesOf(weighty.length > 0 ? weighty : items);
+  const valuesOf = (policyItems: typeof items) => policyItems.flatMap(({ values }) => values);
+  const weighted = items.filter(({ weight }) => weight > 0).sort((a, b) => b.weight - a.weight);
+  const chosen = primaryBackup?.primaryTargets ?? valuesOf(weighted.length > 0 ? weighted : items);
   return { chosen, all: [...chosen, ...valuesOf(items)] };
 }

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads a zone of octoDNS's YamlProvider: names relative to the zone, each with one record or a list. */
+/**
+ * Converts a zone file of octoDNS (its YamlProvider) to plain records. The YAML maps each name,
+ * relative to the zone, to one record or a list. Dynamic and geo routing is not imported: the
+ * values for the default client are kept, and the others get a note.
+ */
 import * as z from "zod";
 import { NEW_ZONE_BODY_MAX } from "../../base/common/new-zone.ts";
 import {
@@ -16,20 +20,26 @@ import {
   withAbsoluteNames,
 } from "./records.ts";
 
-/** `default_ttl` of the provider, which the file does not show. Seconds. */
-const TTL_SECS = 3600;
-/** Anchors can make a short file stand for a huge zone. Characters. */
+/** The `default_ttl` of the provider, which is not in the file. */
+const DEFAULT_TTL_SECS = 3600;
+/**
+ * The size limit in characters after YAML anchors are expanded. Anchors can make a short file a
+ * huge zone.
+ */
 const EXPANDED_MAX = 4 * NEW_ZONE_BODY_MAX;
 
-/** Such as `Route53Provider/ALIAS`. */
-const OF_A_PROVIDER = /^URLFWD$|\//;
+/** Matches the types that only one provider has, such as `Route53Provider/ALIAS`. */
+const PROVIDER_SPECIFIC_TYPE = /^URLFWD$|\//;
 
 const DYNAMIC = `${ROUTED}. octoDNS can send dynamic records through the API of PowerDNS`;
 const IGNORED = "Left out, because octoDNS ignores them";
 const PARTIAL = "Imported, although octoDNS sends them only to some providers";
 const FOREIGN = "Left out, because their type is a feature of a provider";
 
-/** The fields of a value in the order of a zone file. `a|b`: or else b. `a=1`: its default. `"a`: quoted. */
+/**
+ * The YAML keys of each type, in the order of a zone file. `a|b`: key a, or else the older key b.
+ * `a=1`: the default is 1. `"a`: the value is quoted.
+ */
 const FIELDS: Readonly<Record<string, string>> = {
   CAA: 'flags=0 tag "value',
   DS: "key_tag algorithm digest_type digest",
@@ -44,17 +54,17 @@ const FIELDS: Readonly<Record<string, string>> = {
   URI: 'priority weight "target',
 };
 
-const word = z.union([z.string(), z.array(z.string())]);
+const stringOrList = z.union([z.string(), z.array(z.string())]);
 const valueShape = z.union([
   z.string(),
-  z.record(z.string(), z.union([z.string(), z.record(z.string(), word)])),
+  z.record(z.string(), z.union([z.string(), z.record(z.string(), stringOrList)])),
 ]);
 type Value = z.infer<typeof valueShape>;
 
 const poolValue = z.object({
   value: z.string(),
   weight: number.optional(),
-  status: word.optional(),
+  status: stringOrList.optional(),
 });
 
 const recordShape = z
@@ -66,8 +76,8 @@ const recordShape = z
     octodns: z
       .object({
         ignored: z.stringbool().optional(),
-        included: word.optional(),
-        excluded: word.optional(),
+        included: stringOrList.optional(),
+        excluded: stringOrList.optional(),
       })
       .optional(),
     geo: z.record(z.string(), z.array(z.string())).optional(),
@@ -75,7 +85,11 @@ const recordShape = z
       .object({
         pools: z.record(z.string(), z.object({ values: z.array(poolValue) })),
         rules: z.array(
-          z.object({ pool: z.string(), geos: word.optional(), subnets: word.optional() }),
+          z.object({
+            pool: z.string(),
+            geos: stringOrList.optional(),
+            subnets: stringOrList.optional(),
+          }),
         ),
       })
       .optional(),
@@ -85,47 +99,63 @@ type OctodnsRecord = z.infer<typeof recordShape>;
 
 export function isOctodnsZone(document: unknown): document is object {
   const records = Array.isArray(document) ? [] : Object.values(Object(document)).flat();
-  return records.some((one) => typeof Object(one).type === "string");
+  return records.some((record) => typeof Object(record).type === "string");
 }
 
 export function octodnsRecords(zone: object): PlainRecords {
   const records: PlainRecord[] = [];
   const notes: RecordNote[] = [];
-  let size = 0;
-  for (const [key, all] of Object.entries(zone)) {
+  let expandedSize = 0;
+
+  for (const [key, recordsAtName] of Object.entries(zone)) {
     const name = key === "" ? "@" : key;
-    const what = `a zone of octoDNS, with the name ${JSON.stringify(key)},`;
-    for (const one of [all].flat()) {
-      size += key.length + JSON.stringify(one).length;
-      if (size > EXPANDED_MAX) throw new Unreadable("is too large when its anchors are expanded");
-      const record = shaped(recordShape, one, what);
-      const { type, ttl = TTL_SECS, octodns = {} } = record;
-      const note = (reason: string, data: string) =>
-        notes.push({ reason, record: recordText({ name, type, data }) });
-      const own = [record.values ?? record.value!].flat();
-      if (octodns.ignored || OF_A_PROVIDER.test(type)) {
-        for (const value of own)
-          note(
-            octodns.ignored ? IGNORED : FOREIGN,
-            typeof value === "string" ? value : JSON.stringify(value),
-          );
-        continue;
-      }
-      const served = new Set((catchAll(record) ?? own).map((value) => dataOf(name, type, value)));
-      for (const data of served) records.push({ name, type, ttl, data });
-      if (octodns.included || octodns.excluded) for (const data of served) note(PARTIAL, data);
-      if (!record.dynamic && !record.geo) continue;
-      for (const data of new Set(
-        [...own, ...routedValues(record)].map((v) => dataOf(name, type, v)),
-      ))
-        note(served.has(data) ? DYNAMIC : UNCHOSEN, data);
+    const description = `a zone of octoDNS, with the name ${JSON.stringify(key)},`;
+    for (const rawRecord of [recordsAtName].flat()) {
+      expandedSize += key.length + JSON.stringify(rawRecord).length;
+      if (expandedSize > EXPANDED_MAX)
+        throw new Unreadable("is too large when its anchors are expanded");
+
+      convertRecord(name, shaped(recordShape, rawRecord, description), records, notes);
     }
   }
+
   return { records, notes };
 }
 
-/** What the rule for all other clients gives. The record's own values are only the last resort. */
-function catchAll({ dynamic, type }: OctodnsRecord): string[] | null {
+/** Adds the served values of one octoDNS record to `records`, and its notes to `notes`. */
+function convertRecord(
+  name: string,
+  record: OctodnsRecord,
+  records: PlainRecord[],
+  notes: RecordNote[],
+): void {
+  const { type, ttl = DEFAULT_TTL_SECS, octodns = {} } = record;
+  const note = (reason: string, data: string) =>
+    notes.push({ reason, record: recordText({ name, type, data }) });
+  const toRdataText = (value: Value) => valueToRdataText(name, type, value);
+  const defaultValues = [record.values ?? record.value!].flat();
+
+  if (octodns.ignored || PROVIDER_SPECIFIC_TYPE.test(type)) {
+    const reason = octodns.ignored ? IGNORED : FOREIGN;
+    for (const value of defaultValues)
+      note(reason, typeof value === "string" ? value : JSON.stringify(value));
+    return;
+  }
+
+  const served = new Set((findCatchAllValues(record) ?? defaultValues).map(toRdataText));
+  for (const data of served) records.push({ name, type, ttl, data });
+  if (octodns.included || octodns.excluded) for (const data of served) note(PARTIAL, data);
+  if (!record.dynamic && !record.geo) return;
+
+  const allValues = new Set([...defaultValues, ...listRoutedValues(record)].map(toRdataText));
+  for (const data of allValues) note(served.has(data) ? DYNAMIC : UNCHOSEN, data);
+}
+
+/**
+ * Returns the values of the dynamic rule that matches all clients, or null. octoDNS uses the
+ * record's own values only as a last resort.
+ */
+function findCatchAllValues({ dynamic, type }: OctodnsRecord): string[] | null {
   const rule = dynamic?.rules.find(({ geos, subnets }) => !geos?.length && !subnets?.length);
   const values = (dynamic?.pools[rule?.pool ?? ""]?.values ?? [])
     .filter(({ weight, status }) => weight !== 0 && status !== "down")
@@ -135,36 +165,39 @@ function catchAll({ dynamic, type }: OctodnsRecord): string[] | null {
   return type === "CNAME" ? values.slice(0, 1) : values;
 }
 
-function routedValues({ dynamic, geo = {} }: OctodnsRecord): string[] {
+function listRoutedValues({ dynamic, geo = {} }: OctodnsRecord): string[] {
   const pools = Object.values(dynamic?.pools ?? {}).flatMap(({ values }) => values);
   return [...pools.map(({ value }) => value), ...Object.values(geo).flat()];
 }
 
 const inQuotes = (text: string, size?: number) => quoted(new TextEncoder().encode(text), size);
 
-function dataOf(name: string, type: string, value: Value): string {
+function valueToRdataText(name: string, type: string, value: Value): string {
   if (typeof value === "string") {
     if (type !== "TXT" && type !== "SPF") return withAbsoluteNames(type, value);
     const bare = value.startsWith('"') ? value.slice(1, -1) : value;
     return inQuotes(bare.replaceAll('" "', "").replaceAll("\\;", ";"));
   }
+
   // In older files a DS has the field names of a DNSKEY, in their order.
   const isOldDs = type === "DS" && "public_key" in value;
   const fields = isOldDs ? "flags protocol algorithm public_key" : FIELDS[type];
   if (fields === undefined)
     throw new Unreadable(`has fields that ${type} does not take, at ${name}`);
+
   const words = fields.split(" ").map((field) => {
-    const [keys = "", otherwise] = field.replace('"', "").split("=");
-    const [key = "", older = key] = keys.split("|");
-    const found = value[key] ?? value[older] ?? otherwise;
-    if (found === undefined) throw new Unreadable(`lacks ${key} in the ${type} of ${name}`);
-    if (typeof found !== "string") return Object.entries(found).map(parameterOf).join(" ");
-    return field.startsWith('"') ? inQuotes(found, 4096) : found;
+    const [keys = "", defaultValue] = field.replace('"', "").split("=");
+    const [key = "", olderKey = key] = keys.split("|");
+    const fieldValue = value[key] ?? value[olderKey] ?? defaultValue;
+    if (fieldValue === undefined) throw new Unreadable(`lacks ${key} in the ${type} of ${name}`);
+    if (typeof fieldValue !== "string")
+      return Object.entries(fieldValue).map(formatSvcParam).join(" ");
+    return field.startsWith('"') ? inQuotes(fieldValue, 4096) : fieldValue;
   });
   return withAbsoluteNames(type, words.join(" "));
 }
 
-function parameterOf([key, value]: [string, string | string[]]): string {
+function formatSvcParam([key, value]: [string, string | string[]]): string {
   const text = [value].flat().join(",");
   return ["", "null", "~"].includes(text) ? key : `${key}="${text}"`;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads a zone as the API of PowerDNS returns it. */
+/**
+ * Converts a zone from the PowerDNS API to plain records. Disabled and LUA records are left out
+ * with a note.
+ */
 import * as z from "zod";
 import {
   type PlainRecord,
@@ -29,8 +32,9 @@ export const isPowerDnsZone = (document: unknown): boolean =>
 export function powerDnsRecords(document: unknown): PlainRecords {
   const records: PlainRecord[] = [];
   const notes: RecordNote[] = [];
-  for (const { records: all, ...set } of shaped(zoneShape, document, "a zone of PowerDNS").rrsets) {
-    for (const { content: data, disabled } of all) {
+  for (const { records: members, ...set } of shaped(zoneShape, document, "a zone of PowerDNS")
+    .rrsets) {
+    for (const { content: data, disabled } of members) {
       const record = { ...set, data };
       if (!disabled && set.type !== "LUA") records.push(record);
       else notes.push({ reason: disabled ? DISABLED : LUA, record: recordText(record) });

@@ -1,33 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
-/** How to recognise the zone files of each provider, and what they mean otherwise than RFC 1035. */
+/**
+ * A table of DNS providers: how to recognise the zone files that each exports, and how to repair
+ * the records in which they deviate from RFC 1035. `repair.ts` applies it.
+ */
 import { type Entry, lacksDot } from "./entries.ts";
 import { absolute, endsInName } from "./records.ts";
 
 export interface Zone {
   readonly apex: string;
-  /** By absolute name. */
+  /** The record types at each absolute name. */
   readonly types: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
 export interface Repair {
   readonly applies: (entry: Entry, zone: Zone) => boolean;
-  /** Null leaves the record out. */
+  /** Returns the fields to replace. Null means that the record is left out. */
   readonly change: ((entry: Entry) => Partial<Entry>) | null;
   readonly reason: string;
 }
 
 interface Provider {
   readonly name: string;
+  /**
+   * The provider is recognised if this matches the SOA's data, or if `inText` matches the whole
+   * file.
+   */
   readonly inSoa: RegExp;
   readonly inText?: RegExp;
   readonly repairs?: readonly Repair[];
-  /** About each of its files. */
+  /** A note that is shown for every file of this provider. */
   readonly note?: string;
 }
 
+/** Windows DNS writes aging timestamps as `[AGE:123]`. */
 const isAge = (word: string): boolean => word.startsWith("[");
 
-/** For all files: no valid zone has these mistakes on purpose. */
+/** The repairs for files of any provider. No valid zone has these mistakes on purpose. */
 export const USUAL_REPAIRS: readonly Repair[] = [
   {
     applies: ({ type, owner, origin }, { apex }) => type === "SOA" && lacksDot(owner, origin, apex),

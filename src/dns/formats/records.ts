@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the readers of all formats give: records in the words of a zone file, and notes on those that are
- * not served as the export has them.
+ * Types and helpers that the readers of all export formats share. A reader returns plain records
+ * (name, type, TTL and data as zone file text), and a note for each record that it leaves out or
+ * changes.
  *
  * Invariant
  *   text-stays-text   Whatever a name or value contains, a record becomes one line with one record.
@@ -35,16 +36,19 @@ export class Unreadable extends Error {}
 export const UNKNOWN =
   "is neither a zone file nor an export of Route 53, Google, PowerDNS, octoDNS or tinydns";
 
-/** YAML has numbers as text. */
+/** A schema for a number that may be a string, since our YAML parser keeps every scalar as text. */
 export const number = z.union([z.number(), z.string().regex(/^-?\d+(\.\d+)?$/)]).transform(Number);
 
-/** Throws unless `value` has that shape. `what` names it, such as "a list of Route 53". */
-export function shaped<T>(shape: z.ZodType<T>, value: unknown, what: string): T {
+/**
+ * Validates `value` against a schema, or throws `Unreadable`. `description` is for the message,
+ * such as "a list of Route 53".
+ */
+export function shaped<T>(shape: z.ZodType<T>, value: unknown, description: string): T {
   const { data, error } = shape.safeParse(value);
   if (error === undefined) return data;
   const { path, message } = error.issues[0]!;
   const where = path.length > 0 ? ` at ${path.join(".")}` : "";
-  throw new Unreadable(`is ${what} that is truncated or damaged${where}: ${message}`);
+  throw new Unreadable(`is ${description} that is truncated or damaged${where}: ${message}`);
 }
 
 export function parseJson(text: string): unknown {
@@ -57,7 +61,7 @@ export function parseJson(text: string): unknown {
 
 export const escapeOf = (octet: number): string => `\\${String(octet).padStart(3, "0")}`;
 
-const escaped = (char: string): string => escapeOf(char.charCodeAt(0));
+const escapeChar = (char: string): string => escapeOf(char.charCodeAt(0));
 
 export const absolute = (name: string): string => (name.endsWith(".") ? name : `${name}.`);
 
@@ -65,7 +69,9 @@ const ENDS_IN_NAME = new Set(["ALIAS", "CNAME", "DNAME", "MX", "NS", "PTR", "SRV
 
 export const endsInName = (type: string): boolean => ENDS_IN_NAME.has(type);
 
-/** For providers whose names are absolute with or without the final dot. */
+/**
+ * Adds missing final dots to names in record data, for providers that take every name as absolute.
+ */
 export function withAbsoluteNames(type: string, data: string): string {
   if (type === "SOA")
     return data.replace(/^(\S+)\s+(\S+)/, (_, a, b) => `${absolute(a)} ${absolute(b)}`);
@@ -75,23 +81,33 @@ export function withAbsoluteNames(type: string, data: string): string {
 export const recordText = ({ name, type, data }: Omit<PlainRecord, "ttl">): string =>
   `${name} ${type} ${data.replaceAll("\t", " ")}`;
 
-/** Without a line end. */
+/**
+ * Formats a record as one zone file line, without a line end. Line breaks, and comment signs and
+ * parentheses outside quotes, are escaped.
+ */
 export function lineOf({ name, type, ttl, data }: PlainRecord): string {
-  const word = (text: string) => text.replace(/\\[^\r\n]|[ \t\r\n;()"\\]|^\$/g, keepingEscapes);
-  const rest = data
-    .replace(/\\\\|\\?[\r\n]|\\$/g, (one) => (one === "\\\\" ? one : escaped(one.at(-1)!)))
-    .replace(/\\.|"(?:\\.|[^"\\])*"?|[;()]/gs, (one) => (one === '"' ? one : keepingEscapes(one)));
-  return `${word(name)} ${ttl} IN ${word(type)} ${rest}`;
+  const escapeWord = (text: string) =>
+    text.replace(/\\[^\r\n]|[ \t\r\n;()"\\]|^\$/g, escapeIfSingleChar);
+  const escapedData = data
+    .replace(/\\\\|\\?[\r\n]|\\$/g, (match) =>
+      match === "\\\\" ? match : escapeChar(match.at(-1)!),
+    )
+    .replace(/\\.|"(?:\\.|[^"\\])*"?|[;()]/gs, (match) =>
+      match === '"' ? match : escapeIfSingleChar(match),
+    );
+  return `${escapeWord(name)} ${ttl} IN ${escapeWord(type)} ${escapedData}`;
 }
 
-const keepingEscapes = (found: string): string => (found.length > 1 ? found : escaped(found));
+/** Escapes a single character. A longer match is already an escape or a quoted string. */
+const escapeIfSingleChar = (match: string): string =>
+  match.length > 1 ? match : escapeChar(match);
 
 /** Octets as quoted strings of at most `size` octets each. */
 export function quoted(octets: Uint8Array, size = 255): string {
   const strings: string[] = [];
-  for (let at = 0; at < Math.max(1, octets.length); at += size) {
-    const text = String.fromCharCode(...octets.subarray(at, at + size));
-    strings.push(`"${text.replace(/[^ -~]|["\\]/g, escaped)}"`);
+  for (let offset = 0; offset < Math.max(1, octets.length); offset += size) {
+    const text = String.fromCharCode(...octets.subarray(offset, offset + size));
+    strings.push(`"${text.replace(/[^ -~]|["\\]/g, escapeChar)}"`);
   }
   return strings.join(" ");
 }

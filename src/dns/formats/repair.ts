@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Repairs the zone files that providers export. Lines keep their numbers, so that an error names the line
- * that the person sees. New records come after them.
+ * Repairs a zone file that a provider exported, by the table in `providers.ts`. Lines keep their
+ * numbers, so that an error names the line that the user sees. New records are appended after them.
  */
 import { ZONE_FILE } from "../../base/common/new-zone.ts";
 import { cli53Records, isOfCli53 } from "./cli53.ts";
@@ -21,10 +21,11 @@ export interface Repaired extends PlainRecords {
 }
 
 export function* repairZoneFile(text: string, apex: string): Generator<void, Repaired> {
-  const { lines, notes } = withoutTitle(text);
-  const all = yield* readEntries(lines, apex);
-  const entries = all.filter(({ type }) => type !== "$ORIGIN");
-  for (const { type, line, data, origin } of all) {
+  const { lines, notes } = stripTitle(text);
+  const entriesAndOrigins = yield* readEntries(lines, apex);
+  const entries = entriesAndOrigins.filter(({ type }) => type !== "$ORIGIN");
+
+  for (const { type, line, data, origin } of entriesAndOrigins) {
     if (type !== "$ORIGIN" || !lacksDot(data, origin, apex)) continue;
     lines[line] = `$ORIGIN ${apex}`;
     notes.push({
@@ -32,35 +33,42 @@ export function* repairZoneFile(text: string, apex: string): Generator<void, Rep
       record: `$ORIGIN ${data}`,
     });
   }
+
   const soa = entries.find(({ type }) => type === "SOA")?.data ?? "";
   const provider = PROVIDERS.find(({ inSoa, inText }) => inSoa.test(soa) || inText?.test(text));
-  const routed = entries.some(isOfCli53) ? cli53Records(entries) : null;
+  const cli53 = entries.some(isOfCli53) ? cli53Records(entries) : null;
   yield;
-  const zone = { apex, types: typesByName(entries) };
+
+  const zone = { apex, types: groupTypesByName(entries) };
   const repairs = [...USUAL_REPAIRS, ...(provider?.repairs ?? [])];
-  const replaced = new Set(routed?.replaced);
-  // A line without an owner has that of the line before, which may be gone.
+  const replaced = new Set(cli53?.replaced);
+  // A line without an owner inherits it from the previous record. If that was removed, the owner
+  // must be written out.
   let isOwnerGone = false;
   for (const entry of entries) {
     if (entry.line % 256 === 0) yield;
-    let next = replaced.has(entry) ? null : repaired(entry, repairs, zone, notes);
-    if (next?.owner === "" && isOwnerGone) next = { ...next, owner: next.name };
-    isOwnerGone = next === null;
-    if (next !== entry) lines[entry.line] = next ? lineOfEntry(next) : "";
+    let repairedEntry = replaced.has(entry) ? null : applyRepairs(entry, repairs, zone, notes);
+    if (repairedEntry?.owner === "" && isOwnerGone)
+      repairedEntry = { ...repairedEntry, owner: repairedEntry.name };
+    isOwnerGone = repairedEntry === null;
+    if (repairedEntry !== entry)
+      lines[entry.line] = repairedEntry ? entryToLine(repairedEntry) : "";
   }
-  const hidden = commentedRecords(lines, zone, provider?.name === "DNSimple");
+
+  const commented = readCommentedRecords(lines, zone, provider?.name === "DNSimple");
   if (provider?.note) notes.push({ reason: provider.note });
   if (/^; <<>> DiG .*AXFR/im.test(text) && entries.filter(isSoa).length < 2)
     notes.push({ reason: "This output of dig is truncated, so records may be missing" });
+
   return {
-    format: routed ? "Route 53 (cli53)" : (provider?.name ?? ZONE_FILE),
+    format: cli53 ? "Route 53 (cli53)" : (provider?.name ?? ZONE_FILE),
     lines,
-    records: [...(routed?.records ?? []), ...hidden.records],
-    notes: [...notes, ...(routed?.notes ?? []), ...hidden.notes],
+    records: [...(cli53?.records ?? []), ...commented.records],
+    notes: [...notes, ...(cli53?.notes ?? []), ...commented.notes],
   };
 }
 
-function typesByName(entries: readonly Entry[]): Zone["types"] {
+function groupTypesByName(entries: readonly Entry[]): Zone["types"] {
   const types = new Map<string, Set<string>>();
   for (const { name, type } of entries) types.set(name, (types.get(name) ?? new Set()).add(type));
   return types;
@@ -68,30 +76,42 @@ function typesByName(entries: readonly Entry[]): Zone["types"] {
 
 const isSoa = ({ type }: Entry): boolean => type === "SOA";
 
-const lineOfEntry = ({ owner, words, type, data }: Entry): string =>
+const entryToLine = ({ owner, words, type, data }: Entry): string =>
   [owner, ...words, type, data].join(" ");
 
-/** Null if it is left out. */
-function repaired(given: Entry, repairs: readonly Repair[], zone: Zone, notes: RecordNote[]) {
-  let entry = given;
+/** Applies each matching repair and adds its note. Returns null if the record is left out. */
+function applyRepairs(
+  original: Entry,
+  repairs: readonly Repair[],
+  zone: Zone,
+  notes: RecordNote[],
+) {
+  let entry = original;
   for (const { applies, change, reason } of repairs) {
     if (!applies(entry, zone)) continue;
-    notes.push({ reason, record: recordText({ ...given, name: given.owner || given.name }) });
+    notes.push({
+      reason,
+      record: recordText({ ...original, name: original.owner || original.name }),
+    });
     if (change === null) return null;
     entry = { ...entry, ...change(entry) };
   }
   return entry;
 }
 
-/** A line with a type, a TTL or an address may be a record, if a faulty one, and must not get lost. */
+/**
+ * A line with a type, a TTL or an address may be a record, even a faulty one, and must not be
+ * dropped.
+ */
 const LIKE_A_RECORD =
   /^\$|\s(IN|A|AAAA|ALIAS|CAA|[CD]NAME|MX|NS|PTR|SOA|SPF|SRV|TXT|TYPE\d+)\s|"|\($|^\S*\s+(\S+\s+)?\d[\dsmhdw]*\s|\d\.\d+\.\d+\.\d|::/i;
 
-/** Text above the first record or directive becomes empty lines. */
-function withoutTitle(text: string): { lines: string[]; notes: RecordNote[] } {
+/** Splits the file into lines, and blanks any title text above the first record or directive. */
+function stripTitle(text: string): { lines: string[]; notes: RecordNote[] } {
   const lines = text.split("\n");
   const notes: RecordNote[] = [];
   if (!/^\$(ORIGIN|TTL)\s|\sSOA\s/im.test(text)) return { lines, notes };
+
   for (const [i, line] of lines.entries()) {
     if (/^\s*(;|$)/.test(line)) continue;
     if (!/^\s*(#|\/\/)/.test(line) && LIKE_A_RECORD.test(line)) break;
@@ -101,18 +121,28 @@ function withoutTitle(text: string): { lines: string[]; notes: RecordNote[] } {
   return { lines, notes };
 }
 
-/** DNSimple writes its own types as comments. In other files somebody may have turned them off. */
-function commentedRecords(lines: readonly string[], zone: Zone, isDnsimple: boolean): PlainRecords {
+/**
+ * Handles ALIAS, URL and POOL records in comments. DNSimple exports its own types that way, so its
+ * ALIAS records are imported. In other files they may be disabled on purpose, and get at most a
+ * note.
+ */
+function readCommentedRecords(
+  lines: readonly string[],
+  zone: Zone,
+  isDnsimple: boolean,
+): PlainRecords {
   const records: PlainRecord[] = [];
   const notes: RecordNote[] = [];
   for (const line of lines) {
     if (!/^; ?\S+\.[ \t]+\d+[ \t]+IN[ \t]+(ALIAS|URL|POOL)[ \t]+\S/.test(line)) continue;
+
     const { owner, words, type, data } = splitRecord(line.slice(1).trim())!;
     const record = { name: owner.toLowerCase(), type, ttl: Number(words[0]), data };
-    const hasAddress = ["A", "AAAA", "ALIAS", "CNAME"].some((one) =>
-      zone.types.get(record.name)?.has(one),
+    const hasAddress = ["A", "AAAA", "ALIAS", "CNAME"].some((addressType) =>
+      zone.types.get(record.name)?.has(addressType),
     );
     const note = (reason: string) => notes.push({ reason, record: recordText(record) });
+
     if (!isDnsimple) {
       if (!hasAddress)
         note(

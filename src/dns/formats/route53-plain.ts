@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Makes plain records of the sets of Route 53.
+ * Converts Route 53 record sets, with their aliases and routing policies, to plain records and
+ * notes.
  *
- * Route 53 has an alias for each type, whereas one ALIAS gives both address families and tolerates no
- * address beside it. So an alias within the zone becomes a copy of its target where an ALIAS would
- * answer otherwise.
+ * Route 53 has one alias for each type, whereas our ALIAS record answers both A and AAAA and allows
+ * no address beside it. So where an ALIAS would answer differently, an alias within the zone
+ * becomes a copy of its target.
  *
  * Invariant
  *   standby-gets-nothing   A set that gets no traffic while all are healthy is not served.
@@ -12,18 +13,18 @@
 import { type PlainRecord, type PlainRecords, ROUTED, recordText, UNCHOSEN } from "./records.ts";
 import type { Route53Set } from "./route53.ts";
 
-/** Aliases of aliases. More than these are taken for a circle. */
+/** The longest chain of aliases. A longer one counts as a loop. */
 const HOPS_MAX = 16;
 const FAMILIES = ["A", "AAAA"];
 
-/** What becomes of a record, and why. `dangling`: it becomes an ALIAS that gives no address. */
-interface Fate {
+/** How a record is converted, and why. `dangling`: it becomes an ALIAS that gives no address. */
+interface Outcome {
   readonly kind: "changed" | "dangling" | "left-out";
   readonly reason: string;
 }
 
-const changed = (reason: string): Fate => ({ kind: "changed", reason });
-const leftOut = (reason: string): Fate => ({ kind: "left-out", reason });
+const changed = (reason: string): Outcome => ({ kind: "changed", reason });
+const leftOut = (reason: string): Outcome => ({ kind: "left-out", reason });
 
 const CONVERTIBLE = changed(`${ROUTED}. \`azimuth import route53\` converts the policies`);
 const STANDBY = leftOut(UNCHOSEN);
@@ -31,17 +32,17 @@ const TRAFFIC_POLICY = leftOut(
   "Left out, because they are answered by a traffic policy that is not in the export",
 );
 const ALIASED = changed("Aliases become ALIAS records, which answer both A and AAAA");
-const DANGLING: Fate = {
+const DANGLING: Outcome = {
   kind: "dangling",
   reason: "These aliases give no address, because the zone lacks their target",
 };
-const CIRCLE = leftOut("Left out, because these aliases form a loop");
+const LOOP = leftOut("Left out, because these aliases form a loop");
 const COPIED = changed("Aliases within the zone become copies of their targets");
 const UNFIT = leftOut(
   "Left out, because an ALIAS can replace only A and AAAA records, and only all those of a name",
 );
 
-interface Route53Note extends Fate {
+interface Route53Note extends Outcome {
   readonly record: string;
 }
 
@@ -50,81 +51,110 @@ interface Route53Records extends PlainRecords {
 }
 
 type Sets = readonly Route53Set[];
-type Find = (name: string, type: string) => Sets | undefined;
+type FindSets = (name: string, type: string) => Sets | undefined;
 
-/** The target of an alias that is not among `sets` is taken to be elsewhere. */
+/** Converts the sets. An alias target that is not among them counts as outside the zone. */
 export function plainRecords(sets: Sets): Route53Records {
   const records: PlainRecord[] = [];
   const notes: Route53Note[] = [];
-  const note = (fate: Fate, some: Sets): void => {
-    for (const set of some) for (const record of textsOf(set)) notes.push({ ...fate, record });
+  const note = (outcome: Outcome, notedSets: Sets): void => {
+    for (const set of notedSets)
+      for (const record of describeSet(set)) notes.push({ ...outcome, record });
   };
+
+  // First choose the sets to serve for each name and type.
   const served = new Map<string, Sets>();
-  for (const [key, all] of Map.groupBy(sets, ({ name, type }) => `${name} ${type}`)) {
-    if (all.some(({ alias, values }) => !alias && values.length === 0)) {
+  for (const [key, group] of Map.groupBy(sets, ({ name, type }) => `${name} ${type}`)) {
+    if (group.some(({ alias, values }) => !alias && values.length === 0)) {
       notes.push({ ...TRAFFIC_POLICY, record: key });
       continue;
     }
-    const chosen = new Set(all[0]!.routing ? choose(all) : all);
+
+    const chosen = new Set(group[0]!.routing ? chooseServedSets(group) : group);
     served.set(key, [...chosen]);
-    for (const set of all) if (set.routing) note(chosen.has(set) ? CONVERTIBLE : STANDBY, [set]);
+    for (const set of group) if (set.routing) note(chosen.has(set) ? CONVERTIBLE : STANDBY, [set]);
   }
-  const find: Find = (name, type) => served.get(`${name} ${type}`);
-  for (const own of served.values()) {
-    const { name, type, alias } = own[0]!;
-    const pointer = FAMILIES.includes(type) ? addressAlias(name, find) : null;
-    const end = follow(own, find);
-    if (end[0]!.alias && find(end[0]!.alias.target, type)) note(CIRCLE, own);
-    else if (pointer !== null) {
-      const { target } = pointer.alias!;
-      if (type === "A" || !find(name, "A"))
-        records.push({ name, type: "ALIAS", ttl: end[0]!.ttl, data: target });
-      const isAlike = alias?.target === target || end[0]!.alias?.target === target;
-      const isDangling = end[0]!.alias && familiesAt(end[0]!.alias.target, find)?.length === 0;
-      note(isAlike ? (isDangling ? DANGLING : ALIASED) : UNFIT, own);
-    } else if (end[0]!.alias) note(UNFIT, own);
-    else {
-      if (alias) note(COPIED, own);
-      const ttl = end.reduce((least, set) => Math.min(least, set.ttl), Infinity);
-      for (const data of new Set(end.flatMap(({ values }) => values)))
-        records.push({ name, type, ttl, data });
-    }
+
+  // Then convert them, following their aliases.
+  const find: FindSets = (name, type) => served.get(`${name} ${type}`);
+  for (const group of served.values()) {
+    const outcome = convertGroup(group, find, records);
+    if (outcome !== null) note(outcome, group);
   }
+
   return { records, notes };
 }
 
-/** The address families that a target has; null if that is not known from the zone of these sets. */
-export function familiesAt(target: string, find: Find): string[] | null {
-  const at = (name: string) => FAMILIES.filter((type) => find(name, type));
-  let found = at(target);
+/**
+ * Adds the records for the served sets of one name and type to `records`. Returns the outcome to
+ * note, or null if they are plain records anyway.
+ */
+function convertGroup(group: Sets, find: FindSets, records: PlainRecord[]): Outcome | null {
+  const { name, type, alias } = group[0]!;
+  const aliasSet = FAMILIES.includes(type) ? findAddressAlias(name, find) : null;
+  const chainEnd = followAliases(group, find);
+  const lastAlias = chainEnd[0]!.alias;
+  if (lastAlias && find(lastAlias.target, type)) return LOOP;
+
+  if (aliasSet !== null) {
+    const { target } = aliasSet.alias!;
+    // One ALIAS record replaces both the A and the AAAA sets.
+    if (type === "A" || !find(name, "A"))
+      records.push({ name, type: "ALIAS", ttl: chainEnd[0]!.ttl, data: target });
+
+    const hasSameTarget = alias?.target === target || lastAlias?.target === target;
+    if (!hasSameTarget) return UNFIT;
+    const isDangling = lastAlias && familiesAt(lastAlias.target, find)?.length === 0;
+    return isDangling ? DANGLING : ALIASED;
+  }
+  if (lastAlias) return UNFIT;
+
+  const ttl = chainEnd.reduce((least, set) => Math.min(least, set.ttl), Infinity);
+  for (const data of new Set(chainEnd.flatMap(({ values }) => values)))
+    records.push({ name, type, ttl, data });
+  return alias ? COPIED : null;
+}
+
+/**
+ * Returns the address types (A, AAAA) of a target, also through wildcards. Returns null if the zone
+ * cannot decide: the target is a CNAME, delegated, or outside the zone.
+ */
+export function familiesAt(target: string, find: FindSets): string[] | null {
+  const addressTypesAt = (name: string) => FAMILIES.filter((type) => find(name, type));
+  let families = addressTypesAt(target);
   let isCname = find(target, "CNAME") !== undefined;
+
   for (let name = target; name !== ""; name = name.slice(name.indexOf(".") + 1 || name.length)) {
-    if (name !== target && found.length === 0 && !isCname)
-      [found, isCname] = [at(`*.${name}`), find(`*.${name}`, "CNAME") !== undefined];
-    if (find(name, "SOA")) return isCname ? null : found;
+    if (name !== target && families.length === 0 && !isCname)
+      [families, isCname] = [addressTypesAt(`*.${name}`), find(`*.${name}`, "CNAME") !== undefined];
+    if (find(name, "SOA")) return isCname ? null : families;
     if (find(name, "NS")) return null;
   }
   return null;
 }
 
-/** The sets of one name and type that all clients are to get. */
-function choose(all: Sets): Sets {
+/** Chooses, among the routed sets of one name and type, those that all clients will get. */
+function chooseServedSets(candidates: Sets): Sets {
   const weightOf = ({ routing }: Route53Set) => (routing?.kind === "weighted" ? routing.weight : 0);
-  const preferred = all.filter(({ routing }) => {
+  const preferred = candidates.filter(({ routing }) => {
     if (routing?.kind === "failover") return routing.isPrimary;
     if (routing?.kind === "weighted") return routing.weight > 0;
     if (routing?.kind === "geolocation") return routing.country === "*";
     return routing?.kind === "cidr" && routing.location === "*";
   });
-  const sets = (preferred.length > 0 ? preferred : all).toSorted(
+
+  const sets = (preferred.length > 0 ? preferred : candidates).toSorted(
     (a, b) => weightOf(b) - weightOf(a),
   );
   const isSingle = sets.some(({ alias, type }) => alias !== undefined || type === "CNAME");
   return isSingle ? sets.slice(0, 1) : sets;
 }
 
-/** Where the aliases within the zone lead: to values, or to an alias that cannot be followed. */
-function follow(start: Sets, find: Find): Sets {
+/**
+ * Follows aliases within the zone. Ends at sets with values, or at an alias that cannot be
+ * followed.
+ */
+function followAliases(start: Sets, find: FindSets): Sets {
   let sets = start;
   for (let hops = 0; hops < HOPS_MAX; hops += 1) {
     const { alias, type } = sets[0]!;
@@ -135,21 +165,26 @@ function follow(start: Sets, find: Find): Sets {
   return sets;
 }
 
-/** The alias whose target stands for all addresses of a name; null if they are plain records. */
-function addressAlias(name: string, find: Find): Route53Set | null {
+/**
+ * Finds the alias that can replace all addresses of a name as one ALIAS. Returns null if they
+ * become plain records.
+ */
+function findAddressAlias(name: string, find: FindSets): Route53Set | null {
   const families = FAMILIES.map((type) => find(name, type));
   const first = families.find((sets) => sets !== undefined)!;
   const target = first[0]!.alias?.target;
   if (target === undefined) return null;
+
   const isExact = FAMILIES.every((type, i) =>
     families[i] ? families[i][0]!.alias?.target === target : !find(target, type),
   );
   if (isExact) return first[0]!;
-  const [end] = follow(first, find);
+
+  const [end] = followAliases(first, find);
   return end!.alias ? end! : null;
 }
 
-function textsOf({ name, type, values, alias, routing }: Route53Set): string[] {
+function describeSet({ name, type, values, alias, routing }: Route53Set): string[] {
   const policy = routing ? ` (${routing.kind})` : "";
   const all = alias ? [`alias ${alias.target}`] : values;
   return all.map((data) => recordText({ name, type, data }) + policy);

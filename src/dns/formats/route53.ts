@@ -2,7 +2,7 @@
 /**
  * Reads the output of `aws route53 list-resource-record-sets`.
  *
- * Route 53 writes octal escapes, and takes every name as absolute. The sets that come out have the
+ * Route 53 writes octal escapes, and takes every name as absolute. The returned sets have the
  * decimal escapes and final dots of a zone file.
  */
 import * as z from "zod";
@@ -42,17 +42,17 @@ export interface Route53Set {
     | { readonly target: string; readonly hostedZoneId: string; readonly evaluatesHealth: boolean }
     | undefined;
   readonly routing?: Routing | undefined;
-  /** Tells apart the sets of one name and type. */
+  /** Distinguishes the sets of one name and type. */
   readonly id?: string | undefined;
   readonly healthCheckId?: string | undefined;
   readonly trafficPolicyId?: string | undefined;
 }
 
-/** An alias has no TTL of its own. Those to services of AWS are answered with this one. Seconds. */
+/** An alias has no TTL of its own. Route 53 answers aliases to AWS services with this one. */
 export const ALIAS_TTL_SECS = 60;
 
-const word = z.string().optional();
-const flag = z.union([z.boolean(), z.stringbool()]).optional();
+const optionalText = z.string().optional();
+const optionalFlag = z.union([z.boolean(), z.stringbool()]).optional();
 
 const setShape = z.object({
   Name: z.string().min(1),
@@ -60,22 +60,30 @@ const setShape = z.object({
   TTL: number.optional(),
   ResourceRecords: z.array(z.object({ Value: z.string() })).optional(),
   AliasTarget: z
-    .object({ DNSName: z.string().min(1), HostedZoneId: word, EvaluateTargetHealth: flag })
+    .object({
+      DNSName: z.string().min(1),
+      HostedZoneId: optionalText,
+      EvaluateTargetHealth: optionalFlag,
+    })
     .optional(),
-  SetIdentifier: word,
-  HealthCheckId: word,
-  TrafficPolicyInstanceId: word,
+  SetIdentifier: optionalText,
+  HealthCheckId: optionalText,
+  TrafficPolicyInstanceId: optionalText,
   Failover: z.enum(["PRIMARY", "SECONDARY"]).optional(),
   Weight: number.optional(),
-  Region: word,
-  MultiValueAnswer: flag,
+  Region: optionalText,
+  MultiValueAnswer: optionalFlag,
   GeoLocation: z
-    .object({ ContinentCode: word, CountryCode: word, SubdivisionCode: word })
+    .object({
+      ContinentCode: optionalText,
+      CountryCode: optionalText,
+      SubdivisionCode: optionalText,
+    })
     .optional(),
   GeoProximityLocation: z
     .object({
-      AWSRegion: word,
-      LocalZoneGroup: word,
+      AWSRegion: optionalText,
+      LocalZoneGroup: optionalText,
       Coordinates: z.object({ Latitude: number, Longitude: number }).optional(),
       Bias: number.optional(),
     })
@@ -85,7 +93,7 @@ const setShape = z.object({
 
 const listShape = z.object({
   ResourceRecordSets: z.array(setShape),
-  IsTruncated: flag,
+  IsTruncated: optionalFlag,
   NextToken: z.string().nullish(),
   NextRecordName: z.string().nullish(),
 });
@@ -96,22 +104,23 @@ export function route53Sets(document: unknown): Route53Set[] {
   const list = shaped(listShape, whole, "a list of Route 53");
   if (list.IsTruncated || list.NextToken || list.NextRecordName)
     throw new Unreadable("is only one page of a list of Route 53: list it without --max-items");
-  return list.ResourceRecordSets.map(setOf);
+  return list.ResourceRecordSets.map(convertSet);
 }
 
-function setOf(set: z.infer<typeof setShape>): Route53Set {
+function convertSet(set: z.infer<typeof setShape>): Route53Set {
   const { AliasTarget: alias, ResourceRecords: records = [] } = set;
   const type = set.Type.toUpperCase();
-  const routing = routingOf(set);
+  const routing = readRouting(set);
   if (routing === undefined && set.SetIdentifier !== undefined)
     throw new Unreadable(`has a routing policy of Route 53 that is not known, at ${set.Name}`);
+
   return {
-    name: nameOf(set.Name),
+    name: normalizeName(set.Name),
     type,
     ttl: set.TTL ?? ALIAS_TTL_SECS,
-    values: records.map(({ Value }) => withAbsoluteNames(type, decimal(Value))),
+    values: records.map(({ Value }) => withAbsoluteNames(type, octalToDecimalEscapes(Value))),
     alias: alias && {
-      target: nameOf(alias.DNSName),
+      target: normalizeName(alias.DNSName),
       hostedZoneId: alias.HostedZoneId ?? "",
       evaluatesHealth: alias.EvaluateTargetHealth ?? false,
     },
@@ -122,7 +131,7 @@ function setOf(set: z.infer<typeof setShape>): Route53Set {
   };
 }
 
-function routingOf(set: z.infer<typeof setShape>): Routing | undefined {
+function readRouting(set: z.infer<typeof setShape>): Routing | undefined {
   const { GeoLocation: place, GeoProximityLocation: near, CidrRoutingConfig: cidr } = set;
   if (set.Failover) return { kind: "failover", isPrimary: set.Failover === "PRIMARY" };
   if (set.Weight !== undefined) return { kind: "weighted", weight: set.Weight };
@@ -133,16 +142,22 @@ function routingOf(set: z.infer<typeof setShape>): Routing | undefined {
     return { kind: "geolocation", continent, country, subdivision };
   }
   if (near) {
-    const { AWSRegion: region, LocalZoneGroup: localZone, Coordinates: at, Bias: bias = 0 } = near;
-    const coordinates = at && { latitude: at.Latitude, longitude: at.Longitude };
+    const {
+      AWSRegion: region,
+      LocalZoneGroup: localZone,
+      Coordinates: position,
+      Bias: bias = 0,
+    } = near;
+    const coordinates = position && { latitude: position.Latitude, longitude: position.Longitude };
     return { kind: "geoproximity", region, localZone, coordinates, bias };
   }
   return set.MultiValueAnswer ? { kind: "multivalue" } : undefined;
 }
 
-const nameOf = (text: string): string => absolute(decimal(text)).toLowerCase();
+const normalizeName = (text: string): string => absolute(octalToDecimalEscapes(text)).toLowerCase();
 
-function decimal(text: string): string {
+/** Converts octal escapes to decimal ones. `\052` is how Route 53 writes the `*` of a wildcard. */
+function octalToDecimalEscapes(text: string): string {
   return text.replace(/\\\\|\\([0-3][0-7]{2})/g, (all, octal?: string) => {
     if (octal === undefined) return all;
     return octal === "052" ? "*" : escapeOf(Number.parseInt(octal, 8));

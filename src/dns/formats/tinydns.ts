@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the file `data` of tinydns (tinydns-data of djbdns 1.05), and the lines of its usual patches: `3`
- * and `6` for IPv6, `S` for SRV. One file has all zones of a server, so the records of one zone are picked out.
+ * Converts the `data` file of tinydns (tinydns-data of djbdns 1.05) to plain records. The first
+ * character of a line gives its kind, and colons separate its fields. The kinds of the usual
+ * patches are read too: `3` and `6` for IPv6, `S` for SRV. One file holds all zones of a server, so
+ * the records of one zone are picked out.
  */
 import { Type, typeText } from "../protocol/iana.ts";
 import {
@@ -16,14 +18,20 @@ import {
 
 /** The defaults of tinydns-data. Seconds. */
 const [TTL_NS, TTL_POSITIVE, TTL_NEGATIVE] = [259_200, 86_400, 2560];
-/** Its serial is the time of the file, which is not known here. */
+/**
+ * The default SOA serial and timers. tinydns takes the serial from the file's time, which is not
+ * known here.
+ */
 const SOA_NUMBERS = ["1", "16384", "2048", "1048576", "2560"];
 /** tinydns cuts a text into strings of this size. */
 const STRING_SIZE = 127;
 /** The TAI64 label of the start of 1970. */
 const TAI_EPOCH = 2n ** 62n + 10n;
 
-/** By the first character of a line: the index of its TTL, which its timestamp and location follow. */
+/**
+ * The index of the TTL field by kind of line; 2 for the other kinds. The timestamp and the location
+ * follow it.
+ */
 const TTL_FIELD: Readonly<Record<string, number>> = { ".": 3, "&": 3, "@": 4, ":": 3, S: 6, Z: 8 };
 
 const DISABLED = "Left out, because they are disabled";
@@ -38,9 +46,10 @@ const SRV_ORDER =
   "The numbers of these SRV records are read as port, weight, priority. Check them: some builds of tinydns swap the last two";
 const OF_CHILD = "Left out, because they belong to a zone below this one. Import that too";
 
-type Made = Omit<PlainRecord, "ttl"> & { readonly ttl?: number };
+/** A record that a line produces. Without `ttl` it gets the TTL of the line. */
+type LineRecord = Omit<PlainRecord, "ttl"> & { readonly ttl?: number };
 
-/** `apex`: null for the records of all zones. */
+/** Reads the records of the zone `apex`, or of all zones if it is null. Yields before each line. */
 export function* tinydnsRecords(
   text: string,
   encoding: "utf8" | "latin1",
@@ -48,65 +57,106 @@ export function* tinydnsRecords(
 ): Generator<void, PlainRecords> {
   // From here on each character is an octet.
   const lines = Buffer.from(text, encoding).toString("latin1").split("\n");
-  const everywhere = lines.map((line) => /^%([^:\s]+):?\s*$/.exec(line)?.[1]).find(Boolean);
+  // A location (`%xx`) without an address prefix matches all clients.
+  const catchAllLocation = lines.map((line) => /^%([^:\s]+):?\s*$/.exec(line)?.[1]).find(Boolean);
   const records: PlainRecord[] = [];
   const notes: RecordNote[] = [];
-  const soas = new Set<string>();
-  let others = 0;
-  for (const [i, whole] of lines.entries()) {
+  const soaOwners = new Set<string>();
+  let outOfZoneCount = 0;
+
+  for (const [i, rawLine] of lines.entries()) {
     yield;
-    const line = whole.trimEnd();
+    const line = rawLine.trimEnd();
     if (/^([#%]|$)/.test(line)) continue;
+
     const [kind, fields] = [line[0]!, line.slice(1).split(":")];
-    const made = recordsOf(kind === "-" ? "+" : kind, fields);
-    if (made === null)
+    const lineRecords = parseLine(kind === "-" ? "+" : kind, fields);
+    if (lineRecords === null)
       throw new Unreadable(
         `is a tinydns data file, but its line ${i + 1} is truncated or of an unknown kind`,
       );
-    const [ttl = "", stamp = "", location = ""] = fields.slice(TTL_FIELD[kind] ?? 2);
-    const isLocal = location !== "" && location !== everywhere;
-    const timing = readTiming(ttl, stamp);
-    const isKept = kind !== "-" && !isLocal && timing !== "untimely";
-    const reason = kind === "-" ? DISABLED : isLocal ? LOCATED : TIMING_NOTES[timing];
-    if (made.length === 0 && isIn(nameOf(fields[0]), apex))
+
+    const { ttl, isKept, reason } = readLineOptions(kind, fields, catchAllLocation);
+    const hasAmbiguousSrvOrder = kind === "S" && (fields[4] || "0") !== (fields[5] || "0");
+    if (lineRecords.length === 0 && isInZone(fieldToName(fields[0]), apex))
       notes.push({ reason: NO_ADDRESS, record: line });
-    for (const one of made) {
-      if (!isIn(one.name, apex)) others += 1;
-      else if (reason !== null) notes.push({ reason, record: recordText(one) });
-      if (!isIn(one.name, apex) || !isKept) continue;
-      if (one.type === "SOA" && soas.has(one.name)) continue;
-      if (one.type === "SOA") soas.add(one.name);
-      if (kind === "S" && (fields[4] || "0") !== (fields[5] || "0") && one.type === "SRV")
-        notes.push({ reason: SRV_ORDER, record: recordText(one) });
-      const usual = ".&".includes(kind) ? TTL_NS : kind === "Z" ? TTL_NEGATIVE : TTL_POSITIVE;
-      const own = timing === "expiring" ? 3600 : Number(/^\d+/.exec(ttl)?.[0] ?? usual);
-      records.push({ ttl: own, ...one });
+
+    for (const record of lineRecords) {
+      if (!isInZone(record.name, apex)) {
+        outOfZoneCount += 1;
+        continue;
+      }
+      if (reason !== null) notes.push({ reason, record: recordText(record) });
+      if (!isKept) continue;
+
+      // Only the first SOA of a name counts.
+      if (record.type === "SOA" && soaOwners.has(record.name)) continue;
+      if (record.type === "SOA") soaOwners.add(record.name);
+
+      if (hasAmbiguousSrvOrder && record.type === "SRV")
+        notes.push({ reason: SRV_ORDER, record: recordText(record) });
+      records.push({ ttl, ...record });
     }
   }
-  if (others > 0) notes.push({ reason: `Records of other zones are left out: ${others}` });
-  return apex === null ? { records, notes } : withoutChildren({ records, notes }, apex, soas);
+
+  if (outOfZoneCount > 0)
+    notes.push({ reason: `Records of other zones are left out: ${outOfZoneCount}` });
+  return apex === null ? { records, notes } : removeChildZones({ records, notes }, apex, soaOwners);
 }
 
-/** Null for a line that is not understood. */
-function recordsOf(kind: string, fields: readonly string[]): Made[] | null {
+interface LineOptions {
+  readonly ttl: number;
+  /** Whether the records of the line are imported. */
+  readonly isKept: boolean;
+  /** The note for each of its records, if any. */
+  readonly reason: string | null;
+}
+
+/** Reads the TTL, timestamp and location that end a line. The kind `-` is a disabled `+`. */
+function readLineOptions(
+  kind: string,
+  fields: readonly string[],
+  catchAllLocation: string | undefined,
+): LineOptions {
+  const [ttlText = "", stamp = "", location = ""] = fields.slice(TTL_FIELD[kind] ?? 2);
+  const timing = readTiming(ttlText, stamp);
+  const ttl =
+    timing === "expiring" ? 3600 : Number(/^\d+/.exec(ttlText)?.[0] ?? findDefaultTtl(kind));
+
+  if (kind === "-") return { ttl, isKept: false, reason: DISABLED };
+  const isForOneLocation = location !== "" && location !== catchAllLocation;
+  if (isForOneLocation) return { ttl, isKept: false, reason: LOCATED };
+  return { ttl, isKept: timing !== "untimely", reason: TIMING_NOTES[timing] };
+}
+
+function findDefaultTtl(kind: string): number {
+  if (".&".includes(kind)) return TTL_NS;
+  return kind === "Z" ? TTL_NEGATIVE : TTL_POSITIVE;
+}
+
+/** Returns the records of one line, or null if the line is not understood. */
+function parseLine(kind: string, fields: readonly string[]): LineRecord[] | null {
   const [fqdn, first = "", second = "", third = ""] = fields;
-  const name = nameOf(fqdn);
+  const name = fieldToName(fqdn);
   const host = (infix: string) =>
-    nameOf(second.includes(".") ? second : `${second}.${infix}.${fqdn}`);
-  const address = (owner: string): Made[] =>
+    fieldToName(second.includes(".") ? second : `${second}.${infix}.${fqdn}`);
+  const address = (owner: string): LineRecord[] =>
     /^\d+\.\d+\.\d+\.\d+$/.test(first) ? [{ name: owner, type: "A", data: first }] : [];
-  const pointer = (parts: string[], tree: string): Made => {
+  const pointer = (parts: string[], tree: string): LineRecord => {
     return { name: `${parts.reverse().join(".")}.${tree}.arpa.`, type: "PTR", data: name };
   };
+
   if (fields.length < 2 && !".&@Z".includes(kind)) return null;
   switch (kind) {
     case "Z": {
-      const numbers = SOA_NUMBERS.map((usual, i) => fields[3 + i] || usual).join(" ");
-      return [{ name, type: "SOA", data: `${nameOf(first)} ${nameOf(second)} ${numbers}` }];
+      const numbers = SOA_NUMBERS.map((defaultValue, i) => fields[3 + i] || defaultValue).join(" ");
+      return [
+        { name, type: "SOA", data: `${fieldToName(first)} ${fieldToName(second)} ${numbers}` },
+      ];
     }
     case ".": {
-      const data = `${host("ns")} ${nameOf(`hostmaster.${fqdn}`)} ${SOA_NUMBERS.join(" ")}`;
-      return [{ name, type: "SOA", ttl: TTL_NEGATIVE, data }, ...recordsOf("&", fields)!];
+      const data = `${host("ns")} ${fieldToName(`hostmaster.${fqdn}`)} ${SOA_NUMBERS.join(" ")}`;
+      return [{ name, type: "SOA", ttl: TTL_NEGATIVE, data }, ...parseLine("&", fields)!];
     }
     case "&":
       return [{ name, type: "NS", data: host("ns") }, ...address(host("ns"))];
@@ -119,21 +169,21 @@ function recordsOf(kind: string, fields: readonly string[]): Made[] | null {
     case "+":
       return address(name);
     case "=":
-      return address(name).flatMap((one) => [one, pointer(first.split("."), "in-addr")]);
+      return address(name).flatMap((record) => [record, pointer(first.split("."), "in-addr")]);
     case "3":
     case "6": {
       if (!/^[\da-f]{32}$/i.test(first)) return [];
-      const own = { name, type: "AAAA", data: first.match(/.{4}/g)!.join(":") };
-      return kind === "3" ? [own] : [own, pointer([...first.toLowerCase()], "ip6")];
+      const aaaa = { name, type: "AAAA", data: first.match(/.{4}/g)!.join(":") };
+      return kind === "3" ? [aaaa] : [aaaa, pointer([...first.toLowerCase()], "ip6")];
     }
     case "C":
     case "^":
-      return [{ name, type: kind === "C" ? "CNAME" : "PTR", data: nameOf(first) }];
+      return [{ name, type: kind === "C" ? "CNAME" : "PTR", data: fieldToName(first) }];
     case "'":
-      return [{ name, type: "TXT", data: quoted(octetsOf(first), STRING_SIZE) }];
+      return [{ name, type: "TXT", data: quoted(unescapeField(first), STRING_SIZE) }];
     case ":": {
       if (!/^\d{1,5}$/.test(first) || Number(first) === Type.SOA) return null;
-      const octets = octetsOf(second);
+      const octets = unescapeField(second);
       const data = `\\# ${octets.length} ${octets.toString("hex")}`;
       return [{ name, type: typeText(Number(first)), data }];
     }
@@ -142,27 +192,30 @@ function recordsOf(kind: string, fields: readonly string[]): Made[] | null {
   }
 }
 
-function octetsOf(field: string): Buffer {
-  const plain = field.replace(/\\([0-7]{1,3}|.)/gs, (_, what: string) =>
-    /^[0-7]/.test(what) ? String.fromCharCode(Number.parseInt(what, 8) & 0xff) : what,
+function unescapeField(field: string): Buffer {
+  const plain = field.replace(/\\([0-7]{1,3}|.)/gs, (_, escaped: string) =>
+    /^[0-7]/.test(escaped) ? String.fromCharCode(Number.parseInt(escaped, 8) & 0xff) : escaped,
   );
   return Buffer.from(plain, "latin1");
 }
 
-/** Absolute, in lower case. Empty labels do not count. */
-function nameOf(field = ""): string {
+/** Converts a field to an absolute name in lower case. Empty labels are dropped. */
+function fieldToName(field = ""): string {
   const labels = (field.match(/(?:\\.|[^.])+/gs) ?? []).map((label) =>
-    octetsOf(label)
+    unescapeField(label)
       .toString("latin1")
       .replace(/[^\w*/-]/g, (char) => escapeOf(char.charCodeAt(0))),
   );
   return `${labels.join(".").toLowerCase()}.`;
 }
 
-const isIn = (name: string, apex: string | null): boolean =>
+const isInZone = (name: string, apex: string | null): boolean =>
   apex === null || apex === "." || name === apex || name.endsWith(`.${apex}`);
 
-/** With a TTL of 0 the timestamp is the end of a record, and otherwise its start. */
+/**
+ * Checks a line's timestamp. With a TTL of 0 it is the time when the record expires, and otherwise
+ * the time when it becomes valid.
+ */
 function readTiming(ttl: string, stamp: string): keyof typeof TIMING_NOTES {
   if (!/^[\da-f]{16}$/.test(stamp) || /^0+$/.test(stamp)) return "valid";
   const isPast = BigInt(`0x${stamp}`) - TAI_EPOCH < Date.now() / 1000;
@@ -170,20 +223,29 @@ function readTiming(ttl: string, stamp: string): keyof typeof TIMING_NOTES {
   return isPast ? "valid" : "untimely";
 }
 
-/** Of a zone below the apex only its delegation stays. */
-function withoutChildren(all: PlainRecords, apex: string, soas: ReadonlySet<string>): PlainRecords {
+/** Removes the records of child zones, except for their delegation (NS, DS) and glue. */
+function removeChildZones(
+  all: PlainRecords,
+  apex: string,
+  soaOwners: ReadonlySet<string>,
+): PlainRecords {
   const servers = new Set(all.records.flatMap(({ type, data }) => (type === "NS" ? data : [])));
-  const isOfChild = ({ name, type }: PlainRecord): boolean => {
+  const isInChildZone = ({ name, type }: PlainRecord): boolean => {
     if ((type === "A" || type === "AAAA") && servers.has(name)) return false;
     const isDelegation = type === "NS" || type === "DS";
     // A longer name is refused later.
-    for (let at = name.slice(-1024); at.length > apex.length; at = at.slice(at.indexOf(".") + 1))
-      if (soas.has(at) && !(at === name && isDelegation)) return true;
+    for (
+      let ancestor = name.slice(-1024);
+      ancestor.length > apex.length;
+      ancestor = ancestor.slice(ancestor.indexOf(".") + 1)
+    )
+      if (soaOwners.has(ancestor) && !(ancestor === name && isDelegation)) return true;
     return false;
   };
-  const { own = [], child = [] } = Object.groupBy(all.records, (one) =>
-    isOfChild(one) ? "child" : "own",
+
+  const { own = [], child = [] } = Object.groupBy(all.records, (record) =>
+    isInChildZone(record) ? "child" : "own",
   );
-  const notes = child.map((one) => ({ reason: OF_CHILD, record: recordText(one) }));
+  const notes = child.map((record) => ({ reason: OF_CHILD, record: recordText(record) }));
   return { records: own, notes: [...all.notes, ...notes] };
 }

@@ -1,16 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Parses YAML in steps. Every scalar stays text, since `010` and `no` are names, and `1e5` is a digest. */
+/**
+ * Parses YAML in steps, so that the thread can do other work in between. Every scalar stays a
+ * string, since `010` and `no` can be DNS names, and `1e5` a digest.
+ */
 import { Composer, type Document, isMap, Lexer, Parser } from "yaml";
 import { reasonOf } from "../../base/common/reason.ts";
 import { Unreadable } from "./records.ts";
 
-/** Uses of one anchor. Nested ones multiply. */
+/** The limit on uses of one anchor. Uses of nested anchors multiply. */
 const ALIASES_MAX = 1000;
 
-/** Without the empty ones. */
+/** Returns the values of all non-empty documents in the text. Throws `Unreadable`. */
 export function* yamlDocuments(text: string): Generator<void, unknown[]> {
   const parser = new Parser();
-  // The library's own search for equal keys takes the square of their number.
+  // The library's check for duplicate keys takes quadratic time, so `documentToValue` checks the
+  // top level itself.
   const composer = new Composer({
     schema: "failsafe",
     merge: true,
@@ -18,32 +22,35 @@ export function* yamlDocuments(text: string): Generator<void, unknown[]> {
     logLevel: "silent",
   });
   const values: unknown[] = [];
-  const take = (documents: Iterable<Document.Parsed>): void => {
-    for (const document of documents) values.push(valueIn(document, text));
+  const collect = (documents: Iterable<Document.Parsed>): void => {
+    for (const document of documents) values.push(documentToValue(document, text));
   };
+
   try {
     for (const lexeme of new Lexer().lex(text)) {
-      for (const token of parser.next(lexeme)) take(composer.next(token));
+      for (const token of parser.next(lexeme)) collect(composer.next(token));
       yield;
     }
-    for (const token of parser.end()) take(composer.next(token));
-    take(composer.end());
+    for (const token of parser.end()) collect(composer.next(token));
+    collect(composer.end());
   } catch (error) {
     throw new Unreadable(`is YAML that is truncated or damaged: ${reasonOf(error).split("\n")[0]}`);
   }
   return values.filter((value) => value !== "" && value !== null);
 }
 
-function valueIn(document: Document.Parsed, text: string): unknown {
+function documentToValue(document: Document.Parsed, text: string): unknown {
   const { errors, warnings, contents } = document;
-  // An unknown tag, such as `!include`, is only a warning.
-  const [wrong] = [...errors, ...warnings];
-  if (wrong !== undefined)
-    throw new Error(`line ${text.slice(0, wrong.pos[0]).split("\n").length}: ${wrong.message}`);
+  // Warnings count as errors, because an unknown tag such as `!include` is only a warning.
+  const [problem] = [...errors, ...warnings];
+  if (problem !== undefined)
+    throw new Error(`line ${text.slice(0, problem.pos[0]).split("\n").length}: ${problem.message}`);
+
   const keys = new Set<string>();
   for (const { key } of isMap(contents) ? contents.items : []) {
     if (keys.has(String(key))) throw new Error(`${JSON.stringify(String(key))} appears twice`);
     keys.add(String(key));
   }
+
   return document.toJS({ maxAliasCount: ALIASES_MAX });
 }
