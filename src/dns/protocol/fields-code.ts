@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Fields that are encoded octets: hexadecimal, Base64, Base32, EUI, NSAP, locators.
+ * Codecs (see `Field` in `fields.ts`) for RDATA fields that hold binary data in a text encoding:
+ * hexadecimal, Base64, Base32, EUI, NSAP and 64-bit locators.
  *
- * They are decoded directly from token octets into the sink, across tokens, because line breaks may
- * split keys and signatures in the middle of a group.
+ * They decode directly from the tokens into the output buffer (the sink). Decoding continues across
+ * tokens, because line breaks may split keys and signatures in the middle of a group.
  *
  * RFC 4648 §4 Base64, §7 Base32 with the extended hex alphabet; RFC 7043 EUI; RFC 6742 locators;
  * RFC 1706 NSAP.
@@ -22,7 +23,10 @@ export function hexText(octets: Uint8Array, at: number, size: number): string {
   return text;
 }
 
-/** Reads hexadecimal from tokens `[index, last)`; `last`, or -1. Groups may break anywhere. */
+/**
+ * Decodes hexadecimal from tokens `[index, last)`, which may split a pair of digits. Returns
+ * `last`, or -1 on error.
+ */
 export function readHex(tokens: TokenList, index: number, last: number, sink: Sink): number {
   let high = -1;
   for (let i = index; i < last; i += 1) {
@@ -38,35 +42,39 @@ export function readHex(tokens: TokenList, index: number, last: number, sink: Si
       high = -1;
     }
   }
+
   return high < 0 ? last : refuse(sink, last - 1, "an odd number of hexadecimal digits");
 }
 
-/** What is left, in hexadecimal, at least one octet. */
+/** The rest of the RDATA in hexadecimal, at least one octet. */
 export const hex: Field = {
   kind: "hex",
   read(tokens, index, sink) {
     if (!present(tokens, index, sink, "hexadecimal data")) return -1;
-    const at = sink.at;
+    const start = sink.at;
     const next = readHex(tokens, index, tokens.count, sink);
-    return next >= 0 && sink.at === at ? refuse(sink, index, "hexadecimal data is empty") : next;
+    return next >= 0 && sink.at === start ? refuse(sink, index, "hexadecimal data is empty") : next;
   },
   size: (_octets, at, end) => (at < end ? end - at : -1),
   text: hexText,
 };
 
-/** Hexadecimal in one token behind a length octet; `-` is the empty one (NSEC3 salt). */
+/**
+ * The NSEC3 salt: a length octet and data, written as one hexadecimal token. `-` is the empty salt.
+ */
 export const salt: Field = {
   kind: "salt",
   read(tokens, index, sink) {
     if (!present(tokens, index, sink, "a salt")) return -1;
-    const at = sink.at;
+    const lengthOffset = sink.at;
     put8(sink, 0);
     if (tokenText(tokens, index) === "-") return index + 1;
     if (tokens.end[index]! - tokens.start[index]! > 510) {
       return refuse(sink, index, "longer than 255 octets");
     }
+
     if (readHex(tokens, index, index + 1, sink) < 0) return -1;
-    sink.octets[at] = sink.at - at - 1;
+    sink.octets[lengthOffset] = sink.at - lengthOffset - 1;
     return index + 1;
   },
   size: (octets, at, end) => (at < end && at + 1 + octets[at]! <= end ? 1 + octets[at]! : -1),
@@ -89,7 +97,7 @@ export function base64Text(octets: Uint8Array, at: number, size: number): string
   return text;
 }
 
-/** Reads Base64 from tokens `[index, last)`; `last`, or -1. */
+/** Decodes Base64 from tokens `[index, last)`. Returns `last`, or -1 on error. */
 export function readBase64(tokens: TokenList, index: number, last: number, sink: Sink): number {
   const { octets } = tokens;
   const out = sink.octets;
@@ -97,6 +105,7 @@ export function readBase64(tokens: TokenList, index: number, last: number, sink:
   let bits = 0;
   let digits = 0;
   let pads = 0;
+
   for (let i = index; i < last; i += 1) {
     const end = tokens.end[i]!;
     for (let at = tokens.start[i]!; at < end; at += 1) {
@@ -117,55 +126,62 @@ export function readBase64(tokens: TokenList, index: number, last: number, sink:
     }
   }
   sink.at = to;
+
   const rest = digits & 3;
-  // Two digits need two pads, three need one, none needs none; one digit is never right.
+  // A last group of two digits needs two pads, and one of three digits needs one. A single digit is
+  // invalid.
   if (rest === 1 || pads !== ((4 - rest) & 3)) return refuse(sink, last - 1, "not whole Base64");
   if (rest === 2) put8(sink, bits >> 4);
   if (rest === 3) put16(sink, bits >> 2);
   return last;
 }
 
-function base64Field(kind: string, least: number): Field {
+function base64Field(kind: string, sizeMin: number): Field {
   return {
     kind,
     read(tokens, index, sink) {
-      if (index >= tokens.count && least === 0) return index;
+      if (index >= tokens.count && sizeMin === 0) return index;
       if (!present(tokens, index, sink, "Base64 data")) return -1;
-      const at = sink.at;
+      const start = sink.at;
       const next = readBase64(tokens, index, tokens.count, sink);
-      return next >= 0 && sink.at - at < least ? refuse(sink, index, "Base64 data is empty") : next;
+      return next >= 0 && sink.at - start < sizeMin
+        ? refuse(sink, index, "Base64 data is empty")
+        : next;
     },
-    size: (_octets, at, end) => (end - at >= least ? end - at : -1),
+    size: (_octets, at, end) => (end - at >= sizeMin ? end - at : -1),
     text: base64Text,
   };
 }
 
-/** What is left, in Base64, at least one octet. */
+/** The rest of the RDATA in Base64, at least one octet. */
 export const base64 = base64Field("base64", 1);
-/** What is left, in Base64, perhaps nothing (KEY without a key, IPSECKEY of algorithm 0). */
+/** The rest of the RDATA in Base64, possibly empty (KEY without a key, IPSECKEY of algorithm 0). */
 export const base64Optional = base64Field("base64Optional", 0);
 
-/** A hash behind a length octet, in Base32 without padding (RFC 5155 §3.3). */
+/** A length octet and a hash, written in Base32 without padding (RFC 5155 §3.3). */
 export const base32: Field = {
   kind: "base32",
   read(tokens, index, sink) {
     if (!present(tokens, index, sink, "a Base32 hash")) return -1;
-    const at = sink.at;
+    const lengthOffset = sink.at;
     put8(sink, 0);
+
     let bits = 0;
-    let held = 0;
+    let bitCount = 0;
     for (const char of tokenText(tokens, index).toLowerCase()) {
       const digit = BASE32_DIGITS.indexOf(char);
       if (digit < 0) return refuse(sink, index, "not Base32 with the extended hex alphabet");
       bits = ((bits << 5) | digit) & 0xfff;
-      held += 5;
-      if (held < 8) continue;
-      held -= 8;
-      if (sink.at - at > 255) return refuse(sink, index, "longer than 255 octets");
-      put8(sink, bits >> held);
+      bitCount += 5;
+      if (bitCount < 8) continue;
+      bitCount -= 8;
+      if (sink.at - lengthOffset > 255) return refuse(sink, index, "longer than 255 octets");
+      put8(sink, bits >> bitCount);
     }
-    if (sink.at === at + 1 || held >= 5) return refuse(sink, index, "not whole Base32");
-    sink.octets[at] = sink.at - at - 1;
+
+    if (sink.at === lengthOffset + 1 || bitCount >= 5)
+      return refuse(sink, index, "not whole Base32");
+    sink.octets[lengthOffset] = sink.at - lengthOffset - 1;
     return index + 1;
   },
   size(octets, at, end) {
@@ -175,21 +191,21 @@ export const base32: Field = {
   text(octets, at, size) {
     let text = "";
     let bits = 0;
-    let held = 0;
+    let bitCount = 0;
     for (let i = at + 1; i < at + size; i += 1) {
       bits = ((bits << 8) | octets[i]!) & 0xfff;
-      held += 8;
-      for (; held >= 5; held -= 5) text += BASE32_DIGITS[(bits >> (held - 5)) & 31]!;
+      bitCount += 8;
+      for (; bitCount >= 5; bitCount -= 5) text += BASE32_DIGITS[(bits >> (bitCount - 5)) & 31]!;
     }
-    return held > 0 ? text + BASE32_DIGITS[(bits << (5 - held)) & 31]! : text;
+    return bitCount > 0 ? text + BASE32_DIGITS[(bits << (5 - bitCount)) & 31]! : text;
   },
 };
 
 /**
- * `width` octets as pairs of hexadecimal digits between hyphens (RFC 7043 §3.2, §4.2); a first digit of
- * zero may be left out, as BIND has it.
+ * `width` octets as pairs of hexadecimal digits between hyphens (RFC 7043 §3.2, §4.2). As in BIND,
+ * the leading zero of a pair may be left out.
  */
-function eui(width: number): Field {
+function euiField(width: number): Field {
   const form = new RegExp(`^[0-9a-f]{1,2}(-[0-9a-f]{1,2}){${width - 1}}$`, "i");
   return {
     kind: `eui${width * 8}`,
@@ -205,8 +221,8 @@ function eui(width: number): Field {
   };
 }
 
-export const eui48 = eui(6);
-export const eui64 = eui(8);
+export const eui48 = euiField(6);
+export const eui64 = euiField(8);
 
 /** Four groups of hexadecimal digits, without the shortening of IPv6 (RFC 6742 §2.1.2, §2.3.2). */
 export const locator64: Field = {
@@ -231,7 +247,7 @@ export const locator64: Field = {
       .join(":"),
 };
 
-/** `0x` and hexadecimal digits with dots for the eye (RFC 1706 §7). */
+/** `0x` and hexadecimal digits. Dots between them are ignored (RFC 1706 §7). */
 export const nsap: Field = {
   kind: "nsap",
   read(tokens, index, sink) {

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Fields of DNSSEC records: algorithms, covered types, type bitmaps, times.
+ * Codecs (see `Field` in `fields.ts`) for the RDATA fields of DNSSEC records: algorithms, covered
+ * types, type bitmaps and signature times.
  *
- * Times are computed here and not by the runtime's calendar, since the core has no clock and no
- * time zone. The proleptic Gregorian rules fit in ten lines.
+ * Dates are converted by arithmetic on the proleptic Gregorian calendar, because this code must not
+ * depend on the runtime's clock or time zone.
  *
  * RFC 4034 §3.2 times, §4.1.2 bitmaps, appendix A algorithms; RFC 4398 §2.1 certificate types.
  */
@@ -13,7 +14,11 @@ import { put8, put16, put32, refuse } from "./sink.ts";
 import type { TokenList } from "./tokens.ts";
 
 /** A number for which a mnemonic may be written. Printed as the number, which all parsers accept. */
-function mnemonic(base: Field, width: 1 | 2, rows: Readonly<Record<string, number>>): Field {
+function mnemonicField(
+  base: Field,
+  width: 1 | 2,
+  numberByMnemonic: Readonly<Record<string, number>>,
+): Field {
   const max = width === 1 ? 0xff : 0xffff;
   return {
     ...base,
@@ -21,7 +26,7 @@ function mnemonic(base: Field, width: 1 | 2, rows: Readonly<Record<string, numbe
     read(tokens, index, sink) {
       if (!present(tokens, index, sink, "a number or mnemonic")) return -1;
       let value = tokenNumber(tokens, index, max);
-      if (value < 0) value = rows[tokenText(tokens, index).toUpperCase()] ?? -1;
+      if (value < 0) value = numberByMnemonic[tokenText(tokens, index).toUpperCase()] ?? -1;
       if (value < 0) return refuse(sink, index, "neither a number in range nor a known mnemonic");
       if (width === 1) put8(sink, value);
       else put16(sink, value);
@@ -76,12 +81,12 @@ const DIGESTS = {
   SHA384: 4,
 } as const;
 
-export const digestType = mnemonic(u8, 1, DIGESTS);
-export const algorithm = mnemonic(u8, 1, ALGORITHMS);
-export const certificate = mnemonic(u16, 2, CERTIFICATES);
+export const digestType = mnemonicField(u8, 1, DIGESTS);
+export const algorithm = mnemonicField(u8, 1, ALGORITHMS);
+export const certificate = mnemonicField(u16, 2, CERTIFICATES);
 
-/** How a child announces new data (RFC 9859 §2.1). */
-export const scheme = mnemonic(u8, 1, { NOTIFY: 1 });
+/** The scheme of DSYNC: how a child zone announces new data (RFC 9859 §2.1). */
+export const scheme = mnemonicField(u8, 1, { NOTIFY: 1 });
 
 /** An RR type by mnemonic or TYPEnnn. */
 export const coveredType: Field = {
@@ -97,22 +102,27 @@ export const coveredType: Field = {
   text: (octets, at) => typeText((octets[at]! << 8) | octets[at + 1]!),
 };
 
-/** Days from 1970-01-01 to a date of the Gregorian calendar. */
-function daysOf(year: number, month: number, day: number): number {
-  const y = month > 2 ? year : year - 1;
-  const era = Math.floor(y / 400);
-  const yearOfEra = y - era * 400;
+/**
+ * Counts the days from 1970-01-01 to a date. Years start in March here, so that the leap day comes
+ * last. An era is 400 years (146,097 days), and 1970-01-01 is day 719,468.
+ */
+function daysSinceEpoch(year: number, month: number, day: number): number {
+  const marchYear = month > 2 ? year : year - 1;
+  const era = Math.floor(marchYear / 400);
+  const yearOfEra = marchYear - era * 400;
   const dayOfYear = Math.floor((153 * (month + (month > 2 ? -3 : 9)) + 2) / 5) + day - 1;
   const dayOfEra =
     yearOfEra * 365 + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100) + dayOfYear;
   return era * 146_097 + dayOfEra - 719_468;
 }
 
-/** YYYYMMDDHHmmSS of seconds since 1970, in UTC. */
+/**
+ * Formats seconds since 1970 as YYYYMMDDHHmmSS in UTC. The date is the inverse of `daysSinceEpoch`.
+ */
 export function timeText(secs: number): string {
-  const z = Math.floor(secs / 86_400) + 719_468;
-  const era = Math.floor(z / 146_097);
-  const dayOfEra = z - era * 146_097;
+  const days = Math.floor(secs / 86_400) + 719_468;
+  const era = Math.floor(days / 146_097);
+  const dayOfEra = days - era * 146_097;
   const yearOfEra = Math.floor(
     (dayOfEra -
       Math.floor(dayOfEra / 1460) +
@@ -122,19 +132,23 @@ export function timeText(secs: number): string {
   );
   const dayOfYear =
     dayOfEra - (365 * yearOfEra + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100));
-  const shifted = Math.floor((5 * dayOfYear + 2) / 153);
-  const day = dayOfYear - Math.floor((153 * shifted + 2) / 5) + 1;
-  const month = shifted < 10 ? shifted + 3 : shifted - 9;
+  const monthFromMarch = Math.floor((5 * dayOfYear + 2) / 153);
+  const day = dayOfYear - Math.floor((153 * monthFromMarch + 2) / 5) + 1;
+  const month = monthFromMarch < 10 ? monthFromMarch + 3 : monthFromMarch - 9;
   const year = yearOfEra + era * 400 + (month <= 2 ? 1 : 0);
-  const two = (n: number): string => String(n).padStart(2, "0");
-  const rest = secs % 86_400;
-  const clock = two(Math.floor(rest / 3600)) + two(Math.floor(rest / 60) % 60) + two(rest % 60);
-  return String(year).padStart(4, "0") + two(month) + two(day) + clock;
+
+  const twoDigits = (n: number): string => String(n).padStart(2, "0");
+  const secsOfDay = secs % 86_400;
+  const clock =
+    twoDigits(Math.floor(secsOfDay / 3600)) +
+    twoDigits(Math.floor(secsOfDay / 60) % 60) +
+    twoDigits(secsOfDay % 60);
+  return String(year).padStart(4, "0") + twoDigits(month) + twoDigits(day) + clock;
 }
 
 const MONTH_DAYS = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31] as const;
 
-function monthDays(year: number, month: number): number {
+function daysInMonth(year: number, month: number): number {
   const leap = year % 4 === 0 && (year % 100 !== 0 || year % 400 === 0);
   return month === 2 && leap ? 29 : (MONTH_DAYS[month - 1] ?? 0);
 }
@@ -149,22 +163,27 @@ export function tokenTime(tokens: TokenList, index: number): number {
   const size = tokens.end[index]! - start;
   if (size <= 10) return tokenNumber(tokens, index, 0xffff_ffff);
   if (size !== 14 || tokenNumber(tokens, index, 99_999_999_999_999) < 0) return -1;
+
   const { octets } = tokens;
-  const two = (at: number): number =>
+  const readTwoDigits = (at: number): number =>
     (octets[start + at]! - 0x30) * 10 + octets[start + at + 1]! - 0x30;
-  const year = two(0) * 100 + two(2);
-  const month = two(4);
-  const day = two(6);
-  const hour = two(8);
-  const minute = two(10);
-  const second = two(12);
-  if (day < 1 || day > monthDays(year, month)) return -1;
+  const year = readTwoDigits(0) * 100 + readTwoDigits(2);
+  const month = readTwoDigits(4);
+  const day = readTwoDigits(6);
+  const hour = readTwoDigits(8);
+  const minute = readTwoDigits(10);
+  const second = readTwoDigits(12);
+
+  if (day < 1 || day > daysInMonth(year, month)) return -1;
   if (hour > 23 || minute > 59 || second > 59) return -1;
-  const secs = daysOf(year, month, day) * 86_400 + hour * 3600 + minute * 60 + second;
+  const secs = daysSinceEpoch(year, month, day) * 86_400 + hour * 3600 + minute * 60 + second;
   return secs >= 0 ? secs % 0x1_0000_0000 : -1;
 }
 
-/** Signature times (RFC 4034 §3.2). A signed zone has two per RRset, hence no string is made. */
+/**
+ * A signature time (RFC 4034 §3.2). A signed zone has two per RRset, so parsing allocates no
+ * string.
+ */
 export const time: Field = {
   ...u32,
   kind: "time",
@@ -178,7 +197,7 @@ export const time: Field = {
   text: (octets, at) => timeText(Number(u32.text(octets, at, 4, at))),
 };
 
-/** The types of a name, up to the end of the RDATA (RFC 4034 §4.1.2). */
+/** The type bitmap of NSEC, NSEC3 and CSYNC, up to the end of the RDATA (RFC 4034 §4.1.2). */
 export const typeBitmap: Field = {
   kind: "typeBitmap",
   read(tokens, index, sink) {
@@ -190,6 +209,7 @@ export const typeBitmap: Field = {
       if (bits === undefined) windows.set(type >> 8, (bits = new Uint8Array(32)));
       bits[(type & 0xff) >> 3]! |= 0x80 >> (type & 7);
     }
+
     for (const [window, bits] of [...windows].sort((a, b) => a[0] - b[0])) {
       let size = 32;
       while (bits[size - 1] === 0) size -= 1;
@@ -200,14 +220,14 @@ export const typeBitmap: Field = {
     return tokens.count;
   },
   size(octets, at, end) {
-    let last = -1;
+    let previousWindow = -1;
     let i = at;
     while (i < end) {
       const window = octets[i]!;
       const size = octets[i + 1] ?? 0;
-      if (window <= last || size < 1 || size > 32 || i + 2 + size > end) return -1;
+      if (window <= previousWindow || size < 1 || size > 32 || i + 2 + size > end) return -1;
       if (octets[i + 1 + size] === 0) return -1;
-      last = window;
+      previousWindow = window;
       i += 2 + size;
     }
     return end - at;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Fields whose format depends on their content: LOC, APL, and the gateways of IPSECKEY and
- * AMTRELAY.
+ * Codecs (see `Field` in `fields.ts`) for RDATA fields that describe a place or an address, and
+ * whose format depends on their content: LOC, APL, and the gateways of IPSECKEY and AMTRELAY.
  *
  * All numbers are integers: thousandths of a second of arc, centimetres. With floating point, a LOC
  * would not always be printed as it was written.
@@ -20,7 +20,10 @@ const ARC_ZERO = 2 ** 31;
 /** Altitudes count in centimetres from 100,000 m below the WGS 84 spheroid. */
 const ALTITUDE_ZERO = 10_000_000;
 
-/** Reads `d [m [s[.fff]]] letter`; the index after it, or -1. */
+/**
+ * Reads a latitude or longitude, `d [m [s[.fff]]] letter`. `letters` is "NS" or "EW". Returns the
+ * next token's index, or -1.
+ */
 function readArc(tokens: TokenList, index: number, sink: Sink, letters: string): number {
   const degreesMax = letters === "NS" ? 90 : 180;
   const maxima = [degreesMax, 59, 59];
@@ -35,6 +38,7 @@ function readArc(tokens: TokenList, index: number, sink: Sink, letters: string):
       put32(sink, text === letters[0] ? ARC_ZERO + arc : ARC_ZERO - arc);
       return i + 1;
     }
+
     const match = /^(\d{1,3})(?:\.(\d{1,3}))?$/.exec(text);
     if (part === 3 || match === null || (match[2] !== undefined && part < 2)) {
       return refuse(sink, i, `not degrees, minutes, seconds and one of ${letters}`);
@@ -46,8 +50,8 @@ function readArc(tokens: TokenList, index: number, sink: Sink, letters: string):
   return -1;
 }
 
-/** Centimetres of a token in metres; NaN if it is none. */
-function centimetres(tokens: TokenList, index: number): number {
+/** Parses a length in metres, and returns it in centimetres; NaN if it is malformed. */
+function parseCentimetres(tokens: TokenList, index: number): number {
   const match = /^(-?)(\d{1,8})(?:\.(\d{1,2}))?m?$/i.exec(tokenText(tokens, index));
   if (match === null) return Number.NaN;
   const value = Number(match[2]) * 100 + Number((match[3] ?? "0").padEnd(2, "0"));
@@ -90,21 +94,23 @@ const LENGTH_CM_MAX = 9_000_000_000;
 export const location: Field = {
   kind: "location",
   read(tokens, index, sink) {
-    const at = sink.at;
+    const start = sink.at;
     put32(sink, 0);
     let i = readArc(tokens, index, sink, "NS");
     if (i < 0) return -1;
     i = readArc(tokens, i, sink, "EW");
     if (i < 0) return -1;
+
     if (!present(tokens, i, sink, "an altitude")) return -1;
-    const altitude = centimetres(tokens, i) + ALTITUDE_ZERO;
+    const altitude = parseCentimetres(tokens, i) + ALTITUDE_ZERO;
     if (!(altitude >= 0 && altitude <= 0xffff_ffff)) return refuse(sink, i, "not an altitude");
     put32(sink, altitude);
     i += 1;
-    for (const [k, otherwise] of LENGTHS_DEFAULT.entries()) {
-      const cm = i < tokens.count ? centimetres(tokens, i) : otherwise;
+
+    for (const [k, defaultCm] of LENGTHS_DEFAULT.entries()) {
+      const cm = i < tokens.count ? parseCentimetres(tokens, i) : defaultCm;
       if (!(cm >= 0 && cm <= LENGTH_CM_MAX)) return refuse(sink, i, "not a length in metres");
-      sink.octets[at + 1 + k] = packLength(cm);
+      sink.octets[start + 1 + k] = packLength(cm);
       if (i < tokens.count) i += 1;
     }
     return i;
@@ -127,17 +133,19 @@ export const location: Field = {
   },
 };
 
-/** One `[!]family:address/prefix` of APL into the sink; an error in words, or null. */
+/** Writes one `[!]family:address/prefix` of APL to the sink. Returns an error message, or null. */
 function readPrefix(tokens: TokenList, index: number, sink: Sink): string | null {
   const match = /^(!?)([12]):([0-9a-f.:]+)\/(\d{1,3})$/i.exec(tokenText(tokens, index));
   if (match === null) return "not a prefix of the form 1:192.0.2.0/24";
   const width = match[2] === "1" ? 4 : 16;
   const prefix = Number(match[4]);
   if (prefix > width * 8) return `a prefix longer than ${width * 8} bits`;
+
   const address = new Uint8Array(16);
   const text = new TextEncoder().encode(match[3]!);
   const write = width === 4 ? writeIPv4 : writeIPv6;
   if (!write(text, 0, text.length, address, 0)) return "not an address";
+
   let size: number = width;
   // RFC 3123 §4: trailing zero octets are not sent.
   while (size > 0 && address[size - 1] === 0) size -= 1;
@@ -148,7 +156,7 @@ function readPrefix(tokens: TokenList, index: number, sink: Sink): string | null
   return null;
 }
 
-/** Address prefixes up to the end of the RDATA, perhaps none. */
+/** The address prefixes of APL, up to the end of the RDATA. The list may be empty. */
 export const prefixes: Field = {
   kind: "prefixes",
   read(tokens, index, sink) {
@@ -179,15 +187,16 @@ export const prefixes: Field = {
       const address = new Uint8Array(16);
       address.set(octets.subarray(i + 4, i + 4 + used));
       const family = get16(octets, i);
-      const not = octets[i + 3]! >= 0x80 ? "!" : "";
+      const negation = octets[i + 3]! >= 0x80 ? "!" : "";
       const text = family === 1 ? ipv4Text(address) : ipv6Text(address);
-      items.push(`${not}${family}:${text}/${octets[i + 2]}`);
+      items.push(`${negation}${family}:${text}/${octets[i + 2]}`);
       i += 4 + used;
     }
     return items.join(" ");
   },
 };
 
+/** The codec for each gateway type. */
 const GATEWAYS = [null, ipv4, ipv6, name] as const;
 
 /** A gateway of kind `type`: none (written `.`), IPv4, IPv6, name. */
@@ -224,11 +233,11 @@ export const relay: Field = {
   kind: "relay",
   read(tokens, index, sink) {
     if (!present(tokens, index + 1, sink, "a relay type")) return -1;
-    const optional = tokenText(tokens, index);
+    const discoveryBit = tokenText(tokens, index);
     const type = tokenText(tokens, index + 1);
-    if (optional !== "0" && optional !== "1") return refuse(sink, index, "neither 0 nor 1");
+    if (discoveryBit !== "0" && discoveryBit !== "1") return refuse(sink, index, "neither 0 nor 1");
     if (!/^[0-3]$/.test(type)) return refuse(sink, index + 1, "not a relay type of 0 to 3");
-    put8(sink, (optional === "1" ? 0x80 : 0) | Number(type));
+    put8(sink, (discoveryBit === "1" ? 0x80 : 0) | Number(type));
     return readGateway(tokens, index + 2, sink, Number(type));
   },
   size(octets, at, end) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Fields of rare types, mostly old ones. Each field occurs in one type.
+ * Codecs (see `Field` in `fields.ts`) for the RDATA fields of rare, mostly old types. Each field
+ * occurs in one type.
  *
  * They are supported because BIND supports them. So a zone that has been served for twenty years
  * can be loaded without changes.
@@ -13,26 +14,32 @@ import { typeNumber, typeText } from "./iana.ts";
 import { get16, put8, put32, refuse, type Sink } from "./sink.ts";
 import type { TokenList } from "./tokens.ts";
 
-/** Algorithm, tag and key of a host, then its rendezvous servers. The sizes of both stand in front. */
+/**
+ * HIP: algorithm, host identity tag and key, then the rendezvous servers. On the wire, the sizes of
+ * tag and key come first.
+ */
 export const hostIdentity: Field = {
   kind: "hostIdentity",
   read(tokens, index, sink) {
     if (!present(tokens, index + 2, sink, "algorithm, host identity tag or key")) return -1;
     const algorithm = tokenNumber(tokens, index, 0xff);
     if (algorithm < 0) return refuse(sink, index, "not a number of 0 to 255");
-    const at = sink.at;
+
+    const start = sink.at;
     sink.at += 4;
     if (readHex(tokens, index + 1, index + 2, sink) < 0) return -1;
-    const tagSize = sink.at - at - 4;
+    const tagSize = sink.at - start - 4;
     if (tagSize < 1 || tagSize > 0xff)
       return refuse(sink, index + 1, "not a tag of 1 to 255 octets");
     if (readBase64(tokens, index + 2, index + 3, sink) < 0) return -1;
-    const keySize = sink.at - at - 4 - tagSize;
+    const keySize = sink.at - start - 4 - tagSize;
     if (keySize < 1) return refuse(sink, index + 2, "the key is empty");
-    sink.octets[at] = tagSize;
-    sink.octets[at + 1] = algorithm;
-    sink.octets[at + 2] = keySize >> 8;
-    sink.octets[at + 3] = keySize;
+
+    sink.octets[start] = tagSize;
+    sink.octets[start + 1] = algorithm;
+    sink.octets[start + 2] = keySize >> 8;
+    sink.octets[start + 3] = keySize;
+
     for (let i = index + 3; i < tokens.count; i += 1) {
       if (sink.at > sink.limit) return refuse(sink, i, "RDATA longer than 65535 octets");
       if (name.read(tokens, i, sink) < 0) return -1;
@@ -63,7 +70,7 @@ export const hostIdentity: Field = {
 
 const PROTOCOLS: Readonly<Record<string, number>> = { icmp: 1, tcp: 6, udp: 17 };
 
-/** Services that such records name, as the registry of ports calls them. */
+/** The service names that WKS accepts, as in the IANA port registry. */
 const SERVICES: Readonly<Record<string, number>> = {
   echo: 7,
   discard: 9,
@@ -108,7 +115,7 @@ const SERVICES: Readonly<Record<string, number>> = {
   pop3s: 995,
 };
 
-function numberOrName(
+function parseNumberOrName(
   tokens: TokenList,
   index: number,
   max: number,
@@ -118,7 +125,7 @@ function numberOrName(
   return value >= 0 ? value : (names[tokenText(tokens, index).toLowerCase()] ?? -1);
 }
 
-/** Writes the bits whose numbers are given, as few octets as hold them. */
+/** Writes the shortest bitmap in which the given bits are set. */
 function putBits(sink: Sink, bits: readonly number[]): void {
   const at = sink.at;
   const size = bits.length === 0 ? 0 : (Math.max(...bits) >> 3) + 1;
@@ -127,7 +134,7 @@ function putBits(sink: Sink, bits: readonly number[]): void {
   sink.at += size;
 }
 
-function bitsOf(octets: Uint8Array, at: number, end: number): number[] {
+function listSetBits(octets: Uint8Array, at: number, end: number): number[] {
   const bits: number[] = [];
   for (let bit = 0; bit < (end - at) * 8; bit += 1) {
     if ((octets[at + (bit >> 3)]! & (0x80 >> (bit & 7))) !== 0) bits.push(bit);
@@ -135,18 +142,19 @@ function bitsOf(octets: Uint8Array, at: number, end: number): number[] {
   return bits;
 }
 
-/** Address, protocol, and a bit for each port that is served. */
+/** WKS: address, protocol, and a bit for each port that is served. */
 export const services: Field = {
   kind: "services",
   read(tokens, index, sink) {
     if (ipv4.read(tokens, index, sink) < 0) return -1;
     if (!present(tokens, index + 1, sink, "a protocol")) return -1;
-    const protocol = numberOrName(tokens, index + 1, 0xff, PROTOCOLS);
+    const protocol = parseNumberOrName(tokens, index + 1, 0xff, PROTOCOLS);
     if (protocol < 0) return refuse(sink, index + 1, "not a protocol: write its number");
     put8(sink, protocol);
+
     const ports: number[] = [];
     for (let i = index + 2; i < tokens.count; i += 1) {
-      const port = numberOrName(tokens, i, 0xffff, SERVICES);
+      const port = parseNumberOrName(tokens, i, 0xffff, SERVICES);
       if (port < 0) return refuse(sink, i, "not a service: write the number of its port");
       ports.push(port);
     }
@@ -154,15 +162,17 @@ export const services: Field = {
     return tokens.count;
   },
   size(octets, at, end) {
-    // Trailing zeros say nothing, so that each record has one form.
+    // Trailing zero octets are refused, so that each record has one form.
     if (at + 5 > end || end - at > 5 + 0x2000) return -1;
     return end > at + 5 && octets[end - 1] === 0 ? -1 : end - at;
   },
   text: (octets, at, size) =>
-    [ipv4.text(octets, at, 4, at), octets[at + 4], ...bitsOf(octets, at + 5, at + size)].join(" "),
+    [ipv4.text(octets, at, 4, at), octets[at + 4], ...listSetBits(octets, at + 5, at + size)].join(
+      " ",
+    ),
 };
 
-/** Types below 128, in one bitmap whose first bit is zero. */
+/** NXT: the types below 128, in one bitmap whose first bit is zero. */
 export const oldBitmap: Field = {
   kind: "oldBitmap",
   read(tokens, index, sink) {
@@ -181,52 +191,58 @@ export const oldBitmap: Field = {
     return end - at;
   },
   text: (octets, at, size) =>
-    bitsOf(octets, at, at + size)
+    listSetBits(octets, at, at + size)
       .map(typeText)
       .join(" "),
 };
 
-/** Length of a prefix, the rest of the address, and the name that has the prefix, if there is one. */
+/**
+ * A6: the prefix length, the rest of the address, and the name that supplies the prefix, if there
+ * is one.
+ */
 export const chainedAddress: Field = {
   kind: "chainedAddress",
   read(tokens, index, sink) {
     if (!present(tokens, index, sink, "the length of a prefix")) return -1;
-    const length = tokenNumber(tokens, index, 128);
-    if (length < 0) return refuse(sink, index, "not a number of 0 to 128");
-    put8(sink, length);
+    const prefixLength = tokenNumber(tokens, index, 128);
+    if (prefixLength < 0) return refuse(sink, index, "not a number of 0 to 128");
+    put8(sink, prefixLength);
+
     let next = index + 1;
-    if (length < 128) {
+    if (prefixLength < 128) {
       const at = sink.at;
       if ((next = ipv6.read(tokens, next, sink)) < 0) return -1;
-      const skip = length >> 3;
+      const skip = prefixLength >> 3;
       sink.octets.copyWithin(at, at + skip, at + 16);
-      sink.octets[at]! &= 0xff >> (length & 7);
+      sink.octets[at]! &= 0xff >> (prefixLength & 7);
       sink.at -= skip;
     }
-    return length === 0 ? next : name.read(tokens, next, sink);
+    return prefixLength === 0 ? next : name.read(tokens, next, sink);
   },
   size(octets, at, end) {
-    const length = octets[at] ?? 0xff;
-    const size = 1 + 16 - (length >> 3);
-    if (length > 128 || at + size > end) return -1;
-    // Bits of the prefix are zero.
-    if (size > 1 && (octets[at + 1]! & ~(0xff >> (length & 7))) !== 0) return -1;
-    const rest = length === 0 ? 0 : name.size(octets, at + size, end, at);
+    const prefixLength = octets[at] ?? 0xff;
+    const size = 1 + 16 - (prefixLength >> 3);
+    if (prefixLength > 128 || at + size > end) return -1;
+    // The bits that belong to the prefix must be zero.
+    if (size > 1 && (octets[at + 1]! & ~(0xff >> (prefixLength & 7))) !== 0) return -1;
+    const rest = prefixLength === 0 ? 0 : name.size(octets, at + size, end, at);
     return rest < 0 ? -1 : size + rest;
   },
   text(octets, at) {
-    const length = octets[at]!;
-    const size = 16 - (length >> 3);
+    const prefixLength = octets[at]!;
+    const size = 16 - (prefixLength >> 3);
     const address = new Uint8Array(16);
     address.set(octets.subarray(at + 1, at + 1 + size), 16 - size);
-    const parts = [String(length)];
-    if (length < 128) parts.push(ipv6.text(address, 0, 16, 0));
-    if (length > 0) parts.push(name.text(octets, at + 1 + size, 0, at));
+    const parts = [String(prefixLength)];
+    if (prefixLength < 128) parts.push(ipv6.text(address, 0, 16, 0));
+    if (prefixLength > 0) parts.push(name.text(octets, at + 1 + size, 0, at));
     return parts.join(" ");
   },
 };
 
-/** A telephone number behind `+`, or an address in hexadecimal with dots for the eye. */
+/**
+ * ATMA: `+` and a telephone number, or an address in hexadecimal. Dots between digits are ignored.
+ */
 export const atmAddress: Field = {
   kind: "atmAddress",
   read(tokens, index, sink) {
@@ -234,8 +250,9 @@ export const atmAddress: Field = {
     const text = tokenText(tokens, index);
     const isPhone = text.startsWith("+");
     const digits = (isPhone ? text.slice(1) : text).replace(/\.(?=.)/g, "");
-    const good = isPhone ? /^\d{1,255}$/ : /^([0-9a-f]{2}){1,255}$/i;
-    if (!good.test(digits)) return refuse(sink, index, "not an ATM address");
+    const pattern = isPhone ? /^\d{1,255}$/ : /^([0-9a-f]{2}){1,255}$/i;
+    if (!pattern.test(digits)) return refuse(sink, index, "not an ATM address");
+
     put8(sink, isPhone ? 1 : 0);
     if (isPhone) for (const digit of digits) put8(sink, digit.charCodeAt(0));
     else for (const pair of digits.match(/../g)!) put8(sink, Number.parseInt(pair, 16));
@@ -253,7 +270,7 @@ export const atmAddress: Field = {
       : `+${String.fromCharCode(...octets.subarray(at + 1, at + size))}`,
 };
 
-/** What is left, in Base64; `-` is nothing. */
+/** DOA: the rest of the RDATA in Base64, or `-` if it is empty. */
 export const dataOrDash: Field = {
   kind: "dataOrDash",
   read(tokens, index, sink) {
@@ -265,7 +282,10 @@ export const dataOrDash: Field = {
   text: (octets, at, size) => (size === 0 ? "-" : base64Text(octets, at, size)),
 };
 
-/** A number of 64 bits, or its two halves with a dot between them (draft-johnson-dns-ipn-cla §3.1). */
+/**
+ * IPN: a number of 64 bits, or its two halves with a dot between them (draft-johnson-dns-ipn-cla
+ * §3.1).
+ */
 export const nodeNumber: Pick<Field, "read"> = {
   read(tokens, index, sink) {
     if (!present(tokens, index, sink, "a node number")) return -1;

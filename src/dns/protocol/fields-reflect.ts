@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The data of REFLECT, Azimuth's own type for names that show the addresses of a query: `client`, or `both A TXT`.
+ * The RDATA codec of REFLECT, Azimuth's own record type. A name with such a record is answered with
+ * the address of the client, its resolver or its subnet. The text is a mode and optional types,
+ * such as `client` or `both A TXT`.
  *
  * On the wire it is two octets: the mode, and a bit for each type that is answered. src/serving/answer/reflect.ts reads them.
  */
@@ -44,7 +46,10 @@ export const reflection: Field = {
   },
 };
 
-/** The types that a record answers. None if it has other data, which its number for private use allows. */
+/**
+ * Lists the types that a REFLECT record answers. Empty if the RDATA is something else, which is
+ * allowed because the type number is for private use.
+ */
 export function readReflectedTypes(rdata: Uint8Array): readonly string[] {
   const [mode, types = 0] = rdata;
   const hasMode = modes.values().some((known) => known === mode);

@@ -28,9 +28,14 @@ import { TOKEN_ESCAPED, type TokenList } from "./tokens.ts";
 
 export interface Field {
   readonly kind: string;
-  /** `rdata` in the two below is where the RDATA begins: some fields depend on earlier ones. */
+  /** Parses tokens into the sink, and returns the next token's index or -1 (F1). */
   read(tokens: TokenList, index: number, sink: Sink): number;
+  /**
+   * Returns the field's size on the wire, or -1 (F2). `rdata` is the offset of the RDATA, since
+   * some fields depend on earlier ones.
+   */
   size(octets: Uint8Array, at: number, end: number, rdata: number): number;
+  /** Formats a field that `size` accepted (F3). */
   text(octets: Uint8Array, at: number, size: number, rdata: number): string;
 }
 
@@ -61,7 +66,7 @@ export function tokenNumber(tokens: TokenList, index: number, max: number): numb
   return value;
 }
 
-/** Seconds of the units of a TTL, by lower-case letter. */
+/** Returns the seconds of a TTL unit letter (s, m, h, d or w, in either case), or -1. */
 function unitSecs(octet: number): number {
   switch (octet | 0x20) {
     case 0x73:
@@ -102,13 +107,14 @@ export function tokenTtl(tokens: TokenList, index: number): number {
     digits = 0;
     units += 1;
   }
-  // `1h30`: a bare number after a unit could be minutes or seconds, so it is neither.
+
+  // Refuse `1h30`: a bare number after a unit could mean minutes or seconds.
   if (digits === 0 ? units === 0 : units > 0) return -1;
   total += value;
   return total > 0xffff_ffff ? -1 : total;
 }
 
-function integer(kind: string, width: 1 | 2 | 4, max: number): Field {
+function integerField(kind: string, width: 1 | 2 | 4, max: number): Field {
   return {
     kind,
     read(tokens, index, sink) {
@@ -128,9 +134,9 @@ function integer(kind: string, width: 1 | 2 | 4, max: number): Field {
   };
 }
 
-export const u8 = integer("u8", 1, 0xff);
-export const u16 = integer("u16", 2, 0xffff);
-export const u32 = integer("u32", 4, 0xffff_ffff);
+export const u8 = integerField("u8", 1, 0xff);
+export const u16 = integerField("u16", 2, 0xffff);
+export const u32 = integerField("u32", 4, 0xffff_ffff);
 
 /** Seconds that may be written with units, as the timers of SOA are. */
 export const period: Field = {
@@ -205,6 +211,7 @@ export function writeDecoded(tokens: TokenList, index: number, sink: Sink, max: 
     sink.at = from + end - start;
     return end - start;
   }
+
   let to = from;
   for (let i = start; i < end; i += 1) {
     let octet = octets[i]!;
@@ -221,7 +228,7 @@ export function writeDecoded(tokens: TokenList, index: number, sink: Sink, max: 
   return to - from;
 }
 
-/** Octets as a quoted string with what a master file needs escaped (RFC 1035 §5.1). */
+/** Formats octets as a quoted string, with the escapes of a zone file (RFC 1035 §5.1). */
 export function quotedText(octets: Uint8Array, at: number, size: number): string {
   let text = '"';
   for (let i = at; i < at + size; i += 1) {
@@ -259,14 +266,15 @@ export const string: Field = {
 };
 
 /**
- * A text that may be too long for one string becomes as many as it takes, full ones first: readers of
- * DKIM and SPF put them together again without a space (RFC 6376 §3.6.2.2, RFC 7208 §3.3).
+ * Splits a token that may exceed 255 octets into several strings. Readers of DKIM and SPF join them
+ * again without a space (RFC 6376 §3.6.2.2, RFC 7208 §3.3).
  */
 function readLongText(tokens: TokenList, index: number, sink: Sink): number {
   const { at, octets } = sink;
-  // Each 255 octets want one more for their length.
+  // Every 255 octets need one more for their length.
   const size = writeDecoded(tokens, index, sink, Math.floor(((sink.limit - at) * 255) / 256));
   if (size < 0) return -1;
+
   const count = Math.max(1, Math.ceil(size / 255));
   for (let i = count - 1; i >= 0; i -= 1) {
     const from = i * 255;
@@ -278,12 +286,12 @@ function readLongText(tokens: TokenList, index: number, sink: Sink): number {
   return index + 1;
 }
 
-/** Character-strings up to the end of the RDATA, at least `least` of them. */
-function stringList(kind: string, least: number): Field {
+/** Character-strings up to the end of the RDATA, at least `countMin` of them. */
+function stringListField(kind: string, countMin: number): Field {
   return {
     kind,
     read(tokens, index, sink) {
-      if (least > 0 && !present(tokens, index, sink, "a string")) return -1;
+      if (countMin > 0 && !present(tokens, index, sink, "a string")) return -1;
       for (let i = index; i < tokens.count; i += 1) {
         if (sink.at > sink.limit) return refuse(sink, i, "RDATA longer than 65535 octets");
         const isLong = tokens.end[i]! - tokens.start[i]! > 255;
@@ -293,7 +301,7 @@ function stringList(kind: string, least: number): Field {
       return tokens.count;
     },
     size(octets, at, end) {
-      if (least > 0 && at >= end) return -1;
+      if (countMin > 0 && at >= end) return -1;
       let i = at;
       while (i < end) {
         const size = stringSize(octets, i, end);
@@ -312,10 +320,10 @@ function stringList(kind: string, least: number): Field {
   };
 }
 
-export const strings = stringList("strings", 1);
-export const stringsOptional = stringList("stringsOptional", 0);
+export const strings = stringListField("strings", 1);
+export const stringsOptional = stringListField("stringsOptional", 0);
 
-/** What is left, as one string without a length octet (CAA value, URI target). */
+/** The rest of the RDATA, as one string without a length octet (CAA value, URI target). */
 export const restText: Field = {
   kind: "restText",
   read(tokens, index, sink) {
@@ -331,7 +339,7 @@ function isAlphanumeric(octet: number): boolean {
   return (octet >= 0x30 && octet <= 0x39) || (lower >= 0x61 && lower <= 0x7a);
 }
 
-/** The tag of CAA: letters and digits behind a length octet (RFC 8659 §4.1). */
+/** The tag of CAA: a length octet, then letters and digits (RFC 8659 §4.1). */
 export const tag: Field = {
   kind: "tag",
   read(tokens, index, sink) {

@@ -9,7 +9,7 @@
  * RFC 6895 §3.1 for the kinds of types.
  */
 
-/** `meta`: a query type or a type that never stands in a zone (RFC 6895 §3.1). */
+/** `meta` marks a query type, or another type that never appears in a zone (RFC 6895 §3.1). */
 export interface TypeRow {
   readonly number: number;
   readonly mnemonic: string;
@@ -108,7 +108,7 @@ export const RR_TYPES = [
   { number: 262, mnemonic: "WALLET" },
   { number: 32768, mnemonic: "TA" },
   { number: 32769, mnemonic: "DLV" },
-  // For private use; this is the number that PowerDNS has for it.
+  // A private-use number, the same as in PowerDNS.
   { number: 65401, mnemonic: "ALIAS" },
   // For private use; Azimuth's own.
   { number: 65453, mnemonic: "REFLECT" },
@@ -192,7 +192,7 @@ const EDNS_OPTIONS = [
   { number: 19, mnemonic: "ZONEVERSION" },
 ] as const;
 
-/** EDNS option codes by the names used in this house. */
+/** The codes of the EDNS options that Azimuth handles. */
 export const EdnsOption = {
   NSID: 3,
   ECS: 8,
@@ -245,8 +245,8 @@ export const TYPE_CLA = 263;
 export const TYPE_IPN = 264;
 
 /**
- * Names of types that are read and never written. Release 0.5.0 knows CLA and IPN only by number, and
- * has to read saved zones after a rollback.
+ * Type mnemonics that are accepted in input but never written. Release 0.5.0 knows CLA and IPN only
+ * by number, and has to read saved zones after a rollback.
  */
 export const TYPE_SYNONYMS: readonly TypeRow[] = [
   { number: Type.ALIAS, mnemonic: "ANAME" },
@@ -260,7 +260,7 @@ const typeByMnemonic = new Map<string, TypeRow>(
 const typeByNumber = new Map<number, TypeRow>(RR_TYPES.map((row) => [row.number, row]));
 
 /** `PREFIXnnn` with nnn in 0..65535, in decimal without sign (RFC 3597 §5); -1 if it is not. */
-function generic(text: string, prefix: string): number {
+function parseGenericNumber(text: string, prefix: string): number {
   if (!text.startsWith(prefix)) return -1;
   const digits = text.slice(prefix.length);
   if (!/^\d{1,5}$/.test(digits)) return -1;
@@ -271,7 +271,7 @@ function generic(text: string, prefix: string): number {
 /** The number of a type from its mnemonic or TYPEnnn, in any case; -1 if there is none. */
 export function typeNumber(text: string): number {
   const upper = text.toUpperCase();
-  return typeByMnemonic.get(upper)?.number ?? generic(upper, "TYPE");
+  return typeByMnemonic.get(upper)?.number ?? parseGenericNumber(upper, "TYPE");
 }
 
 /** The mnemonic of a type, or TYPEnnn. */
@@ -279,7 +279,10 @@ export function typeText(type: number): string {
   return typeByNumber.get(type)?.mnemonic ?? `TYPE${type}`;
 }
 
-/** Whether a type may not stand in a zone: OPT, TSIG, query types, and 128..255 (RFC 6895 §3.1). */
+/**
+ * Whether a type must not appear in a zone: 0, OPT, and 128..255, which include TSIG and the query
+ * types (RFC 6895 §3.1).
+ */
 export function isMetaType(type: number): boolean {
   return type === 0 || type === 41 || (type >= 128 && type <= 255);
 }

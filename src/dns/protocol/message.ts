@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads a whole DNS message into values: for the slow path, tools and tests.
+ * Parses a whole DNS message into objects, for the slow path, tools and tests.
  *
  * The kernel reads requests in place and never calls this. Here everything is unpacked: names in
  * RDATA of known types are decompressed, and EDNS is taken out of the additional section. So
@@ -33,7 +33,7 @@ export interface Header {
   readonly ra: boolean;
   readonly ad: boolean;
   readonly cd: boolean;
-  /** With the upper bits of EDNS, if there is EDNS. */
+  /** Includes the upper bits from the OPT record, if there is one. */
   readonly rcode: number;
 }
 
@@ -54,7 +54,7 @@ export interface ResourceRecord {
   readonly rdata: Uint8Array;
 }
 
-/** Octets of an option in front of its data: code and length (RFC 6891 §6.1.2). */
+/** The size of an EDNS option's code and length (RFC 6891 §6.1.2). */
 export const OPTION_HEAD_SIZE = 4;
 
 export interface EdnsOptionValue {
@@ -63,7 +63,7 @@ export interface EdnsOptionValue {
 }
 
 export interface Edns {
-  /** Octets. */
+  /** The UDP payload size in octets. */
   readonly payload: number;
   readonly version: number;
   readonly dnssecOk: boolean;
@@ -84,23 +84,24 @@ export interface Message extends Header {
   readonly edns: Edns | null;
 }
 
-/** What is wrong, and at which octet. */
+/** A parse error, and the offset at which it occurred. */
 export interface MessageError {
   readonly error: string;
   readonly at: number;
 }
 
-export function isMessage(got: Message | MessageError): got is Message {
-  return !("error" in got);
+export function isMessage(result: Message | MessageError): result is Message {
+  return !("error" in result);
 }
 
+/** The read position in a message. `error` is "" until the first error. */
 interface Cursor {
   readonly octets: Uint8Array;
   at: number;
   error: string;
 }
 
-/** Reads a message. Octets behind the last record are an error. */
+/** Parses a message. Octets after the last record are an error. */
 export function readMessage(octets: Uint8Array): Message | MessageError {
   return lendAnswers(octets, null);
 }
@@ -112,51 +113,64 @@ export interface RecordRun {
   readonly end: number;
 }
 
-/** Reads up to `countMax` records from `at` on by itself, if they are sure to be well-formed. */
+/**
+ * A fast reader that consumes up to `countMax` records from `at`. It stops at one that it cannot
+ * prove well-formed.
+ */
 export type ReadRun = (message: Uint8Array, at: number, countMax: number) => RecordRun;
 
-interface Borrow {
+/** Receives the answer records as they are parsed. */
+interface AnswerConsumer {
   /** Takes a record whose octets are valid only during the call. */
   readonly take: (record: ResourceRecord) => void;
-  /** Is asked first. `take` gets the records that it leaves. */
+  /** Called first. `take` gets each record that it does not consume. */
   readonly readRun: ReadRun;
 }
 
 /**
- * The same, but `borrow` gets the answers instead of the result, even if an error follows. Two new
- * arrays for each record would take a quarter of the time of a large transfer.
+ * Like `readMessage`, but passes the answer records to `consumer` in reused buffers, even if an
+ * error follows. Two new arrays for each record would take a quarter of the time of a large
+ * transfer.
  */
-export function lendAnswers(octets: Uint8Array, borrow: Borrow | null): Message | MessageError {
+export function lendAnswers(
+  octets: Uint8Array,
+  consumer: AnswerConsumer | null,
+): Message | MessageError {
   if (octets.length < HEADER_SIZE) return { error: "shorter than a header", at: octets.length };
-  const c: Cursor = { octets, at: HEADER_SIZE, error: "" };
+
+  const cursor: Cursor = { octets, at: HEADER_SIZE, error: "" };
   const questions: Question[] = [];
-  for (let i = get16(octets, 4); i > 0 && c.error === ""; i -= 1) {
-    const question = readQuestion(c);
+  for (let i = get16(octets, 4); i > 0 && cursor.error === ""; i -= 1) {
+    const question = readQuestion(cursor);
     if (question !== null) questions.push(question);
   }
-  if (borrow !== null) lendRecords(c, get16(octets, 6), borrow);
-  const answers = borrow === null ? readRecords(c, get16(octets, 6)) : [];
-  const authorities = readRecords(c, get16(octets, 8));
-  const extras = readRecords(c, get16(octets, 10));
-  if (c.error === "" && c.at !== octets.length) c.error = "trailing bytes after the last record";
-  const opts = extras.filter((record) => record.type === Type.OPT);
-  if (c.error === "" && opts.length > 1) c.error = "more than one OPT";
+
+  if (consumer !== null) streamRecords(cursor, get16(octets, 6), consumer);
+  const answers = consumer === null ? readRecords(cursor, get16(octets, 6)) : [];
+  const authorities = readRecords(cursor, get16(octets, 8));
+  const additionals = readRecords(cursor, get16(octets, 10));
+
+  if (cursor.error === "" && cursor.at !== octets.length)
+    cursor.error = "trailing bytes after the last record";
+  const opts = additionals.filter((record) => record.type === Type.OPT);
+  if (cursor.error === "" && opts.length > 1) cursor.error = "more than one OPT";
   const opt = opts[0];
-  const edns = opt === undefined ? null : readEdns(c, opt);
-  if (c.error !== "") return { error: c.error, at: c.at };
+  const edns = opt === undefined ? null : readEdns(cursor, opt);
+  if (cursor.error !== "") return { error: cursor.error, at: cursor.at };
+
   return {
     ...readHeader(octets, opt),
     questions,
     answers,
     authorities,
-    additionals: extras.filter((record) => record.type !== Type.OPT),
+    additionals: additionals.filter((record) => record.type !== Type.OPT),
     edns,
   };
 }
 
 function readHeader(octets: Uint8Array, opt: ResourceRecord | undefined): Header {
   const flags = get16(octets, 2);
-  const upper = opt === undefined ? 0 : opt.ttl >>> 24;
+  const extendedRcode = opt === undefined ? 0 : opt.ttl >>> 24;
   return {
     id: get16(octets, 0),
     qr: (flags & 0x8000) !== 0,
@@ -167,49 +181,53 @@ function readHeader(octets: Uint8Array, opt: ResourceRecord | undefined): Header
     ra: (flags & 0x0080) !== 0,
     ad: (flags & 0x0020) !== 0,
     cd: (flags & 0x0010) !== 0,
-    rcode: (upper << 4) | (flags & 15),
+    rcode: (extendedRcode << 4) | (flags & 15),
   };
 }
 
-function readQuestion(c: Cursor): Question | null {
-  const name = readName(c);
+function readQuestion(cursor: Cursor): Question | null {
+  const name = readName(cursor);
   if (name === null) return null;
-  if (c.at + 4 > c.octets.length) return failed(c, "a question is cut short");
-  c.at += 4;
-  return { name, type: get16(c.octets, c.at - 4), class: get16(c.octets, c.at - 2) };
+  if (cursor.at + 4 > cursor.octets.length) return recordError(cursor, "a question is cut short");
+  cursor.at += 4;
+  return {
+    name,
+    type: get16(cursor.octets, cursor.at - 4),
+    class: get16(cursor.octets, cursor.at - 2),
+  };
 }
 
-function failed(c: Cursor, error: string): null {
-  if (c.error === "") c.error = error;
+function recordError(cursor: Cursor, error: string): null {
+  if (cursor.error === "") cursor.error = error;
   return null;
 }
 
-function readRecords(c: Cursor, count: number): ResourceRecord[] {
+function readRecords(cursor: Cursor, count: number): ResourceRecord[] {
   const records: ResourceRecord[] = [];
-  for (let i = 0; i < count && c.error === ""; i += 1) {
-    const record = readRecord(c, false);
+  for (let i = 0; i < count && cursor.error === ""; i += 1) {
+    const record = readRecord(cursor, false);
     if (record !== null) records.push(record);
   }
   return records;
 }
 
-function lendRecords(c: Cursor, count: number, { take, readRun }: Borrow): void {
-  for (let left = count; left > 0 && c.error === ""; ) {
-    const run = readRun(c.octets, c.at, left);
-    c.at = run.end;
+function streamRecords(cursor: Cursor, count: number, { take, readRun }: AnswerConsumer): void {
+  for (let left = count; left > 0 && cursor.error === ""; ) {
+    const run = readRun(cursor.octets, cursor.at, left);
+    cursor.at = run.end;
     left -= Math.max(1, run.count);
-    const record = run.count === 0 ? readRecord(c, true) : null;
+    const record = run.count === 0 ? readRecord(cursor, true) : null;
     if (record !== null) take(record);
   }
 }
 
-/** Arrays that are used again for borrowed records, by their size. */
+/** Reusable arrays for streamed records, indexed by size. */
 type Spares = (Uint8Array | undefined)[];
 const spareOwners: Spares = Array.from({ length: NAME_SIZE_MAX + 1 });
 const spareRdatas: Spares = Array.from({ length: NAME_SIZE_MAX + 1 });
 
-/** `octets[at, end)`, in one of `spares` if they have such a size. */
-function cut(octets: Uint8Array, at: number, end: number, spares: Spares | null): Uint8Array {
+/** Copies `octets[at, end)`, into the reusable array of that size if there is one. */
+function copySpan(octets: Uint8Array, at: number, end: number, spares: Spares | null): Uint8Array {
   const size = end - at;
   if (spares === null || size >= spares.length) return octets.slice(at, end);
   spares[size] ??= new Uint8Array(size);
@@ -218,58 +236,62 @@ function cut(octets: Uint8Array, at: number, end: number, spares: Spares | null)
   return spare;
 }
 
-function readRecord(c: Cursor, isBorrowed: boolean): ResourceRecord | null {
-  const owner = readName(c, isBorrowed ? spareOwners : null);
+function readRecord(cursor: Cursor, reusesBuffers: boolean): ResourceRecord | null {
+  const owner = readName(cursor, reusesBuffers ? spareOwners : null);
   if (owner === null) return null;
-  const { octets } = c;
-  if (c.at + 10 > octets.length) return failed(c, "a record is cut short");
-  const type = get16(octets, c.at);
-  const cls = get16(octets, c.at + 2);
-  const ttl = get32(octets, c.at + 4);
-  const size = get16(octets, c.at + 8);
-  c.at += 10;
-  if (c.at + size > octets.length) return failed(c, "RDATA is cut short");
-  const rdata = expandRdata(c, type, c.at + size, isBorrowed ? spareRdatas : null);
+  const { octets } = cursor;
+  if (cursor.at + 10 > octets.length) return recordError(cursor, "a record is cut short");
+
+  const type = get16(octets, cursor.at);
+  const cls = get16(octets, cursor.at + 2);
+  const ttl = get32(octets, cursor.at + 4);
+  const size = get16(octets, cursor.at + 8);
+  cursor.at += 10;
+  if (cursor.at + size > octets.length) return recordError(cursor, "RDATA is cut short");
+
+  const rdata = expandRdata(cursor, type, cursor.at + size, reusesBuffers ? spareRdatas : null);
   if (rdata !== null) return { owner, type, class: cls, ttl, rdata };
-  c.error += `, in ${nameToText(owner)} ${typeText(type)}`;
+  cursor.error += `, in ${nameToText(owner)} ${typeText(type)}`;
   return null;
 }
 
 /**
- * The RDATA up to `end`, its names decompressed (RFC 3597 §4). Leaves the cursor there. From the first
- * field on that is none, and behind the last, the octets are taken as they are.
+ * Returns the RDATA up to `end` with its names decompressed (RFC 3597 §4), and moves the cursor
+ * there. A malformed field with all that follows it, and any trailing octets, are copied unchanged.
  */
 function expandRdata(
-  c: Cursor,
+  cursor: Cursor,
   type: number,
   end: number,
   spares: Spares | null,
 ): Uint8Array | null {
-  const start = c.at;
-  // In a message the number of ALIAS, which is for private use, stands for opaque data.
+  const start = cursor.at;
+  // The type number of ALIAS is for private use, so in a message its data is opaque.
   const row = type === Type.ALIAS ? undefined : rdataRow(type);
   // RFC 2136 §2.4, §2.5: in an UPDATE, empty RDATA of any type asks for or deletes an RRset.
   if (row === undefined || start === end || !row.fields.includes(nameField)) {
-    c.at = end;
-    return cut(c.octets, start, end, spares);
+    cursor.at = end;
+    return copySpan(cursor.octets, start, end, spares);
   }
+
   const parts: Uint8Array[] = [];
   for (const field of row.fields) {
-    const from = c.at;
+    const from = cursor.at;
     if (field === nameField) {
-      const name = readName(c);
+      const name = readName(cursor);
       if (name === null) return null;
       parts.push(name);
     } else {
-      const size = field.size(c.octets, from, end, start);
+      const size = field.size(cursor.octets, from, end, start);
       if (size < 0) break;
-      c.at += size;
-      parts.push(c.octets.subarray(from, c.at));
+      cursor.at += size;
+      parts.push(cursor.octets.subarray(from, cursor.at));
     }
-    if (c.at > end) return failed(c, "a name ends outside its RDATA");
+    if (cursor.at > end) return recordError(cursor, "a name ends outside its RDATA");
   }
-  parts.push(c.octets.subarray(c.at, end));
-  c.at = end;
+
+  parts.push(cursor.octets.subarray(cursor.at, end));
+  cursor.at = end;
   return concat(parts);
 }
 
@@ -283,56 +305,64 @@ export function concat(parts: readonly Uint8Array[]): Uint8Array {
   return out;
 }
 
-/** The name at `at`, pointers followed backwards; null if it is none. */
+/** Reads the name at `at`, following compression pointers. Returns null if it is malformed. */
 export function nameAt(octets: Uint8Array, at: number): Uint8Array | null {
   return readName({ octets, at, error: "" });
 }
 
-/** Where readName puts a name together: a transfer has millions. */
+/**
+ * The buffer in which `readName` assembles a name. It is reused, since a transfer has millions of
+ * names.
+ */
 const nameScratch = new Uint8Array(NAME_SIZE_MAX);
 
 /** Reads the name at the cursor, following pointers, and leaves the cursor behind it. */
-function readName(c: Cursor, spares: Spares | null = null): Uint8Array | null {
-  const { octets } = c;
+function readName(cursor: Cursor, spares: Spares | null = null): Uint8Array | null {
+  const { octets } = cursor;
   let size = 0;
-  let at = c.at;
-  let after = -1;
-  let lowest = c.at;
+  let offset = cursor.at;
+  let afterFirstPointer = -1;
+  let lowest = cursor.at;
   for (;;) {
-    if (at >= octets.length) return failed(c, "a name is cut short");
-    const length = octets[at]!;
+    if (offset >= octets.length) return recordError(cursor, "a name is cut short");
+    const length = octets[offset]!;
     if (length >= 0xc0) {
-      if (at + 1 >= octets.length) return failed(c, "a pointer is cut short");
-      const target = get16(octets, at) & 0x3fff;
-      if (after < 0) after = at + 2;
-      if (target >= lowest) return failed(c, "a compression pointer does not point backwards");
+      if (offset + 1 >= octets.length) return recordError(cursor, "a pointer is cut short");
+      const target = get16(octets, offset) & 0x3fff;
+      if (afterFirstPointer < 0) afterFirstPointer = offset + 2;
+      if (target >= lowest)
+        return recordError(cursor, "a compression pointer does not point backwards");
       lowest = target;
-      at = target;
+      offset = target;
       continue;
     }
-    if (length > LABEL_SIZE_MAX) return failed(c, "a label of unknown kind");
-    if (at + 1 + length > octets.length) return failed(c, "a label is cut short");
-    if (size + 1 + length > NAME_SIZE_MAX) return failed(c, "a name longer than 255 octets");
-    for (let i = 0; i <= length; i += 1) nameScratch[size + i] = octets[at + i]!;
+
+    if (length > LABEL_SIZE_MAX) return recordError(cursor, "a label of unknown kind");
+    if (offset + 1 + length > octets.length) return recordError(cursor, "a label is cut short");
+    if (size + 1 + length > NAME_SIZE_MAX)
+      return recordError(cursor, "a name longer than 255 octets");
+    for (let i = 0; i <= length; i += 1) nameScratch[size + i] = octets[offset + i]!;
     size += 1 + length;
-    at += 1 + length;
+    offset += 1 + length;
     if (length === 0) break;
   }
-  c.at = after < 0 ? at : after;
-  return cut(nameScratch, 0, size, spares);
+
+  cursor.at = afterFirstPointer < 0 ? offset : afterFirstPointer;
+  return copySpan(nameScratch, 0, size, spares);
 }
 
-function readEdns(c: Cursor, opt: ResourceRecord): Edns | null {
-  if (opt.owner.length !== 1) return failed(c, "the owner of OPT is not the root");
+function readEdns(cursor: Cursor, opt: ResourceRecord): Edns | null {
+  if (opt.owner.length !== 1) return recordError(cursor, "the owner of OPT is not the root");
   const options: EdnsOptionValue[] = [];
   const { rdata } = opt;
   for (let at = 0; at < rdata.length; ) {
-    if (at + 4 > rdata.length) return failed(c, "an EDNS option is cut short");
+    if (at + 4 > rdata.length) return recordError(cursor, "an EDNS option is cut short");
     const end = at + 4 + get16(rdata, at + 2);
-    if (end > rdata.length) return failed(c, "an EDNS option is cut short");
+    if (end > rdata.length) return recordError(cursor, "an EDNS option is cut short");
     options.push({ code: get16(rdata, at), data: rdata.slice(at + 4, end) });
     at = end;
   }
+
   return {
     payload: opt.class,
     version: (opt.ttl >>> 16) & 0xff,
@@ -341,7 +371,10 @@ function readEdns(c: Cursor, opt: ResourceRecord): Edns | null {
   };
 }
 
-/** A client subnet (RFC 7871 §6). Lengths in bits; `address` has 4 or 16 octets, zeros behind. */
+/**
+ * A client subnet (RFC 7871 §6). `source` and `scope` are prefix lengths. `address` is padded with
+ * zeros to 4 or 16 octets.
+ */
 export interface ClientSubnet {
   readonly family: 1 | 2;
   readonly source: number;
@@ -354,13 +387,15 @@ export function readClientSubnet(data: Uint8Array): ClientSubnet | null {
   if (data.length < 4) return null;
   const family = get16(data, 0);
   if (family !== 1 && family !== 2) return null;
+
   const width = family === 1 ? 4 : 16;
   const source = data[2]!;
   const scope = data[3]!;
   const size = Math.ceil(source / 8);
   if (source > width * 8 || scope > width * 8 || data.length !== 4 + size) return null;
-  const spare = size * 8 - source;
-  if (size > 0 && (data[3 + size]! & ((1 << spare) - 1)) !== 0) return null;
+  const spareBits = size * 8 - source;
+  if (size > 0 && (data[3 + size]! & ((1 << spareBits) - 1)) !== 0) return null;
+
   const address = new Uint8Array(width);
   address.set(data.subarray(4));
   return { family, source, scope, address };

@@ -23,10 +23,12 @@ export const LABEL_SIZE_MAX = 63;
 /** Labels of one octet each and the root: (255 - 1) / 2. */
 export const LABELS_MAX = 127;
 
-/** The root name. Not to be written. */
+/** The root name. Callers must not modify it. */
 export const ROOT_NAME: Uint8Array = new Uint8Array(1);
 
-/** Why a text is no name. Negative, so that sizes and errors share one number. */
+/**
+ * The errors of parsing a name. They are negative, so that one number can be a size or an error.
+ */
 export const NameError = {
   EMPTY: -1,
   EMPTY_LABEL: -2,
@@ -35,7 +37,6 @@ export const NameError = {
   BAD_ESCAPE: -5,
 } as const;
 
-/** What is wrong, in words. */
 export function nameErrorText(error: number): string {
   switch (error) {
     case NameError.EMPTY:
@@ -56,9 +57,9 @@ const DOT = 0x2e;
 const AT = 0x40;
 
 /**
- * Writes the name whose text lies in `text[from, end)` to `out` at `at`, which must have room for
- * 256 octets. A relative name ends with `origin`; a lone `@` is the origin. Case is kept.
- * Returns the size of the name, or a NameError.
+ * Parses the name in `text[from, end)` and writes it to `out` at `at`, which must have room for 256
+ * octets. A relative name ends with `origin`; a lone `@` is the origin. Case is kept. Returns the
+ * size of the name, or a NameError.
  */
 export function writeName(
   text: Uint8Array,
@@ -76,19 +77,20 @@ export function writeName(
     }
     if (text[from] === AT) return appendOrigin(origin, out, at, at);
   }
+
   const limit = at + NAME_SIZE_MAX;
-  let label = at;
+  let lengthOffset = at;
   let to = at + 1;
   let i = from;
   while (i < end) {
     let octet = text[i]!;
     i += 1;
     if (octet === DOT) {
-      const size = to - label - 1;
+      const size = to - lengthOffset - 1;
       if (size === 0) return NameError.EMPTY_LABEL;
       if (size > LABEL_SIZE_MAX) return NameError.LABEL_TOO_LONG;
-      out[label] = size;
-      label = to;
+      out[lengthOffset] = size;
+      lengthOffset = to;
       to += 1;
       continue;
     }
@@ -101,14 +103,15 @@ export function writeName(
     out[to] = octet;
     to += 1;
   }
-  const size = to - label - 1;
+
+  const size = to - lengthOffset - 1;
   if (size === 0) {
     // The text ended with a dot: the label begun last is the root.
-    out[label] = 0;
+    out[lengthOffset] = 0;
     return to - at > NAME_SIZE_MAX ? NameError.NAME_TOO_LONG : to - at;
   }
   if (size > LABEL_SIZE_MAX) return NameError.LABEL_TOO_LONG;
-  out[label] = size;
+  out[lengthOffset] = size;
   return appendOrigin(origin, out, at, to);
 }
 
@@ -123,7 +126,10 @@ function isDigit(octet: number): boolean {
   return octet >= 0x30 && octet <= 0x39;
 }
 
-/** The octet that an escape stands for, `at` being after the backslash; -1 if there is none. */
+/**
+ * Decodes the escape that starts at `at`, just after its backslash. Returns the octet, or -1 if it
+ * is invalid.
+ */
 export function escapedOctet(text: Uint8Array, at: number, end: number): number {
   if (at >= end) return -1;
   const first = text[at]!;
@@ -138,7 +144,9 @@ export function escapeSize(first: number): number {
   return isDigit(first) ? 3 : 1;
 }
 
-/** Whether a text is a name. Most are recognised by their letters, without encoding them. */
+/**
+ * Whether a text is a valid name. A regular expression accepts most names without encoding them.
+ */
 export function isNameText(text: string): boolean {
   return (text.length < NAME_SIZE_MAX - 1 && PLAIN_NAME.test(text)) || nameFromText(text) !== null;
 }
@@ -146,23 +154,22 @@ export function isNameText(text: string): boolean {
 const PLAIN_NAME = /^(?:[\w-]{1,63}\.)*[\w-]{1,63}\.?$/;
 
 const encoder = new TextEncoder();
-/** Used again for each name: two new buffers would cost more than reading it. */
-const textRoom = new Uint8Array(4 * NAME_SIZE_MAX);
-const nameRoom = new Uint8Array(NAME_SIZE_MAX + 2);
+/** Reused for each name, because two new buffers would cost more than the parsing. */
+const textBuffer = new Uint8Array(4 * NAME_SIZE_MAX);
+const nameBuffer = new Uint8Array(NAME_SIZE_MAX + 2);
 
 /** A name from text, relative to `origin` (the root unless given); null if it is none. */
 export function nameFromText(text: string, origin: Uint8Array = ROOT_NAME): Uint8Array | null {
-  const { read, written } = encoder.encodeInto(text, textRoom);
+  const { read, written } = encoder.encodeInto(text, textBuffer);
   // No name has so long a text, even with every octet escaped.
   if (read < text.length) return null;
-  const size = writeName(textRoom.subarray(0, written), 0, written, origin, nameRoom, 0);
-  return size < 0 ? null : nameRoom.slice(0, size);
+  const size = writeName(textBuffer.subarray(0, written), 0, written, origin, nameBuffer, 0);
+  return size < 0 ? null : nameBuffer.slice(0, size);
 }
 
 /**
- * The text of the name at `at`, absolute with its final dot. Escapes what a master file would
- * misread (RFC 1035 §5.1) and what does not print. Ends early, and does not throw, at a label that
- * is none.
+ * Formats the name at `at` with its final dot. Escapes special (RFC 1035 §5.1) and unprintable
+ * characters. At a malformed label it stops, and does not throw.
  */
 export function nameToText(octets: Uint8Array, at = 0): string {
   if (octets[at] === 0) return ".";
@@ -232,12 +239,12 @@ export function parentName(name: Uint8Array): Uint8Array | null {
   return first === 0 ? null : name.subarray(1 + first);
 }
 
-/** Whether two spans of octets are equal but for ASCII case. */
+/** Whether two names are equal, ignoring ASCII case. */
 export function equalName(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && equalSpan(a, 0, b, 0, a.length);
 }
 
-/** The same for `size` octets of each. */
+/** Whether `size` octets of `a` and of `b` are equal, ignoring ASCII case. */
 export function equalSpan(
   a: Uint8Array,
   aAt: number,
@@ -267,6 +274,7 @@ export function isSubdomainAt(
 ): boolean {
   const from = at + size - ancestor.length;
   if (from < at) return false;
+
   // Only a label's beginning counts: `xample.org` is not an ancestor of `example.org`.
   let i = at;
   while (i < from) i += 1 + octets[i]!;
@@ -278,13 +286,13 @@ export function isSubdomainAt(
  * shorter one first. Negative, zero or positive.
  */
 export function compareNames(a: Uint8Array, b: Uint8Array): number {
-  const as = labelOffsets(a);
-  const bs = labelOffsets(b);
-  for (let i = as.length - 1, k = bs.length - 1; i >= 0 && k >= 0; i -= 1, k -= 1) {
-    const order = compareLabels(a, as[i]!, b, bs[k]!);
+  const aOffsets = labelOffsets(a);
+  const bOffsets = labelOffsets(b);
+  for (let i = aOffsets.length - 1, k = bOffsets.length - 1; i >= 0 && k >= 0; i -= 1, k -= 1) {
+    const order = compareLabels(a, aOffsets[i]!, b, bOffsets[k]!);
     if (order !== 0) return order;
   }
-  return as.length - bs.length;
+  return aOffsets.length - bOffsets.length;
 }
 
 function labelOffsets(name: Uint8Array): number[] {

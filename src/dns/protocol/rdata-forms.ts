@@ -27,7 +27,9 @@ export const rdataForms: ReadonlyMap<number, readonly [parts: string, example: s
   ],
 ]);
 
-/** What to write instead, as the end of a sentence; "" if the type has no such hint. */
+/**
+ * Returns a hint on the type's syntax to append to an error message, or "" if the type has none.
+ */
 export function formText(type: number): string {
   const form = rdataForms.get(type);
   return form === undefined ? "" : `; write ${form[0]}, such as \`${form[1]}\``;

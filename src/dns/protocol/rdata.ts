@@ -74,7 +74,7 @@ import { beginRdata, RDATA_SIZE_MAX, refuse, type Sink } from "./sink.ts";
 import { endsInParam, hasAutoHint, svcParams } from "./svcb.ts";
 import { TOKEN_QUOTED, type TokenList } from "./tokens.ts";
 
-/** What is true of the names in the RDATA of a type. */
+/** The fields of a type's RDATA, and how the names among them are treated. */
 export interface RdataRow {
   readonly type: number;
   readonly fields: readonly Field[];
@@ -86,115 +86,116 @@ export interface RdataRow {
   readonly target: number;
 }
 
-const OLD = { compressible: true, lowered: true, target: -1 } as const;
-const LOW = { compressible: false, lowered: true, target: -1 } as const;
-const NEW = { compressible: false, lowered: false, target: -1 } as const;
+/** The three treatments of names: compressed and lower-cased, only lower-cased, or neither. */
+const COMPRESSED = { compressible: true, lowered: true, target: -1 } as const;
+const LOWERED = { compressible: false, lowered: true, target: -1 } as const;
+const VERBATIM = { compressible: false, lowered: false, target: -1 } as const;
 
 export const RDATA_ROWS: readonly RdataRow[] = [
   // RFC 1035 §3.3, §3.4
-  { type: Type.A, fields: [ipv4], ...OLD },
-  { type: Type.NS, fields: [name], ...OLD, target: 0 },
-  { type: Type.MD, fields: [name], ...OLD },
-  { type: Type.MF, fields: [name], ...OLD },
-  { type: Type.CNAME, fields: [name], ...OLD },
-  { type: Type.SOA, fields: [name, name, u32, period, period, period, period], ...OLD },
-  { type: Type.MB, fields: [name], ...OLD },
-  { type: Type.MG, fields: [name], ...OLD },
-  { type: Type.MR, fields: [name], ...OLD },
-  { type: Type.WKS, fields: [services], ...OLD },
-  { type: Type.PTR, fields: [name], ...OLD },
-  { type: Type.HINFO, fields: [string, string], ...OLD },
-  { type: Type.MINFO, fields: [name, name], ...OLD },
-  { type: Type.MX, fields: [u16, name], ...OLD, target: 1 },
-  { type: Type.TXT, fields: [strings], ...OLD },
+  { type: Type.A, fields: [ipv4], ...COMPRESSED },
+  { type: Type.NS, fields: [name], ...COMPRESSED, target: 0 },
+  { type: Type.MD, fields: [name], ...COMPRESSED },
+  { type: Type.MF, fields: [name], ...COMPRESSED },
+  { type: Type.CNAME, fields: [name], ...COMPRESSED },
+  { type: Type.SOA, fields: [name, name, u32, period, period, period, period], ...COMPRESSED },
+  { type: Type.MB, fields: [name], ...COMPRESSED },
+  { type: Type.MG, fields: [name], ...COMPRESSED },
+  { type: Type.MR, fields: [name], ...COMPRESSED },
+  { type: Type.WKS, fields: [services], ...COMPRESSED },
+  { type: Type.PTR, fields: [name], ...COMPRESSED },
+  { type: Type.HINFO, fields: [string, string], ...COMPRESSED },
+  { type: Type.MINFO, fields: [name, name], ...COMPRESSED },
+  { type: Type.MX, fields: [u16, name], ...COMPRESSED, target: 1 },
+  { type: Type.TXT, fields: [strings], ...COMPRESSED },
   // RFC 1183
-  { type: Type.RP, fields: [name, name], ...LOW },
-  { type: Type.AFSDB, fields: [u16, name], ...LOW, target: 1 },
-  { type: Type.X25, fields: [string], ...NEW },
-  { type: Type.ISDN, fields: [string, stringsOptional], ...NEW },
-  { type: Type.RT, fields: [u16, name], ...LOW, target: 1 },
+  { type: Type.RP, fields: [name, name], ...LOWERED },
+  { type: Type.AFSDB, fields: [u16, name], ...LOWERED, target: 1 },
+  { type: Type.X25, fields: [string], ...VERBATIM },
+  { type: Type.ISDN, fields: [string, stringsOptional], ...VERBATIM },
+  { type: Type.RT, fields: [u16, name], ...LOWERED, target: 1 },
   // RFC 1706, RFC 1348
-  { type: Type.NSAP, fields: [nsap], ...NEW },
-  { type: Type["NSAP-PTR"], fields: [name], ...NEW },
-  // RFC 2535, still met as SIG(0) and its key
+  { type: Type.NSAP, fields: [nsap], ...VERBATIM },
+  { type: Type["NSAP-PTR"], fields: [name], ...VERBATIM },
+  // RFC 2535; SIG and KEY are still used for SIG(0)
   {
     type: Type.SIG,
     fields: [coveredType, algorithm, u8, period, time, time, u16, name, base64],
-    ...LOW,
+    ...LOWERED,
   },
-  { type: Type.KEY, fields: [u16, u8, algorithm, base64Optional], ...NEW },
-  { type: Type.NXT, fields: [name, oldBitmap], ...LOW },
+  { type: Type.KEY, fields: [u16, u8, algorithm, base64Optional], ...VERBATIM },
+  { type: Type.NXT, fields: [name, oldBitmap], ...LOWERED },
   // Nimrod, ATM Forum, draft-eastlake-kitchen-sink
-  { type: Type.EID, fields: [hex], ...NEW },
-  { type: Type.NIMLOC, fields: [hex], ...NEW },
-  { type: Type.ATMA, fields: [atmAddress], ...NEW },
-  { type: Type.SINK, fields: [u8, u8, u8, base64Optional], ...NEW },
+  { type: Type.EID, fields: [hex], ...VERBATIM },
+  { type: Type.NIMLOC, fields: [hex], ...VERBATIM },
+  { type: Type.ATMA, fields: [atmAddress], ...VERBATIM },
+  { type: Type.SINK, fields: [u8, u8, u8, base64Optional], ...VERBATIM },
   // RFC 2163, RFC 1712, RFC 3596, RFC 1876
-  { type: Type.PX, fields: [u16, name, name], ...LOW },
-  { type: Type.GPOS, fields: [string, string, string], ...NEW },
-  { type: Type.AAAA, fields: [ipv6], ...NEW },
-  { type: Type.LOC, fields: [location], ...NEW },
+  { type: Type.PX, fields: [u16, name, name], ...LOWERED },
+  { type: Type.GPOS, fields: [string, string, string], ...VERBATIM },
+  { type: Type.AAAA, fields: [ipv6], ...VERBATIM },
+  { type: Type.LOC, fields: [location], ...VERBATIM },
   // RFC 2782, RFC 3403, RFC 2230, RFC 4398, RFC 2874, RFC 6672, RFC 3123
-  { type: Type.SRV, fields: [u16, u16, u16, name], ...LOW, target: 3 },
-  { type: Type.NAPTR, fields: [u16, u16, string, string, string, name], ...LOW },
-  { type: Type.KX, fields: [u16, name], ...LOW, target: 1 },
-  { type: Type.CERT, fields: [certificate, u16, algorithm, base64], ...NEW },
-  { type: Type.A6, fields: [chainedAddress], ...NEW },
-  { type: Type.DNAME, fields: [name], ...LOW },
-  { type: Type.APL, fields: [prefixes], ...NEW },
+  { type: Type.SRV, fields: [u16, u16, u16, name], ...LOWERED, target: 3 },
+  { type: Type.NAPTR, fields: [u16, u16, string, string, string, name], ...LOWERED },
+  { type: Type.KX, fields: [u16, name], ...LOWERED, target: 1 },
+  { type: Type.CERT, fields: [certificate, u16, algorithm, base64], ...VERBATIM },
+  { type: Type.A6, fields: [chainedAddress], ...VERBATIM },
+  { type: Type.DNAME, fields: [name], ...LOWERED },
+  { type: Type.APL, fields: [prefixes], ...VERBATIM },
   // RFC 4034, RFC 4255, RFC 4025, RFC 4701, RFC 5155
-  { type: Type.DS, fields: [u16, algorithm, digestType, hex], ...NEW },
-  { type: Type.SSHFP, fields: [u8, u8, hex], ...NEW },
-  { type: Type.IPSECKEY, fields: [u8, u8, u8, gateway, base64Optional], ...NEW },
+  { type: Type.DS, fields: [u16, algorithm, digestType, hex], ...VERBATIM },
+  { type: Type.SSHFP, fields: [u8, u8, hex], ...VERBATIM },
+  { type: Type.IPSECKEY, fields: [u8, u8, u8, gateway, base64Optional], ...VERBATIM },
   {
     type: Type.RRSIG,
     fields: [coveredType, algorithm, u8, period, time, time, u16, name, base64],
-    ...LOW,
+    ...LOWERED,
   },
-  { type: Type.NSEC, fields: [name, typeBitmap], ...NEW },
-  { type: Type.DNSKEY, fields: [u16, u8, algorithm, base64], ...NEW },
-  { type: Type.DHCID, fields: [base64], ...NEW },
-  { type: Type.NSEC3, fields: [u8, u8, u16, salt, base32, typeBitmap], ...NEW },
-  { type: Type.NSEC3PARAM, fields: [u8, u8, u16, salt], ...NEW },
+  { type: Type.NSEC, fields: [name, typeBitmap], ...VERBATIM },
+  { type: Type.DNSKEY, fields: [u16, u8, algorithm, base64], ...VERBATIM },
+  { type: Type.DHCID, fields: [base64], ...VERBATIM },
+  { type: Type.NSEC3, fields: [u8, u8, u16, salt, base32, typeBitmap], ...VERBATIM },
+  { type: Type.NSEC3PARAM, fields: [u8, u8, u16, salt], ...VERBATIM },
   // RFC 6698, RFC 8162, RFC 8005, RFC 7344, RFC 7929, RFC 7477, RFC 8976
-  { type: Type.TLSA, fields: [u8, u8, u8, hex], ...NEW },
-  { type: Type.SMIMEA, fields: [u8, u8, u8, hex], ...NEW },
-  { type: Type.HIP, fields: [hostIdentity], ...NEW },
-  { type: Type.NINFO, fields: [strings], ...NEW },
-  { type: Type.RKEY, fields: [u16, u8, algorithm, base64], ...NEW },
-  { type: Type.TALINK, fields: [name, name], ...NEW },
-  { type: Type.CDS, fields: [u16, algorithm, digestType, hex], ...NEW },
-  { type: Type.CDNSKEY, fields: [u16, u8, algorithm, base64], ...NEW },
-  { type: Type.OPENPGPKEY, fields: [base64], ...NEW },
-  { type: Type.CSYNC, fields: [u32, u16, typeBitmap], ...NEW },
-  { type: Type.ZONEMD, fields: [u32, u8, u8, hex], ...NEW },
+  { type: Type.TLSA, fields: [u8, u8, u8, hex], ...VERBATIM },
+  { type: Type.SMIMEA, fields: [u8, u8, u8, hex], ...VERBATIM },
+  { type: Type.HIP, fields: [hostIdentity], ...VERBATIM },
+  { type: Type.NINFO, fields: [strings], ...VERBATIM },
+  { type: Type.RKEY, fields: [u16, u8, algorithm, base64], ...VERBATIM },
+  { type: Type.TALINK, fields: [name, name], ...VERBATIM },
+  { type: Type.CDS, fields: [u16, algorithm, digestType, hex], ...VERBATIM },
+  { type: Type.CDNSKEY, fields: [u16, u8, algorithm, base64], ...VERBATIM },
+  { type: Type.OPENPGPKEY, fields: [base64], ...VERBATIM },
+  { type: Type.CSYNC, fields: [u32, u16, typeBitmap], ...VERBATIM },
+  { type: Type.ZONEMD, fields: [u32, u8, u8, hex], ...VERBATIM },
   // RFC 9460; the target `.` means the owner itself
-  { type: Type.SVCB, fields: [u16, name, svcParams], ...NEW, target: 1 },
-  { type: Type.HTTPS, fields: [u16, name, svcParams], ...NEW, target: 1 },
+  { type: Type.SVCB, fields: [u16, name, svcParams], ...VERBATIM, target: 1 },
+  { type: Type.HTTPS, fields: [u16, name, svcParams], ...VERBATIM, target: 1 },
   // RFC 9886
-  { type: Type.HHIT, fields: [base64], ...NEW },
-  { type: Type.BRID, fields: [base64], ...NEW },
+  { type: Type.HHIT, fields: [base64], ...VERBATIM },
+  { type: Type.BRID, fields: [base64], ...VERBATIM },
   // RFC 9859, RFC 7208 §3.1, RFC 6742, RFC 7043
-  { type: Type.DSYNC, fields: [coveredType, scheme, u16, name], ...NEW },
-  { type: Type.SPF, fields: [strings], ...NEW },
-  { type: Type.NID, fields: [u16, locator64], ...NEW },
-  { type: Type.L32, fields: [u16, ipv4], ...NEW },
-  { type: Type.L64, fields: [u16, locator64], ...NEW },
-  { type: Type.LP, fields: [u16, name], ...NEW },
-  { type: Type.EUI48, fields: [eui48], ...NEW },
-  { type: Type.EUI64, fields: [eui64], ...NEW },
+  { type: Type.DSYNC, fields: [coveredType, scheme, u16, name], ...VERBATIM },
+  { type: Type.SPF, fields: [strings], ...VERBATIM },
+  { type: Type.NID, fields: [u16, locator64], ...VERBATIM },
+  { type: Type.L32, fields: [u16, ipv4], ...VERBATIM },
+  { type: Type.L64, fields: [u16, locator64], ...VERBATIM },
+  { type: Type.LP, fields: [u16, name], ...VERBATIM },
+  { type: Type.EUI48, fields: [eui48], ...VERBATIM },
+  { type: Type.EUI64, fields: [eui64], ...VERBATIM },
   // RFC 7553, RFC 8659, RFC 8777, RFC 9606, and the registry's own templates
-  { type: Type.URI, fields: [u16, u16, restText], ...NEW },
-  { type: Type.CAA, fields: [u8, tag, restText], ...NEW },
-  { type: Type.AVC, fields: [strings], ...NEW },
-  { type: Type.DOA, fields: [u32, u32, u8, string, dataOrDash], ...NEW },
-  { type: Type.AMTRELAY, fields: [u8, relay], ...NEW },
-  { type: Type.RESINFO, fields: [strings], ...NEW },
-  { type: Type.WALLET, fields: [strings], ...NEW },
-  { type: Type.TA, fields: [u16, algorithm, digestType, hex], ...NEW },
-  { type: Type.DLV, fields: [u16, algorithm, digestType, hex], ...NEW },
-  { type: Type.ALIAS, fields: [name], ...NEW },
-  { type: Type.REFLECT, fields: [reflection], ...NEW },
+  { type: Type.URI, fields: [u16, u16, restText], ...VERBATIM },
+  { type: Type.CAA, fields: [u8, tag, restText], ...VERBATIM },
+  { type: Type.AVC, fields: [strings], ...VERBATIM },
+  { type: Type.DOA, fields: [u32, u32, u8, string, dataOrDash], ...VERBATIM },
+  { type: Type.AMTRELAY, fields: [u8, relay], ...VERBATIM },
+  { type: Type.RESINFO, fields: [strings], ...VERBATIM },
+  { type: Type.WALLET, fields: [strings], ...VERBATIM },
+  { type: Type.TA, fields: [u16, algorithm, digestType, hex], ...VERBATIM },
+  { type: Type.DLV, fields: [u16, algorithm, digestType, hex], ...VERBATIM },
+  { type: Type.ALIAS, fields: [name], ...VERBATIM },
+  { type: Type.REFLECT, fields: [reflection], ...VERBATIM },
 ];
 
 /** Types whose own text is accepted, but which are otherwise opaque: see `TYPE_SYNONYMS`. */
@@ -204,7 +205,7 @@ const INPUT_FIELDS = new Map<number, readonly Pick<Field, "read">[]>([
 ]);
 
 const rowByType = new Map<number, RdataRow>(RDATA_ROWS.map((row) => [row.type, row]));
-/** Nearly all types are small numbers, and an array answers for those without hashing. */
+/** Nearly all type numbers are small, and an array finds their rows without hashing. */
 const SMALL_TYPES = 512;
 const smallRows: readonly (RdataRow | undefined)[] = Array.from({ length: SMALL_TYPES }, (_, i) =>
   rowByType.get(i),
@@ -223,6 +224,7 @@ export function writeRdata(type: number, tokens: TokenList, index: number, sink:
   beginRdata(sink);
   const next = readFields(type, tokens, index, sink);
   const size = sink.at - sink.start;
+
   if (next >= 0 && next < tokens.count)
     refuse(sink, next, "there is more data than the type allows");
   else if (next >= 0 && size > RDATA_SIZE_MAX) {
@@ -242,19 +244,21 @@ function readFields(type: number, tokens: TokenList, index: number, sink: Sink):
       `${typeText(type)} must be written in the generic form of RFC 3597: \\# LENGTH HEX`,
     );
   }
+
   let next = index;
   for (let i = 0; i < fields.length; i += 1) {
-    const at = next;
-    next = fields[i]!.read(tokens, at, sink);
+    const firstToken = next;
+    next = fields[i]!.read(tokens, firstToken, sink);
     if (next >= 0) continue;
-    // A part is missing here, or one before it was left out.
-    if (at >= tokens.count || NUMBERS.has(fields[i]!)) sink.error += formText(type);
+    // If tokens ran out or a number is invalid, a field was probably left out: add a hint on the
+    // syntax.
+    if (firstToken >= tokens.count || NUMERIC_FIELDS.has(fields[i]!)) sink.error += formText(type);
     return -1;
   }
   return next;
 }
 
-const NUMBERS: ReadonlySet<Pick<Field, "read">> = new Set([u8, u16, u32, digestType]);
+const NUMERIC_FIELDS: ReadonlySet<Pick<Field, "read">> = new Set([u8, u16, u32, digestType]);
 
 /** Whether the token is an unquoted `\#`. */
 export function isGeneric(tokens: TokenList, index: number): boolean {
@@ -264,21 +268,29 @@ export function isGeneric(tokens: TokenList, index: number): boolean {
   return tokens.octets[at + 1] === 0x23 && (tokens.flags[index]! & TOKEN_QUOTED) === 0;
 }
 
-/** RFC 3597 §5: `\# size hex`, for every type. Whether the octets fit a known type is not asked. */
+/**
+ * Reads the generic form `\# size hex` (RFC 3597 §5). It does not check the octets against the
+ * type.
+ */
 function readGeneric(tokens: TokenList, index: number, sink: Sink): number {
   if (!present(tokens, index + 1, sink, "the size")) return -1;
   const size = tokenNumber(tokens, index + 1, RDATA_SIZE_MAX);
   if (size < 0) return refuse(sink, index + 1, "not a size of 0 to 65535");
+
   const next = readHex(tokens, index + 2, tokens.count, sink);
   if (next < 0) return -1;
-  const got = sink.at - sink.start;
-  if (got !== size)
-    return refuse(sink, index + 1, `the data has ${got} bytes, but its size is given as ${size}`);
+  const actualSize = sink.at - sink.start;
+  if (actualSize !== size)
+    return refuse(
+      sink,
+      index + 1,
+      `the data has ${actualSize} bytes, but its size is given as ${size}`,
+    );
   return next;
 }
 
-/** Whether `octets[at, end)` is not what the row of the type describes. */
-function rdataSizeError(type: number, octets: Uint8Array, at: number, end: number): boolean {
+/** Whether `octets[at, end)` does not match the fields of the type. */
+function isMalformedRdata(type: number, octets: Uint8Array, at: number, end: number): boolean {
   const row = rdataRow(type);
   if (row === undefined) return false;
   let i = at;
@@ -293,14 +305,16 @@ function rdataSizeError(type: number, octets: Uint8Array, at: number, end: numbe
 /** The text of an RDATA; in the form of RFC 3597 if the type is opaque or the octets do not fit. */
 export function rdataToText(type: number, rdata: Uint8Array): string {
   const row = rdataRow(type);
-  if (row === undefined || rdataSizeError(type, rdata, 0, rdata.length)) return genericText(rdata);
+  if (row === undefined || isMalformedRdata(type, rdata, 0, rdata.length))
+    return genericText(rdata);
+
   const parts: string[] = [];
-  let at = 0;
+  let offset = 0;
   for (const field of row.fields) {
-    const size = field.size(rdata, at, rdata.length, 0);
-    const text = field.text(rdata, at, size, 0);
+    const size = field.size(rdata, offset, rdata.length, 0);
+    const text = field.text(rdata, offset, size, 0);
     if (text !== "") parts.push(text);
-    at += size;
+    offset += size;
   }
   return parts.join(" ");
 }
@@ -314,13 +328,15 @@ export function genericText(rdata: Uint8Array): string {
 /** Whether the octets have the shape of the type, names uncompressed. Opaque types always do. */
 export function validRdata(type: number, rdata: Uint8Array): boolean {
   if (rdata.length > RDATA_SIZE_MAX) return false;
-  // Others may have put anything under such a number.
-  if (!isPrivateType(type) && rdataSizeError(type, rdata, 0, rdata.length)) return false;
+  // Other servers may use a private type number for any data.
+  if (!isPrivateType(type) && isMalformedRdata(type, rdata, 0, rdata.length)) return false;
   return !awaitsHints(type, rdata);
 }
 
-/** Types that are read when zones are built and answers made, and so must be what they should be. */
-const READ_TYPES: ReadonlySet<number> = new Set([
+/**
+ * Types whose RDATA Azimuth interprets when it builds zones and answers, so that it must be valid.
+ */
+const INTERPRETED_TYPES: ReadonlySet<number> = new Set([
   Type.A,
   Type.AAAA,
   Type.SOA,
@@ -331,26 +347,32 @@ const READ_TYPES: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * Whether octets that `validRdata` refuses can be served as they are (RFC 3597 §3): nothing in them is
- * needed here but names, and these are whole. Of a type that ends in a name, nothing is left to be odd.
+ * Whether RDATA that `validRdata` refuses can still be served unchanged (RFC 3597 §3). That holds
+ * if Azimuth needs only the names in it, and these are well-formed. It never holds for a type that
+ * ends in a name, since no opaque part remains.
  */
 export function servesAsOpaque(type: number, rdata: Uint8Array): boolean {
-  if (READ_TYPES.has(type)) return false;
+  if (INTERPRETED_TYPES.has(type)) return false;
   const fields = rdataRow(type)?.fields ?? [];
-  const last = fields.lastIndexOf(name);
-  if (last < 0) return true;
-  if (last === fields.length - 1) return false;
-  let at = 0;
-  for (const field of fields.slice(0, last + 1)) {
-    const size = field.size(rdata, at, rdata.length, 0);
+  const lastNameField = fields.lastIndexOf(name);
+  if (lastNameField < 0) return true;
+  if (lastNameField === fields.length - 1) return false;
+
+  let offset = 0;
+  for (const field of fields.slice(0, lastNameField + 1)) {
+    const size = field.size(rdata, offset, rdata.length, 0);
     if (size < 0) return false;
-    at += size;
+    offset += size;
   }
+
   const isService = type === Type.SVCB || type === Type.HTTPS;
   return !isService || (endsInParam(rdata) && !hasAutoHint(rdata));
 }
 
-/** Whether an RDATA has a hint that is filled in by whoever answers: it is none for the wire. */
+/**
+ * Whether SVCB or HTTPS RDATA has an automatic address hint, which must be filled in before it is
+ * sent.
+ */
 export function awaitsHints(type: number, rdata: Uint8Array): boolean {
   return (type === Type.SVCB || type === Type.HTTPS) && hasAutoHint(rdata);
 }
@@ -369,18 +391,19 @@ export interface RdataName {
 export function rdataNames(type: number, rdata: Uint8Array): readonly RdataName[] {
   const row = rdataRow(type);
   if (row === undefined || !row.fields.includes(name)) return [];
+
   const names: RdataName[] = [];
-  let at = 0;
+  let offset = 0;
   for (const field of row.fields) {
-    const size = field.size(rdata, at, rdata.length, 0);
+    const size = field.size(rdata, offset, rdata.length, 0);
     if (size < 0) return [];
-    if (field === name) names.push({ at, size, compressible: row.compressible });
-    at += size;
+    if (field === name) names.push({ at: offset, size, compressible: row.compressible });
+    offset += size;
   }
   return names;
 }
 
-/** Whether canonical form can differ from the octets as they stand: there are names to lower. */
+/** Whether the type has names that canonical form converts to lower case. */
 export function lowersNames(type: number): boolean {
   const row = rdataRow(type);
   return row?.lowered === true && row.fields.includes(name);
@@ -408,12 +431,13 @@ export function equalRdata(type: number, a: Uint8Array, b: Uint8Array): boolean 
 export function rdataTarget(type: number, rdata: Uint8Array): { at: number; size: number } | null {
   const row = rdataRow(type);
   if (row === undefined || row.target < 0) return null;
-  let at = 0;
+
+  let offset = 0;
   for (const [i, field] of row.fields.entries()) {
-    const size = field.size(rdata, at, rdata.length, 0);
+    const size = field.size(rdata, offset, rdata.length, 0);
     if (size < 0) return null;
-    if (i === row.target) return { at, size };
-    at += size;
+    if (i === row.target) return { at: offset, size };
+    offset += size;
   }
   return null;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The buffer for RDATA: a growing pool of octets, and the one error that can occur while writing.
+ * The sink: a growing output buffer to which the field codecs write RDATA, with a slot for their
+ * error.
  *
  * Codecs write directly into the pool of the zone value and not into arrays of their own, since a
  * million small arrays would cost more than the parsing. Space is reserved once per record, so
@@ -22,15 +23,15 @@ export interface Sink {
   octets: Uint8Array;
   /** Where the next octet goes. */
   at: number;
-  /** Where the RDATA at hand begins. */
+  /** The offset of the RDATA that is being written. */
   start: number;
   /** `start` + RDATA_SIZE_MAX. */
   limit: number;
   /** Completes relative names; case as written. */
   origin: Uint8Array;
-  /** What went wrong, in words; empty if nothing did. */
+  /** The error message; empty if there is no error. */
   error: string;
-  /** Index of the token that it went wrong at. */
+  /** The index of the token that caused the error. */
   errorToken: number;
 }
 
@@ -54,7 +55,10 @@ export function beginRdata(sink: Sink): void {
   reserve(sink, RDATA_SIZE_MAX + SINK_SLACK);
 }
 
-/** Makes room for `size` octets more. Doubles, so that all copies together cost one pass. */
+/**
+ * Makes room for `size` more octets. The buffer at least doubles, so that copying takes linear time
+ * overall.
+ */
 export function reserve(sink: Sink, size: number): void {
   const need = sink.at + size;
   if (need <= sink.octets.length) return;
@@ -63,7 +67,7 @@ export function reserve(sink: Sink, size: number): void {
   sink.octets = next;
 }
 
-/** Notes an error and returns -1, which every codec hands upward. */
+/** Records an error and returns -1, which every codec passes on to its caller. */
 export function refuse(sink: Sink, token: number, error: string): -1 {
   sink.error = error;
   sink.errorToken = token;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The parameters of SVCB and HTTPS: `key=value` in text, sorted keys on the wire.
+ * The codec for the SvcParams of SVCB and HTTPS records: `key=value` in text, sorted by key on the
+ * wire.
  *
  * There is one row per key, as for types, because the registry grows: a new key needs only a row
  * here. Keys without a row are `keyNNNNN` with opaque values.
@@ -28,7 +29,10 @@ import {
   type TokenList,
 } from "./tokens.ts";
 
-/** `read`: wire octets of a value whose string escapes are resolved, or null. */
+/**
+ * The codec of one key. `read` converts a value whose string escapes are resolved to wire format,
+ * or returns null.
+ */
 interface KeyRow {
   readonly name: string;
   readonly read: (value: Uint8Array) => Uint8Array | null;
@@ -44,9 +48,12 @@ export const KEY_IPV6HINT = 6;
 
 const AUTO = "auto";
 
-const plain = (octets: Uint8Array): string => new TextDecoder().decode(octets);
+const decodeUtf8 = (octets: Uint8Array): string => new TextDecoder().decode(octets);
 
-/** Splits a value list at commas that no backslash precedes; null if an escape is none (A.1). */
+/**
+ * Splits a value list at unescaped commas. Returns null for an invalid escape (RFC 9460 appendix
+ * A.1).
+ */
 function splitList(value: Uint8Array): number[][] | null {
   const items: number[][] = [[]];
   for (let i = 0; i < value.length; i += 1) {
@@ -66,7 +73,7 @@ function splitList(value: Uint8Array): number[][] | null {
 }
 
 function readMandatory(value: Uint8Array): Uint8Array | null {
-  const keys = plain(value).split(",").map(keyNumber);
+  const keys = decodeUtf8(value).split(",").map(keyNumber);
   if (keys.some((key) => key < 0)) return null;
   keys.sort((a, b) => a - b);
   return Uint8Array.from(keys.flatMap((key) => [key >> 8, key & 0xff]));
@@ -112,7 +119,7 @@ function alpnText(value: Uint8Array): string {
 }
 
 function readPort(value: Uint8Array): Uint8Array | null {
-  const text = plain(value);
+  const text = decodeUtf8(value);
   if (!/^\d{1,5}$/.test(text) || Number(text) > 0xffff) return null;
   return Uint8Array.of(Number(text) >> 8, Number(text) & 0xff);
 }
@@ -123,8 +130,9 @@ function addressRow(keyName: string, width: 4 | 16): KeyRow {
   return {
     name: keyName,
     read(value) {
-      const text = plain(value);
-      // PowerDNS's word for it: the addresses that the target has.
+      const text = decodeUtf8(value);
+      // As in PowerDNS, `auto` means the addresses of the target. It is stored as an empty hint
+      // (V4).
       if (text === AUTO) return new Uint8Array(0);
       const items = text.split(",");
       const out = new Uint8Array(items.length * width);
@@ -153,14 +161,14 @@ function readEch(value: Uint8Array): Uint8Array | null {
   return readBase64(tokens, 0, 1, sink) < 0 ? null : sink.octets.slice(0, sink.at);
 }
 
-const opaque = (keyName: string): KeyRow => ({
+const opaqueRow = (keyName: string): KeyRow => ({
   name: keyName,
   read: (value) => value,
   valid: () => true,
   text: (value) => quotedText(value, 0, value.length),
 });
 
-const flag = (keyName: string): KeyRow => ({
+const flagRow = (keyName: string): KeyRow => ({
   name: keyName,
   read: (value) => (value.length === 0 ? value : null),
   valid: (value) => value.length === 0,
@@ -169,12 +177,12 @@ const flag = (keyName: string): KeyRow => ({
 
 /** Numbers of TLS groups, each once. */
 function readGroups(value: Uint8Array): Uint8Array | null {
-  const items = plain(value).split(",");
+  const items = decodeUtf8(value).split(",");
   if (items.some((item) => !/^\d{1,5}$/.test(item) || Number(item) > 0xffff)) return null;
   return Uint8Array.from(items.map(Number).flatMap((group) => [group >> 8, group & 0xff]));
 }
 
-function groupsOf(value: Uint8Array): number[] {
+function decodeGroups(value: Uint8Array): number[] {
   return Array.from({ length: value.length >> 1 }, (_, i) => get16(value, i * 2));
 }
 
@@ -185,7 +193,7 @@ function groupsOf(value: Uint8Array): number[] {
 const KEYS: readonly KeyRow[] = [
   { name: "mandatory", read: readMandatory, valid: validMandatory, text: mandatoryText },
   { name: "alpn", read: readAlpn, valid: validAlpn, text: alpnText },
-  flag("no-default-alpn"),
+  flagRow("no-default-alpn"),
   {
     name: "port",
     read: readPort,
@@ -200,16 +208,16 @@ const KEYS: readonly KeyRow[] = [
     text: (value) => base64Text(value, 0, value.length),
   },
   addressRow("ipv6hint", 16),
-  { ...opaque("dohpath"), valid: (value) => value.length > 0 },
-  flag("ohttp"),
+  { ...opaqueRow("dohpath"), valid: (value) => value.length > 0 },
+  flagRow("ohttp"),
   {
     name: "tls-supported-groups",
     read: readGroups,
     valid: (value) =>
       value.length > 0 &&
       value.length % 2 === 0 &&
-      new Set(groupsOf(value)).size === value.length / 2,
-    text: (value) => groupsOf(value).join(","),
+      new Set(decodeGroups(value)).size === value.length / 2,
+    text: (value) => decodeGroups(value).join(","),
   },
 ];
 
@@ -220,7 +228,7 @@ const KEYS: readonly KeyRow[] = [
 const INPUT_KEYS = new Map<number, Pick<KeyRow, "name" | "read">>([
   // The root path has no segments.
   [10, { name: "docpath", read: (value) => (value.length === 0 ? value : readAlpn(value)) }],
-  [11, flag("pvd")],
+  [11, flagRow("pvd")],
 ]);
 
 /** The number of a key by name or keyNNNNN; -1 if there is none. */
@@ -238,12 +246,15 @@ export function keyText(key: number): string {
   return KEYS[key]?.name ?? `key${key}`;
 }
 
-/** Whether a parameter is a hint that is filled in by whoever answers (V4). */
+/** Whether a parameter is an `auto` hint, which is stored empty and filled in later (V4). */
 export function isAutoHint(key: number, size: number): boolean {
   return size === 0 && (key === KEY_IPV4HINT || key === KEY_IPV6HINT);
 }
 
-/** The parameters of a sound RDATA of SVCB or HTTPS, behind priority and target. */
+/**
+ * Iterates over the parameters of well-formed SVCB or HTTPS RDATA. `at` is the offset of the key,
+ * `size` that of the value in octets.
+ */
 export function* paramsOf(
   rdata: Uint8Array,
 ): Generator<{ readonly key: number; readonly at: number; readonly size: number }> {
@@ -256,7 +267,10 @@ export function* paramsOf(
   }
 }
 
-/** Whether the last parameter ends where the RDATA does; priority and target are sound. */
+/**
+ * Whether the last parameter ends exactly where the RDATA does. Priority and target must be
+ * well-formed.
+ */
 export function endsInParam(rdata: Uint8Array): boolean {
   let end = 2;
   while (rdata[end]! > 0) end += 1 + rdata[end]!;
@@ -265,23 +279,28 @@ export function endsInParam(rdata: Uint8Array): boolean {
   return end === rdata.length;
 }
 
-/** Whether a sound RDATA of SVCB or HTTPS has a hint that is to be filled in. */
+/** Whether well-formed SVCB or HTTPS RDATA has an `auto` hint. */
 export function hasAutoHint(rdata: Uint8Array): boolean {
   for (const { key, size } of paramsOf(rdata)) if (isAutoHint(key, size)) return true;
   return false;
 }
 
-/** What is wrong with parameters in wire form, in words; null if nothing is. An auto hint is not. */
-function paramsError(octets: Uint8Array, at: number, end: number): string | null {
+/**
+ * Validates parameters in wire format. Returns an error message, or null. An `auto` hint is
+ * accepted.
+ */
+function findParamsError(octets: Uint8Array, at: number, end: number): string | null {
   const seen = new Set<number>();
   let mandatory = new Uint8Array(0);
-  let last = -1;
+  let previousKey = -1;
   for (let i = at; i < end; ) {
     if (i + 4 > end) return "a parameter is cut short";
     const key = get16(octets, i);
     const size = get16(octets, i + 2);
     if (i + 4 + size > end) return "a parameter is cut short";
-    if (key <= last) return key === last ? `${keyText(key)} appears twice` : "keys are not sorted";
+    if (key <= previousKey)
+      return key === previousKey ? `${keyText(key)} appears twice` : "keys are not sorted";
+
     const value = octets.slice(i + 4, i + 4 + size);
     const row = KEYS[key];
     if (row !== undefined && !isAutoHint(key, size) && !row.valid(value)) {
@@ -289,9 +308,10 @@ function paramsError(octets: Uint8Array, at: number, end: number): string | null
     }
     if (key === KEY_MANDATORY) mandatory = value;
     seen.add(key);
-    last = key;
+    previousKey = key;
     i += 4 + size;
   }
+
   for (let i = 0; i < mandatory.length; i += 2) {
     const key = get16(mandatory, i);
     if (!seen.has(key)) return `mandatory lists ${keyText(key)}, which is missing`;
@@ -304,7 +324,10 @@ interface Param {
   readonly value: Uint8Array;
 }
 
-/** One parameter from the token at `index`, and from the quoted token that adjoins it. */
+/**
+ * Parses one parameter from the token at `index`, and from a quoted value that adjoins it. A string
+ * result is an error message.
+ */
 function readParam(
   tokens: TokenList,
   index: number,
@@ -314,49 +337,52 @@ function readParam(
   const equals = text.indexOf("=");
   const key = keyNumber(equals < 0 ? text : text.slice(0, equals));
   if (key < 0) return "not a parameter key";
-  const quoted =
+
+  const hasQuotedValue =
     equals === text.length - 1 &&
     index + 1 < tokens.count &&
     tokens.flags[index + 1]! & TOKEN_QUOTED &&
     tokens.flags[index + 1]! & TOKEN_ADJOINED;
   let value = new Uint8Array(0);
-  if (quoted || equals >= 0) {
-    const part = createTokenList(tokens.octets, 1);
-    const which = quoted ? index + 1 : index;
-    part.start[0] = tokens.start[which]! + (quoted ? 0 : equals + 1);
-    part.end[0] = tokens.end[which]!;
-    part.flags[0] = tokens.flags[which]! & TOKEN_ESCAPED;
-    part.count = 1;
+  if (hasQuotedValue || equals >= 0) {
+    const valueToken = createTokenList(tokens.octets, 1);
+    const valueIndex = hasQuotedValue ? index + 1 : index;
+    valueToken.start[0] = tokens.start[valueIndex]! + (hasQuotedValue ? 0 : equals + 1);
+    valueToken.end[0] = tokens.end[valueIndex]!;
+    valueToken.flags[0] = tokens.flags[valueIndex]! & TOKEN_ESCAPED;
+    valueToken.count = 1;
     const at = sink.at;
-    if (writeDecoded(part, 0, sink, sink.limit - at) < 0) return sink.error;
+    if (writeDecoded(valueToken, 0, sink, sink.limit - at) < 0) return sink.error;
     value = sink.octets.slice(at, sink.at);
     sink.at = at;
   }
+
   const row = KEYS[key];
   // A known key may also be written keyNNNNN; its value is then opaque (RFC 9460 §2.1).
-  const named = /^key\d/i.test(text) ? undefined : (row ?? INPUT_KEYS.get(key));
-  const wire = named ? named.read(value) : value;
-  const auto = named !== undefined && wire !== null && isAutoHint(key, wire.length);
-  if (wire === null || (row !== undefined && !auto && !row.valid(wire))) {
-    return `a bad value of ${named?.name ?? keyText(key)}`;
+  const namedRow = /^key\d/i.test(text) ? undefined : (row ?? INPUT_KEYS.get(key));
+  const wire = namedRow ? namedRow.read(value) : value;
+  const isAuto = namedRow !== undefined && wire !== null && isAutoHint(key, wire.length);
+  if (wire === null || (row !== undefined && !isAuto && !row.valid(wire))) {
+    return `a bad value of ${namedRow?.name ?? keyText(key)}`;
   }
-  return { param: { key, value: wire }, next: quoted ? index + 2 : index + 1 };
+  return { param: { key, value: wire }, next: hasQuotedValue ? index + 2 : index + 1 };
 }
 
-/** SvcParams up to the end of the RDATA, perhaps none. */
+/** The SvcParams up to the end of the RDATA. The list may be empty. */
 export const svcParams: Field = {
   kind: "svcParams",
   read(tokens, index, sink) {
     const params: Param[] = [];
     let total = 0;
     for (let i = index; i < tokens.count; ) {
-      const got = readParam(tokens, i, sink);
-      if (typeof got === "string") return refuse(sink, i, got);
-      params.push(got.param);
-      total += 4 + got.param.value.length;
+      const parsed = readParam(tokens, i, sink);
+      if (typeof parsed === "string") return refuse(sink, i, parsed);
+      params.push(parsed.param);
+      total += 4 + parsed.param.value.length;
       if (sink.at + total > sink.limit) return refuse(sink, i, "RDATA longer than 65535 octets");
-      i = got.next;
+      i = parsed.next;
     }
+
     params.sort((a, b) => a.key - b.key);
     const at = sink.at;
     for (const { key, value } of params) {
@@ -364,16 +390,17 @@ export const svcParams: Field = {
       put16(sink, value.length);
       for (const octet of value) put8(sink, octet);
     }
-    const error = paramsError(sink.octets, at, sink.at);
+
+    const error = findParamsError(sink.octets, at, sink.at);
     return error === null ? tokens.count : refuse(sink, index, error);
   },
-  size: (octets, at, end) => (paramsError(octets, at, end) === null ? end - at : -1),
+  size: (octets, at, end) => (findParamsError(octets, at, end) === null ? end - at : -1),
   text(octets, at, size) {
     const parts: string[] = [];
     for (let i = at; i < at + size; ) {
       const key = get16(octets, i);
       const value = octets.slice(i + 4, i + 4 + get16(octets, i + 2));
-      const text = (KEYS[key] ?? opaque("")).text(value);
+      const text = (KEYS[key] ?? opaqueRow("")).text(value);
       parts.push(text === "" || text === '""' ? keyText(key) : `${keyText(key)}=${text}`);
       i += 4 + value.length;
     }

@@ -41,9 +41,9 @@ function questionToText(question: Question): string {
   return `${nameToText(name)} ${classText(question.class)} ${typeText(type)}`;
 }
 
-function flagsText(m: Message): string {
+function flagsText(message: Message): string {
   const names = ["qr", "aa", "tc", "rd", "ra", "ad", "cd"] as const;
-  return names.filter((flag) => m[flag]).join(" ");
+  return names.filter((flag) => message[flag]).join(" ");
 }
 
 /** One EDNS option: `ECS 192.0.2.0/24/20`. */
@@ -70,19 +70,23 @@ function ednsLines(edns: Edns): string[] {
 }
 
 /** A whole message. Sections without records are left out. */
-export function messageToText(m: Message): string {
+export function messageToText(message: Message): string {
   const lines = [
-    `;; opcode: ${opcodeText(m.opcode)}, status: ${rcodeText(m.rcode)}, id: ${m.id}`,
-    `;; flags: ${flagsText(m)}`,
+    `;; opcode: ${opcodeText(message.opcode)}, status: ${rcodeText(message.rcode)}, id: ${message.id}`,
+    `;; flags: ${flagsText(message)}`,
   ];
-  if (m.edns !== null) lines.push(...ednsLines(m.edns));
-  if (m.questions.length > 0) {
-    lines.push(";; QUESTION", ...m.questions.map((question) => `;${questionToText(question)}`));
+  if (message.edns !== null) lines.push(...ednsLines(message.edns));
+  if (message.questions.length > 0) {
+    lines.push(
+      ";; QUESTION",
+      ...message.questions.map((question) => `;${questionToText(question)}`),
+    );
   }
+
   const sections = [
-    ["ANSWER", m.answers],
-    ["AUTHORITY", m.authorities],
-    ["ADDITIONAL", m.additionals],
+    ["ANSWER", message.answers],
+    ["AUTHORITY", message.authorities],
+    ["ADDITIONAL", message.additionals],
   ] as const;
   for (const [title, records] of sections) {
     if (records.length > 0) lines.push(`;; ${title}`, ...records.map(recordToText));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Cuts master-file text into entries, and entries into tokens, without making a string.
+ * The tokeniser of zone files. It splits the text into entries (a line, or several lines in
+ * parentheses), and entries into tokens, without allocating strings.
  *
  * It is a state machine that can stop at any octet and continue with the next piece, because zone
  * files arrive in pieces, and a record in parentheses may be longer than one. Tokens are spans of
@@ -19,9 +20,9 @@
 /** More tokens than any record needs: 65,535 empty strings of a TXT, owner, TTL, class, type. */
 export const TOKENS_MAX = 65_600;
 
-/** The token stood in quotes; its span excludes them. */
+/** The token was quoted. Its span excludes the quotes. */
 export const TOKEN_QUOTED = 1;
-/** Nothing stood between this token and the one before it. */
+/** The token follows the previous one without a separator. */
 export const TOKEN_ADJOINED = 2;
 /** The token holds at least one backslash. */
 export const TOKEN_ESCAPED = 4;
@@ -35,12 +36,13 @@ export interface TokenList {
   count: number;
 }
 
+/** The results of `nextEntry`. Those from UNBALANCED_CLOSE on are errors. */
 export const Entry = {
-  /** Feed more octets. Only if not final. */
+  /** More octets are needed. Not returned for the final piece. */
   MORE: 0,
-  /** The tokens of one entry lie in `list`. */
+  /** `list` holds the tokens of one entry. */
   READY: 1,
-  /** The text is at its end. Only if final. */
+  /** The text has ended. Returned only for the final piece. */
   END: 2,
   UNBALANCED_CLOSE: 3,
   UNCLOSED_PAREN: 4,
@@ -49,6 +51,10 @@ export const Entry = {
 } as const;
 export type Entry = (typeof Entry)[keyof typeof Entry];
 
+/**
+ * Where the tokeniser is: between tokens, in a token, in a quoted string, or skipping the rest of
+ * the line.
+ */
 const Mode = { BETWEEN: 0, TOKEN: 1, QUOTED: 2, REST: 3 } as const;
 type Mode = (typeof Mode)[keyof typeof Mode];
 
@@ -56,23 +62,25 @@ type Mode = (typeof Mode)[keyof typeof Mode];
 export interface Tokeniser {
   readonly list: TokenList;
   at: number;
-  /** Where the entry at hand begins. */
+  /** The offset of the current entry. */
   start: number;
   /** Line of `start` and line of `at`, from 1. */
   startLine: number;
   line: number;
   /** Whether the entry begins with a blank, and so has no owner of its own. */
   blank: boolean;
+  /** The number of open parentheses. */
   depth: number;
-  /** Where the outermost open parenthesis stands. */
+  /** The offset of the outermost open parenthesis. */
   parenAt: number;
   mode: Mode;
   tokenAt: number;
   tokenFlags: number;
   /** End of the previous token or quote, to detect adjoining ones. */
   lastEnd: number;
+  /** The error of the current entry; `Entry.MORE` if it has none. */
   error: Entry;
-  /** Where the error lies, if there is one. */
+  /** The offset of the error, if there is one. */
   errorAt: number;
 }
 
@@ -105,7 +113,7 @@ export function createTokeniser(): Tokeniser {
   };
 }
 
-/** Kinds of octets: what ends a token, and which of them mean something. */
+/** Character classes. All except KIND_PLAIN and KIND_BACKSLASH end an unquoted token. */
 const KIND_PLAIN = 0;
 const KIND_BLANK = 1;
 const KIND_NEWLINE = 2;
@@ -127,112 +135,122 @@ kindOf[0x5c] = KIND_BACKSLASH;
  * Goes on to the end of the next entry. `octets[t.at, end)` is new text, `octets[t.start, t.at)`
  * the text seen before (see `shiftTokens`). `final`: no text follows `end`.
  */
-export function nextEntry(t: Tokeniser, octets: Uint8Array, end: number, final: boolean): Entry {
-  t.list.octets = octets;
-  if (t.at === t.start) beginEntry(t, octets, end);
+export function nextEntry(
+  tokeniser: Tokeniser,
+  octets: Uint8Array,
+  end: number,
+  final: boolean,
+): Entry {
+  tokeniser.list.octets = octets;
+  if (tokeniser.at === tokeniser.start) beginEntry(tokeniser, octets, end);
+
   for (;;) {
-    if (t.mode === Mode.BETWEEN) scanBetween(t, octets, end);
-    if (t.mode === Mode.TOKEN) scanToken(t, octets, end, final);
-    else if (t.mode === Mode.QUOTED) scanQuoted(t, octets, end);
-    else if (t.mode === Mode.REST) scanRest(t, octets, end);
-    // A token or quote stops short of the end only for a backslash without its other octet.
-    if (t.at >= end || t.mode === Mode.TOKEN || t.mode === Mode.QUOTED) {
-      return final ? endText(t, end) : Entry.MORE;
+    if (tokeniser.mode === Mode.BETWEEN) scanBetween(tokeniser, octets, end);
+    if (tokeniser.mode === Mode.TOKEN) scanToken(tokeniser, octets, end, final);
+    else if (tokeniser.mode === Mode.QUOTED) scanQuoted(tokeniser, octets, end);
+    else if (tokeniser.mode === Mode.REST) scanRest(tokeniser, octets, end);
+    // A token or quote stops before `end` only at a backslash whose escaped octet has not arrived.
+    if (tokeniser.at >= end || tokeniser.mode === Mode.TOKEN || tokeniser.mode === Mode.QUOTED) {
+      return final ? endText(tokeniser, end) : Entry.MORE;
     }
-    if (t.mode === Mode.BETWEEN && octets[t.at] === 0x0a) {
-      t.at += 1;
-      t.line += 1;
-      if (t.depth > 0 && t.error === Entry.MORE) continue;
-      return finishEntry(t);
+    if (tokeniser.mode === Mode.BETWEEN && octets[tokeniser.at] === 0x0a) {
+      tokeniser.at += 1;
+      tokeniser.line += 1;
+      if (tokeniser.depth > 0 && tokeniser.error === Entry.MORE) continue;
+      return finishEntry(tokeniser);
     }
   }
 }
 
-function beginEntry(t: Tokeniser, octets: Uint8Array, end: number): void {
-  if (t.at >= end) return;
-  t.startLine = t.line;
-  t.list.count = 0;
-  t.lastEnd = -1;
-  t.error = Entry.MORE;
-  t.depth = 0;
-  t.blank = octets[t.at] === 0x20 || octets[t.at] === 0x09;
+function beginEntry(tokeniser: Tokeniser, octets: Uint8Array, end: number): void {
+  if (tokeniser.at >= end) return;
+  tokeniser.startLine = tokeniser.line;
+  tokeniser.list.count = 0;
+  tokeniser.lastEnd = -1;
+  tokeniser.error = Entry.MORE;
+  tokeniser.depth = 0;
+  tokeniser.blank = octets[tokeniser.at] === 0x20 || octets[tokeniser.at] === 0x09;
 }
 
-function finishEntry(t: Tokeniser): Entry {
-  t.mode = Mode.BETWEEN;
-  return t.error === Entry.MORE ? Entry.READY : t.error;
+function finishEntry(tokeniser: Tokeniser): Entry {
+  tokeniser.mode = Mode.BETWEEN;
+  return tokeniser.error === Entry.MORE ? Entry.READY : tokeniser.error;
 }
 
-/** After an entry was used: the next begins where this one ended. */
-export function startNextEntry(t: Tokeniser): void {
-  t.start = t.at;
+/** Call this after an entry was used, so that the next begins where it ended. */
+export function startNextEntry(tokeniser: Tokeniser): void {
+  tokeniser.start = tokeniser.at;
 }
 
-function endText(t: Tokeniser, end: number): Entry {
-  if (t.start >= end) return Entry.END;
-  if (t.mode === Mode.TOKEN) pushToken(t, end);
-  if (t.mode === Mode.QUOTED && t.error === Entry.MORE) {
-    t.error = Entry.UNCLOSED_QUOTE;
-    t.errorAt = t.tokenAt - 1;
-  } else if (t.depth > 0 && t.error === Entry.MORE) {
-    t.error = Entry.UNCLOSED_PAREN;
-    t.errorAt = t.parenAt;
+function endText(tokeniser: Tokeniser, end: number): Entry {
+  if (tokeniser.start >= end) return Entry.END;
+  if (tokeniser.mode === Mode.TOKEN) pushToken(tokeniser, end);
+  if (tokeniser.mode === Mode.QUOTED && tokeniser.error === Entry.MORE) {
+    tokeniser.error = Entry.UNCLOSED_QUOTE;
+    tokeniser.errorAt = tokeniser.tokenAt - 1;
+  } else if (tokeniser.depth > 0 && tokeniser.error === Entry.MORE) {
+    tokeniser.error = Entry.UNCLOSED_PAREN;
+    tokeniser.errorAt = tokeniser.parenAt;
   }
-  t.at = end;
-  return finishEntry(t);
+
+  tokeniser.at = end;
+  return finishEntry(tokeniser);
 }
 
-/** Blanks, comments, parentheses; stops before a newline or inside the next token. */
-function scanBetween(t: Tokeniser, octets: Uint8Array, end: number): void {
-  let at = t.at;
+/** Skips blanks and parentheses. Stops at a newline, a comment or the start of the next token. */
+function scanBetween(tokeniser: Tokeniser, octets: Uint8Array, end: number): void {
+  let at = tokeniser.at;
   while (at < end) {
     switch (kindOf[octets[at]!]) {
       case KIND_BLANK:
         at += 1;
         break;
       case KIND_NEWLINE:
-        t.at = at;
+        tokeniser.at = at;
         return;
       case KIND_COMMENT:
-        t.mode = Mode.REST;
-        t.at = at;
+        tokeniser.mode = Mode.REST;
+        tokeniser.at = at;
         return;
       case KIND_OPEN:
-        if (t.depth === 0) t.parenAt = at;
-        t.depth += 1;
+        if (tokeniser.depth === 0) tokeniser.parenAt = at;
+        tokeniser.depth += 1;
         at += 1;
         break;
       case KIND_CLOSE:
-        if (t.depth === 0) {
-          t.error = Entry.UNBALANCED_CLOSE;
-          t.errorAt = at;
-          t.mode = Mode.REST;
-          t.at = at;
+        if (tokeniser.depth === 0) {
+          tokeniser.error = Entry.UNBALANCED_CLOSE;
+          tokeniser.errorAt = at;
+          tokeniser.mode = Mode.REST;
+          tokeniser.at = at;
           return;
         }
-        t.depth -= 1;
+        tokeniser.depth -= 1;
         at += 1;
         break;
       case KIND_QUOTE:
-        t.tokenFlags = TOKEN_QUOTED | (t.lastEnd === at ? TOKEN_ADJOINED : 0);
-        t.mode = Mode.QUOTED;
-        t.tokenAt = at + 1;
-        t.at = at + 1;
+        tokeniser.tokenFlags = TOKEN_QUOTED | (tokeniser.lastEnd === at ? TOKEN_ADJOINED : 0);
+        tokeniser.mode = Mode.QUOTED;
+        tokeniser.tokenAt = at + 1;
+        tokeniser.at = at + 1;
         return;
       default:
-        t.tokenFlags = t.lastEnd === at ? TOKEN_ADJOINED : 0;
-        t.mode = Mode.TOKEN;
-        t.tokenAt = at;
-        t.at = at;
+        tokeniser.tokenFlags = tokeniser.lastEnd === at ? TOKEN_ADJOINED : 0;
+        tokeniser.mode = Mode.TOKEN;
+        tokeniser.tokenAt = at;
+        tokeniser.at = at;
         return;
     }
   }
-  t.at = at;
+  tokeniser.at = at;
 }
 
-/** An unquoted token, up to what ends it. Stops at a backslash that is the last octet there is. */
-function scanToken(t: Tokeniser, octets: Uint8Array, end: number, final: boolean): void {
-  let at = t.at;
+/**
+ * Scans an unquoted token up to its delimiter. Pauses at a backslash that is the last available
+ * octet.
+ */
+function scanToken(tokeniser: Tokeniser, octets: Uint8Array, end: number, final: boolean): void {
+  let at = tokeniser.at;
   while (at < end) {
     const kind = kindOf[octets[at]!];
     if (kind === KIND_PLAIN) {
@@ -240,74 +258,76 @@ function scanToken(t: Tokeniser, octets: Uint8Array, end: number, final: boolean
       continue;
     }
     if (kind === KIND_BACKSLASH) {
-      t.tokenFlags |= TOKEN_ESCAPED;
+      tokeniser.tokenFlags |= TOKEN_ESCAPED;
       if (at + 1 >= end) {
-        t.at = final ? end : at;
+        tokeniser.at = final ? end : at;
         return;
       }
       // An escaped newline still ends the line: the token is then refused where it is used.
       at += octets[at + 1] === 0x0a || octets[at + 1] === 0x0d ? 1 : 2;
       continue;
     }
-    pushToken(t, at);
-    t.lastEnd = at;
-    t.at = at;
-    t.mode = t.error === Entry.MORE ? Mode.BETWEEN : Mode.REST;
+
+    pushToken(tokeniser, at);
+    tokeniser.lastEnd = at;
+    tokeniser.at = at;
+    tokeniser.mode = tokeniser.error === Entry.MORE ? Mode.BETWEEN : Mode.REST;
     return;
   }
-  t.at = at;
+  tokeniser.at = at;
 }
 
-function scanQuoted(t: Tokeniser, octets: Uint8Array, end: number): void {
-  let at = t.at;
+function scanQuoted(tokeniser: Tokeniser, octets: Uint8Array, end: number): void {
+  let at = tokeniser.at;
   while (at < end) {
     const octet = octets[at]!;
     if (octet === 0x22) {
-      pushToken(t, at);
-      t.at = at + 1;
-      t.lastEnd = at + 1;
-      t.mode = t.error === Entry.MORE ? Mode.BETWEEN : Mode.REST;
+      pushToken(tokeniser, at);
+      tokeniser.at = at + 1;
+      tokeniser.lastEnd = at + 1;
+      tokeniser.mode = tokeniser.error === Entry.MORE ? Mode.BETWEEN : Mode.REST;
       return;
     }
     if (octet === 0x0a) {
-      t.error = Entry.UNCLOSED_QUOTE;
-      t.errorAt = t.tokenAt - 1;
-      t.mode = Mode.BETWEEN;
-      t.at = at;
+      tokeniser.error = Entry.UNCLOSED_QUOTE;
+      tokeniser.errorAt = tokeniser.tokenAt - 1;
+      tokeniser.mode = Mode.BETWEEN;
+      tokeniser.at = at;
       return;
     }
     if (octet === 0x5c) {
-      t.tokenFlags |= TOKEN_ESCAPED;
+      tokeniser.tokenFlags |= TOKEN_ESCAPED;
       if (at + 1 >= end) break;
       at += octets[at + 1] === 0x0a ? 1 : 2;
       continue;
     }
     at += 1;
   }
-  t.at = at;
+  tokeniser.at = at;
 }
 
-/** A comment, or what follows an error: up to the newline. */
-function scanRest(t: Tokeniser, octets: Uint8Array, end: number): void {
-  let at = t.at;
+/** Skips a comment, or the text after an error, up to the newline. */
+function scanRest(tokeniser: Tokeniser, octets: Uint8Array, end: number): void {
+  let at = tokeniser.at;
   while (at < end && octets[at] !== 0x0a) at += 1;
-  t.at = at;
-  if (at < end) t.mode = Mode.BETWEEN;
+  tokeniser.at = at;
+  if (at < end) tokeniser.mode = Mode.BETWEEN;
 }
 
-function pushToken(t: Tokeniser, end: number): void {
-  const list = t.list;
+function pushToken(tokeniser: Tokeniser, end: number): void {
+  const list = tokeniser.list;
   if (list.count === list.start.length) {
     if (list.count >= TOKENS_MAX) {
-      t.error = Entry.TOO_MANY_TOKENS;
-      t.errorAt = t.start;
+      tokeniser.error = Entry.TOO_MANY_TOKENS;
+      tokeniser.errorAt = tokeniser.start;
       return;
     }
     growTokenList(list);
   }
-  list.start[list.count] = t.tokenAt;
+
+  list.start[list.count] = tokeniser.tokenAt;
   list.end[list.count] = end;
-  list.flags[list.count] = t.tokenFlags;
+  list.flags[list.count] = tokeniser.tokenFlags;
   list.count += 1;
 }
 
@@ -322,34 +342,40 @@ function growTokenList(list: TokenList): void {
   list.flags = next.flags;
 }
 
-/** The text of the tokeniser has moved: all offsets change by `delta`. */
-export function shiftTokens(t: Tokeniser, delta: number): void {
-  t.at += delta;
-  t.start += delta;
-  t.tokenAt += delta;
-  t.parenAt += delta;
-  t.errorAt += delta;
-  if (t.lastEnd >= 0) t.lastEnd += delta;
-  for (let i = 0; i < t.list.count; i += 1) {
-    t.list.start[i] = t.list.start[i]! + delta;
-    t.list.end[i] = t.list.end[i]! + delta;
+/** Adds `delta` to all offsets, after the caller has moved the text in its buffer. */
+export function shiftTokens(tokeniser: Tokeniser, delta: number): void {
+  tokeniser.at += delta;
+  tokeniser.start += delta;
+  tokeniser.tokenAt += delta;
+  tokeniser.parenAt += delta;
+  tokeniser.errorAt += delta;
+  if (tokeniser.lastEnd >= 0) tokeniser.lastEnd += delta;
+  for (let i = 0; i < tokeniser.list.count; i += 1) {
+    tokeniser.list.start[i] = tokeniser.list.start[i]! + delta;
+    tokeniser.list.end[i] = tokeniser.list.end[i]! + delta;
   }
 }
 
 /** Makes the tokeniser ready for another text from its beginning. Lines count from `line`. */
-export function restart(t: Tokeniser, line: number): void {
-  t.at = 0;
-  t.start = 0;
-  t.line = line;
-  t.mode = Mode.BETWEEN;
+export function restart(tokeniser: Tokeniser, line: number): void {
+  tokeniser.at = 0;
+  tokeniser.start = 0;
+  tokeniser.line = line;
+  tokeniser.mode = Mode.BETWEEN;
 }
 
-/** Line and column of an offset within the entry at hand. Counts newlines: for faults only. */
-export function placeInEntry(t: Tokeniser, offset: number): { line: number; column: number } {
-  const octets = t.list.octets;
-  let line = t.startLine;
-  let lineAt = t.start;
-  for (let i = t.start; i < offset; i += 1) {
+/**
+ * Returns line and column of an offset in the current entry. It counts newlines, so use it only for
+ * faults.
+ */
+export function placeInEntry(
+  tokeniser: Tokeniser,
+  offset: number,
+): { line: number; column: number } {
+  const octets = tokeniser.list.octets;
+  let line = tokeniser.startLine;
+  let lineAt = tokeniser.start;
+  for (let i = tokeniser.start; i < offset; i += 1) {
     if (octets[i] === 0x0a) {
       line += 1;
       lineAt = i + 1;

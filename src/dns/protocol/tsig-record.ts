@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The TSIG record (RFC 8945 §4): finds it at the end of raw octets, reads it, writes it, and
- * selects the parts that its MAC covers. The MAC itself is handled in tsig.ts.
+ * The wire format of the TSIG record: finds it at the end of a message, parses it, writes it, and
+ * encodes the parts that its MAC covers. `tsig.ts` computes and checks the MAC. Section numbers
+ * refer to RFC 8945.
  *
  * If the record is not the last one, the message is malformed (§5.1), because it would be unclear
  * what the signature covers.
@@ -11,7 +12,10 @@ import { concat, HEADER_SIZE, nameAt } from "./message.ts";
 import { LABEL_SIZE_MAX, lowerName, nameFromText } from "./names.ts";
 import { get16, get32 } from "./sink.ts";
 
-/** Octets of the MAC of each algorithm (RFC 8945 §6). The last two are for peers that have no other. */
+/**
+ * The MAC size of each algorithm in octets (§6). SHA-1 and MD5 are for peers that support nothing
+ * else.
+ */
 export const MAC_SIZES = {
   "hmac-sha256": 32,
   "hmac-sha384": 48,
@@ -25,12 +29,12 @@ export type TsigAlgorithm = keyof typeof MAC_SIZES;
 
 export const tsigAlgorithms = Object.keys(MAC_SIZES) as readonly TsigAlgorithm[];
 
-/** §10: the clocks of two servers may differ by so much. Seconds. */
+/** The allowed difference between the clocks of two servers (§10). */
 export const TSIG_FUDGE_SECS = 300;
-/** §5.3.1: messages of a stream that may follow each other unsigned. */
+/** The limit on consecutive unsigned messages in a stream (§5.3.1). */
 export const TSIG_UNSIGNED_MAX = 99;
 
-/** The error field of a TSIG record (§3); 0 is none. They count on from the RCODEs. */
+/** The error field of a TSIG record (§3); 0 means no error. The values extend the RCODEs. */
 export const TsigError = { BADSIG: 16, BADKEY: 17, BADTIME: 18, BADTRUNC: 22 } as const;
 
 /** A shared secret with its name. */
@@ -41,9 +45,9 @@ export interface TsigKey {
   readonly secret: Uint8Array;
 }
 
-/** A TSIG record as it stands at the end of a message. */
+/** A parsed TSIG record. */
 export interface TsigRecord {
-  /** Where it begins. */
+  /** The offset of the record in its message. */
   readonly at: number;
   /** Lower case. */
   readonly keyName: Uint8Array;
@@ -58,58 +62,74 @@ export interface TsigRecord {
   readonly other: Uint8Array;
 }
 
-/** The TSIG record of a message; null if it has none, "malformed" if one stands where none may. */
+/**
+ * Returns the TSIG record of a message, null if it has none, or "malformed" if the message or the
+ * record is broken or the record is misplaced.
+ */
 export function findTsig(octets: Uint8Array): TsigRecord | null | "malformed" {
   if (octets.length < HEADER_SIZE) return "malformed";
-  let at = HEADER_SIZE;
+
+  let offset = HEADER_SIZE;
   for (let i = get16(octets, 4); i > 0; i -= 1) {
-    at = nameEnd(octets, at) + 4;
-    if (at < HEADER_SIZE || at > octets.length) return "malformed";
+    offset = nameEnd(octets, offset) + 4;
+    if (offset < HEADER_SIZE || offset > octets.length) return "malformed";
   }
-  const early = get16(octets, 6) + get16(octets, 8);
-  const count = early + get16(octets, 10);
+
+  const countBeforeAdditional = get16(octets, 6) + get16(octets, 8);
+  const count = countBeforeAdditional + get16(octets, 10);
   for (let i = 1; i <= count; i += 1) {
-    const fixed = nameEnd(octets, at);
-    if (fixed < 0 || fixed + 10 > octets.length) return "malformed";
-    const end = fixed + 10 + get16(octets, fixed + 8);
+    const fixedAt = nameEnd(octets, offset);
+    if (fixedAt < 0 || fixedAt + 10 > octets.length) return "malformed";
+    const end = fixedAt + 10 + get16(octets, fixedAt + 8);
     if (end > octets.length) return "malformed";
-    if (get16(octets, fixed) === Type.TSIG) {
+    if (get16(octets, fixedAt) === Type.TSIG) {
       // §5.1: the last record of the additional section, or the message is malformed.
-      if (i !== count || i <= early || end !== octets.length) return "malformed";
-      return readRecord(octets, at, fixed, end) ?? "malformed";
+      if (i !== count || i <= countBeforeAdditional || end !== octets.length) return "malformed";
+      return parseTsigRecord(octets, offset, fixedAt, end) ?? "malformed";
     }
-    at = end;
+    offset = end;
   }
   return null;
 }
 
-function readRecord(octets: Uint8Array, at: number, fixed: number, end: number): TsigRecord | null {
-  if (get16(octets, fixed + 2) !== Class.ANY || get32(octets, fixed + 4) !== 0) return null;
+function parseTsigRecord(
+  octets: Uint8Array,
+  at: number,
+  fixedAt: number,
+  end: number,
+): TsigRecord | null {
+  if (get16(octets, fixedAt + 2) !== Class.ANY || get32(octets, fixedAt + 4) !== 0) return null;
+
   const keyName = nameAt(octets, at);
-  const rdata = fixed + 10;
-  const algorithmName = nameAt(octets, rdata);
+  const rdataAt = fixedAt + 10;
+  const algorithmName = nameAt(octets, rdataAt);
   if (keyName === null || algorithmName === null) return null;
-  // §4.2: the algorithm's name is not compressed, so its size is its length.
-  const time = nameEnd(octets, rdata);
-  if (time + 10 > end) return null;
-  const macAt = time + 10;
-  const after = macAt + get16(octets, time + 8);
-  if (after + 6 > end) return null;
-  if (after + 6 + get16(octets, after + 4) !== end) return null;
+
+  // The time follows the algorithm's name, which is not compressed (§4.2).
+  const timeAt = nameEnd(octets, rdataAt);
+  if (timeAt + 10 > end) return null;
+  const macAt = timeAt + 10;
+  const macEnd = macAt + get16(octets, timeAt + 8);
+  if (macEnd + 6 > end) return null;
+  if (macEnd + 6 + get16(octets, macEnd + 4) !== end) return null;
+
   return {
     at,
     keyName: lowerName(keyName),
     algorithmName: lowerName(algorithmName),
-    timeSecs: get16(octets, time) * 2 ** 32 + get32(octets, time + 2),
-    fudgeSecs: get16(octets, time + 6),
-    mac: new Uint8Array(octets.subarray(macAt, after)),
-    originalId: get16(octets, after),
-    error: get16(octets, after + 2),
-    other: new Uint8Array(octets.subarray(after + 6, end)),
+    timeSecs: get16(octets, timeAt) * 2 ** 32 + get32(octets, timeAt + 2),
+    fudgeSecs: get16(octets, timeAt + 6),
+    mac: new Uint8Array(octets.subarray(macAt, macEnd)),
+    originalId: get16(octets, macEnd),
+    error: get16(octets, macEnd + 2),
+    other: new Uint8Array(octets.subarray(macEnd + 6, end)),
   };
 }
 
-/** The offset behind the name at `at`, not following pointers; −1 if it is none. */
+/**
+ * Returns the offset after the name at `at`, without following pointers; −1 if the name is
+ * malformed.
+ */
 function nameEnd(octets: Uint8Array, at: number): number {
   for (let i = at; i < octets.length; ) {
     const size = octets[i]!;
@@ -125,23 +145,31 @@ export function tsigName(algorithm: TsigAlgorithm): Uint8Array {
   return nameFromText(algorithm === "hmac-md5" ? MD5_NAME : algorithm)!;
 }
 
-/** Also by its name in messages, in any case. Null if it is not supported. */
+/**
+ * Parses an algorithm name in any case, also in the form that messages use. Returns null if it is
+ * not supported.
+ */
 export function tsigAlgorithmOf(text: string): TsigAlgorithm | null {
   const name = text.toLowerCase().replace(/\.$/, "");
-  return name === MD5_NAME ? "hmac-md5" : (tsigAlgorithms.find((one) => one === name) ?? null);
+  return name === MD5_NAME
+    ? "hmac-md5"
+    : (tsigAlgorithms.find((algorithm) => algorithm === name) ?? null);
 }
 
-/** §5.2.2.1: neither longer than the hash, nor shorter than its half or ten octets. */
+/**
+ * Classifies a MAC by its length. A truncated one ("cut") must keep at least half of the hash and
+ * ten octets (§5.2.2.1).
+ */
 export function macCut(mac: Uint8Array, algorithm: TsigAlgorithm): "whole" | "cut" | "malformed" {
-  const whole = MAC_SIZES[algorithm];
-  if (mac.length === whole) return "whole";
-  return mac.length > whole || mac.length < Math.max(10, whole / 2) ? "malformed" : "cut";
+  const fullSize = MAC_SIZES[algorithm];
+  if (mac.length === fullSize) return "whole";
+  return mac.length > fullSize || mac.length < Math.max(10, fullSize / 2) ? "malformed" : "cut";
 }
 
-/** What of a record is under its MAC besides the message. */
+/** The fields of a TSIG record that its MAC covers. */
 export type Signed = Pick<TsigRecord, "timeSecs" | "fudgeSecs" | "error" | "other">;
 
-/** §4.3.3: the variables of a record, names in lower case and whole. */
+/** Encodes the TSIG variables for the MAC, with uncompressed names in lower case (§4.3.3). */
 export function variables(
   keyName: Uint8Array,
   algorithm: TsigAlgorithm,
@@ -158,7 +186,10 @@ export function variables(
   ]);
 }
 
-/** §5.3.1: what is under a MAC of a stream after the first message. */
+/**
+ * Encodes the timers. After the first message of a stream, the MAC covers them in place of all
+ * variables (§5.3.1).
+ */
 export function timers({
   timeSecs,
   fudgeSecs,
@@ -177,12 +208,12 @@ export function words(...values: readonly number[]): Uint8Array {
   return out;
 }
 
-/** A MAC in front of what it is chained to, with its length (§5.3). */
+/** Prefixes a MAC with its length, as in the record and in the input of the next MAC (§5.3). */
 export function lengthAnd(mac: Uint8Array): Uint8Array {
   return concat([words(mac.length), mac]);
 }
 
-/** The message with a TSIG record behind it. */
+/** Returns a copy of the message with a TSIG record appended, and ARCOUNT raised. */
 export function withRecord(
   octets: Uint8Array,
   keyName: Uint8Array,
@@ -198,14 +229,16 @@ export function withRecord(
     words(get16(octets, 0), error, other.length),
     other,
   ]);
+
   const fixed = words(Type.TSIG, Class.ANY, 0, 0, rdata.length);
   const out = concat([octets, keyName, fixed, rdata]);
   set16(out, 10, get16(octets, 10) + 1);
   return out;
 }
 
-/** Octets that a signature with `key` adds to a message at most. */
+/** The largest number of octets that a signature with `key` adds to a message. */
 export function tsigSize(key: TsigKey): number {
+  // Record header; time and fudge; MAC size; id, error and other length; the other data of BADTIME.
   const fixed = 10 + 8 + 2 + 6 + 6;
   return key.name.length + tsigName(key.algorithm).length + fixed + MAC_SIZES[key.algorithm];
 }

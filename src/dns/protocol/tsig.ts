@@ -45,13 +45,13 @@ export {
   tsigSize,
 } from "./tsig-record.ts";
 
-/** One MAC under way. */
+/** An HMAC computation in progress. */
 export interface Mac {
   update(octets: Uint8Array): unknown;
   digest(): Uint8Array;
 }
 
-/** What the shell hands in. */
+/** The cryptographic functions, which the caller supplies. */
 export interface TsigCrypto {
   begin(algorithm: TsigAlgorithm, secret: Uint8Array): Mac;
   /** In constant time; false for unequal lengths. */
@@ -59,8 +59,8 @@ export interface TsigCrypto {
 }
 
 /**
- * What TSIG says of a request. `malformed`: FORMERR (§5.1, §5.2.2.1). `failed`: NOTAUTH with `error`
- * in the record of the reply, which `signError` makes.
+ * The result of verifying a request. `malformed` is answered with FORMERR (§5.1, §5.2.2.1).
+ * `failed` is answered with NOTAUTH and `error` in the TSIG record, which `signError` adds.
  */
 export type TsigCheck =
   | { readonly status: "none" }
@@ -75,53 +75,60 @@ export type TsigCheck =
     };
 
 /**
- * Checks a request. `keyOf` knows the keys by their name in lower case. `wholeMac` is the local
- * policy of §5.2.2.1: a MAC that is cut, even as far as is allowed, is then BADTRUNC.
+ * Verifies the TSIG of a request. `findKey` looks up a key by its name in lower case. With
+ * `requiresFullMac` any truncated MAC is BADTRUNC, which is the local policy of §5.2.2.1.
  */
 export function verifyRequest(
   octets: Uint8Array,
-  keyOf: (name: Uint8Array) => TsigKey | null,
+  findKey: (name: Uint8Array) => TsigKey | null,
   nowSecs: number,
   crypto: TsigCrypto,
-  wholeMac = true,
+  requiresFullMac = true,
 ): TsigCheck {
   const record = findTsig(octets);
   if (record === null) return { status: "none" };
   if (record === "malformed") return { status: "malformed" };
+
   const failed = (error: number, key: TsigKey | null = null): TsigCheck => ({
     status: "failed",
     error,
     record,
     key,
   });
-  const key = keyOf(record.keyName);
-  if (key === null || !isAlgorithm(record, key)) return failed(TsigError.BADKEY);
-  const cut = macCut(record.mac, key.algorithm);
-  if (cut === "malformed") return { status: "malformed" };
+
+  const key = findKey(record.keyName);
+  if (key === null || !usesKeyAlgorithm(record, key)) return failed(TsigError.BADKEY);
+  const macLength = macCut(record.mac, key.algorithm);
+  if (macLength === "malformed") return { status: "malformed" };
+
   const mac = crypto.begin(key.algorithm, key.secret);
   putMessage(mac, octets, record);
   mac.update(variables(record.keyName, key.algorithm, record));
   if (!sameMac(mac, record.mac, crypto)) return failed(TsigError.BADSIG);
-  if (outOfTime(record, nowSecs)) return failed(TsigError.BADTIME, key);
-  if (cut === "cut" && wholeMac) return failed(TsigError.BADTRUNC, key);
+
+  if (isOutsideFudge(record, nowSecs)) return failed(TsigError.BADTIME, key);
+  if (macLength === "cut" && requiresFullMac) return failed(TsigError.BADTRUNC, key);
   return { status: "good", key, record };
 }
 
-function isAlgorithm(record: TsigRecord, key: TsigKey): boolean {
+function usesKeyAlgorithm(record: TsigRecord, key: TsigKey): boolean {
   return sameOctets(record.algorithmName, tsigName(key.algorithm));
 }
 
-function sameMac(mac: Mac, given: Uint8Array, crypto: TsigCrypto): boolean {
-  return crypto.equal(mac.digest().subarray(0, given.length), given);
+function sameMac(mac: Mac, received: Uint8Array, crypto: TsigCrypto): boolean {
+  return crypto.equal(mac.digest().subarray(0, received.length), received);
 }
 
-function outOfTime({ timeSecs, fudgeSecs }: TsigRecord, nowSecs: number): boolean {
+function isOutsideFudge({ timeSecs, fudgeSecs }: TsigRecord, nowSecs: number): boolean {
   return Math.abs(nowSecs - timeSecs) > fudgeSecs;
 }
 
-/** §4.3.2: the message as it was before its record: one additional less, the id of its maker. */
+/**
+ * Feeds the MAC with the message as it was before signing: without the TSIG record, and with its
+ * original id (§4.3.2).
+ */
 function putMessage(mac: Mac, octets: Uint8Array, record: TsigRecord): void {
-  // A copy even if these octets are a Buffer, whose slice() is none.
+  // This copies even if `octets` is a Buffer, whose slice() would share memory.
   const header = new Uint8Array(octets.subarray(0, HEADER_SIZE));
   set16(header, 0, record.originalId);
   set16(header, 10, get16(octets, 10) - 1);
@@ -142,14 +149,14 @@ export function signRequest(
   nowSecs: number,
   crypto: TsigCrypto,
 ): SignedMessage {
-  return signWhole(octets, key, null, plain(nowSecs), crypto);
+  return signWithAllVariables(octets, key, null, fieldsWithoutError(nowSecs), crypto);
 }
 
-function plain(nowSecs: number): Signed {
+function fieldsWithoutError(nowSecs: number): Signed {
   return { timeSecs: nowSecs, fudgeSecs: TSIG_FUDGE_SECS, error: 0, other: new Uint8Array(0) };
 }
 
-function signWhole(
+function signWithAllVariables(
   octets: Uint8Array,
   key: TsigKey,
   requestMac: Uint8Array | null,
@@ -164,37 +171,39 @@ function signWhole(
   return { octets: withRecord(octets, key.name, tsigName(key.algorithm), signed, mac), mac };
 }
 
-/** Signs what answers a request: one message, or a stream of them (§5.3, §5.3.1). */
+/** Signs the response to a request: one message, or a stream of them (§5.3, §5.3.1). */
 export interface TsigSigner {
   /** The next message of the answer, signed. */
   sign(octets: Uint8Array, nowSecs: number): Uint8Array;
 }
 
 export function createSigner(key: TsigKey, requestMac: Uint8Array, crypto: TsigCrypto): TsigSigner {
-  let previous: Uint8Array | null = null;
+  let previousMac: Uint8Array | null = null;
   const algorithm = tsigName(key.algorithm);
   return {
     sign(octets, nowSecs) {
-      const signed = plain(nowSecs);
-      if (previous === null) {
-        const first = signWhole(octets, key, requestMac, signed, crypto);
-        previous = first.mac;
+      const signed = fieldsWithoutError(nowSecs);
+      if (previousMac === null) {
+        const first = signWithAllVariables(octets, key, requestMac, signed, crypto);
+        previousMac = first.mac;
         return first.octets;
       }
+
       const running = crypto.begin(key.algorithm, key.secret);
-      running.update(lengthAnd(previous));
+      running.update(lengthAnd(previousMac));
       running.update(octets);
       running.update(timers(signed));
-      previous = new Uint8Array(running.digest());
-      return withRecord(octets, key.name, algorithm, signed, previous);
+      previousMac = new Uint8Array(running.digest());
+      return withRecord(octets, key.name, algorithm, signed, previousMac);
     },
   };
 }
 
 /**
- * The reply to a request whose check failed: `octets` is the reply without a record, its RCODE set
- * (NOTAUTH, §5.2). A wrong time and a MAC too short are told to the key's holder alone, signed; the
- * time with the client's own in the record, so that it can check it, and ours as other data (§5.2.3).
+ * Adds the TSIG record to the reply to a request that failed verification. `octets` is the reply
+ * with its RCODE set (NOTAUTH, §5.2). BADTIME and BADTRUNC are signed, since the client has proved
+ * that it has the key. BADTIME carries the client's own time, so that the client can verify the
+ * reply, and our time as other data (§5.2.3).
  */
 export function signError(
   octets: Uint8Array,
@@ -208,19 +217,20 @@ export function signError(
   const signed: Signed =
     error === TsigError.BADTIME
       ? { timeSecs, fudgeSecs, error, other }
-      : { ...plain(nowSecs), error, other };
-  if (key !== null) return signWhole(octets, key, record.mac, signed, crypto).octets;
-  const unsigned = new Uint8Array(0);
-  return withRecord(octets, record.keyName, record.algorithmName, signed, unsigned);
+      : { ...fieldsWithoutError(nowSecs), error, other };
+
+  if (key !== null) return signWithAllVariables(octets, key, record.mac, signed, crypto).octets;
+  const emptyMac = new Uint8Array(0);
+  return withRecord(octets, record.keyName, record.algorithmName, signed, emptyMac);
 }
 
-/** What a reply of a stream is worth to its reader. */
+/** The result of verifying one message of a stream. */
 export type StreamCheck =
   | { readonly good: true; readonly signed: boolean }
-  /** `error` is of the record, or 0 with the reason in words. */
+  /** `error` is a TSIG error code, or 0 if only `reason` explains the failure. */
   | { readonly good: false; readonly error: number; readonly reason: string };
 
-/** Checks the replies to a request that we signed; in the order in which they come. */
+/** Verifies the replies to a request that we signed. They must be passed in order of arrival. */
 export interface StreamVerifier {
   check(octets: Uint8Array, nowSecs: number): StreamCheck;
   /** Whether the stream may end here: the last message was signed (G3). */
@@ -234,41 +244,45 @@ export function createVerifier(
 ): StreamVerifier {
   let running = crypto.begin(key.algorithm, key.secret);
   running.update(lengthAnd(requestMac));
-  let first = true;
-  let unsigned = 0;
-  const bad = (reason: string, error = 0): StreamCheck => ({ good: false, error, reason });
+  let isFirst = true;
+  let unsignedCount = 0;
+  const failure = (reason: string, error = 0): StreamCheck => ({ good: false, error, reason });
+
   return {
-    mayEnd: () => !first && unsigned === 0,
+    mayEnd: () => !isFirst && unsignedCount === 0,
     check(octets, nowSecs) {
       const record = findTsig(octets);
-      if (record === "malformed") return bad("the TSIG record is malformed");
+      if (record === "malformed") return failure("the TSIG record is malformed");
       if (record === null) {
-        unsigned += 1;
-        if (first) return bad("the first message is not signed");
-        if (unsigned > TSIG_UNSIGNED_MAX) return bad("too many messages are not signed");
+        unsignedCount += 1;
+        if (isFirst) return failure("the first message is not signed");
+        if (unsignedCount > TSIG_UNSIGNED_MAX) return failure("too many messages are not signed");
         running.update(octets);
         return { good: true, signed: false };
       }
-      // §5.4.1: an error without a MAC proves nothing, but is worth a word to the operator.
+
+      // An error without a MAC proves nothing, but the operator should see it (§5.4.1).
       if (record.mac.length === 0)
-        return bad("the server returned an unsigned error", record.error);
-      const same = sameOctets(record.keyName, key.name) && isAlgorithm(record, key);
-      if (!same) return bad("the message is signed with another key");
-      if (macCut(record.mac, key.algorithm) !== "whole") return bad("the MAC is truncated");
+        return failure("the server returned an unsigned error", record.error);
+      const isSameKey = sameOctets(record.keyName, key.name) && usesKeyAlgorithm(record, key);
+      if (!isSameKey) return failure("the message is signed with another key");
+      if (macCut(record.mac, key.algorithm) !== "whole") return failure("the MAC is truncated");
+
       putMessage(running, octets, record);
-      if (first) running.update(variables(record.keyName, key.algorithm, record));
+      if (isFirst) running.update(variables(record.keyName, key.algorithm, record));
       else running.update(timers(record));
-      if (!sameMac(running, record.mac, crypto)) return bad("the MAC is wrong");
-      if (record.error !== 0) return bad("the server rejected our signature", record.error);
-      if (outOfTime(record, nowSecs))
-        return bad(
+      if (!sameMac(running, record.mac, crypto)) return failure("the MAC is wrong");
+      if (record.error !== 0) return failure("the server rejected our signature", record.error);
+      if (isOutsideFudge(record, nowSecs))
+        return failure(
           "the time of the signature is too far from ours; check both clocks",
           TsigError.BADTIME,
         );
+
       running = crypto.begin(key.algorithm, key.secret);
       running.update(lengthAnd(record.mac));
-      first = false;
-      unsigned = 0;
+      isFirst = false;
+      unsignedCount = 0;
       return { good: true, signed: true };
     },
   };
