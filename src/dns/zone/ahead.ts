@@ -11,32 +11,38 @@
 export interface Ahead {
   /** Records that $GENERATE makes. */
   readonly records: number;
-  /** Octets of their text, about. */
+  /** The approximate size of their text in octets. */
   readonly generatedOctets: number;
-  /** Octets of the files that $INCLUDE names; what these include themselves does not count. */
+  /** The size of the files that $INCLUDE names, without the files that these include. */
   readonly octets: number;
 }
 
-/** `sizeOf` gives the octets of an included file, 0 for none. */
-export function lookAhead(text: Uint8Array, sizeOf: (path: string) => number): Ahead {
+/** `fileSize` returns the size of an included file in octets, or 0 if it is missing. */
+export function lookAhead(text: Uint8Array, fileSize: (path: string) => number): Ahead {
   let records = 0;
   let generatedOctets = 0;
   let octets = 0;
-  for (let at = text.indexOf(DOLLAR); at >= 0; at = text.indexOf(DOLLAR, at + 1)) {
-    if (at > 0 && text[at - 1] !== NEWLINE) continue;
-    // $TTL and $ORIGIN, which nearly every zone has, bring nothing.
-    const letter = (text[at + 1] ?? 0) | 0x20;
+
+  for (let offset = text.indexOf(DOLLAR); offset >= 0; offset = text.indexOf(DOLLAR, offset + 1)) {
+    if (offset > 0 && text[offset - 1] !== NEWLINE) continue;
+    // Skip $TTL and $ORIGIN quickly: nearly every zone has them, and they add no records.
+    const letter = (text[offset + 1] ?? 0) | 0x20;
     if (letter !== LETTER_G && letter !== LETTER_I) continue;
-    const line = String.fromCharCode(...text.subarray(at, at + LINE_SIZE_MAX)).split("\n", 1)[0]!;
+
+    const line = String.fromCharCode(...text.subarray(offset, offset + LINE_SIZE_MAX)).split(
+      "\n",
+      1,
+    )[0]!;
     const [word = "", argument = ""] = line.split(/[ \t]+/, 2);
     if (word.toUpperCase() === "$GENERATE") {
-      const end = text.indexOf(NEWLINE, at);
-      const templateSize = (end < 0 ? text.length : end) - at - word.length - argument.length;
-      records += stepsOf(argument);
-      generatedOctets += stepsOf(argument) * templateSize;
+      const end = text.indexOf(NEWLINE, offset);
+      const templateSize = (end < 0 ? text.length : end) - offset - word.length - argument.length;
+      records += countSteps(argument);
+      generatedOctets += countSteps(argument) * templateSize;
     }
-    if (word.toUpperCase() === "$INCLUDE") octets += sizeOf(argument.replaceAll('"', ""));
+    if (word.toUpperCase() === "$INCLUDE") octets += fileSize(argument.replaceAll('"', ""));
   }
+
   return { records, generatedOctets, octets };
 }
 
@@ -44,12 +50,12 @@ const DOLLAR = 0x24;
 const NEWLINE = 0x0a;
 const LETTER_G = 0x67;
 const LETTER_I = 0x69;
-/** Octets of a line that are looked at: a path, or a range. */
+/** How many octets of a line are read. That is enough for a path or a range. */
 const LINE_SIZE_MAX = 1024;
 
-function stepsOf(range: string): number {
-  const found = /^(\d+)-(\d+)(?:\/(\d+))?$/.exec(range);
-  if (found === null) return 0;
-  const [first, last, step] = [found[1], found[2], found[3] ?? 1].map(Number);
+function countSteps(range: string): number {
+  const match = /^(\d+)-(\d+)(?:\/(\d+))?$/.exec(range);
+  if (match === null) return 0;
+  const [first, last, step] = [match[1], match[2], match[3] ?? 1].map(Number);
   return last! < first! || step === 0 ? 0 : Math.floor((last! - first!) / step!) + 1;
 }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Turns the ALIAS records of a zone into steered names (docs/internals/decisions/0036-alias.md).
+ * Turns the ALIAS records of a zone into steered names (docs/internals/decisions/0036-alias.md). To
+ * "follow" an ALIAS is to remove the record, and answer A and AAAA at its owner with the addresses
+ * of its target.
  *
- * Releases up to 0.2.0 served type 65401 as opaque data. So a record that cannot be followed stays in
- * the zone as such data, with a warning. It is an error only if it was written as ALIAS or ANAME. One that
- * is followed although it is written by its number gets a warning too.
+ * Releases up to 0.2.0 served type 65401 as opaque data. So a record that cannot be followed stays
+ * in the zone as such data, with a warning. It is an error only if it was written as ALIAS or
+ * ANAME. A record that is written as TYPE65401 and followed gets a warning too.
  */
 import {
   ALIAS_TYPES,
@@ -51,14 +53,17 @@ export interface AliasSpelling {
 }
 
 export interface AliasOptions extends AliasSpelling {
-  /** By owner. */
+  /** The regions of each ALIAS, by the text of its owner. */
   readonly regions?: Readonly<Record<string, AliasRegions>> | undefined;
-  /** For the API, which has always accepted an idle ALIAS: it is an error only if its name is left without addresses. */
+  /**
+   * Set by the API, which has always accepted an ALIAS that is not followed. That is then an error
+   * only if its name is left without addresses.
+   */
   readonly isLenient?: boolean;
   readonly make?: MakeBuffer | undefined;
 }
 
-/** Only the text shows how a type was written. */
+/** Finds out from a record's line how its type was written, which the parsed zone does not keep. */
 export function readSpelling(readLine: (record: number) => string): AliasSpelling {
   const isNumbered = (record: number): boolean => /\sTYPE0*65401\s/i.test(readLine(record));
   const isNamed = (record: number): boolean =>
@@ -68,85 +73,99 @@ export function readSpelling(readLine: (record: number) => string): AliasSpellin
 
 /** The zone without the ALIAS records that are followed, and with their owners steered. */
 export function steerAliases(
-  given: AliasedZone,
+  input: AliasedZone,
   { regions = {}, isNamed, isNumbered, isLenient = false, make }: AliasOptions,
 ): SteeredAliases {
-  const c = checkOf(given.zone, given.index, given.steered);
-  const { zone } = c;
-  const unused = new Set(Object.keys(regions));
+  const check = createCheck(input.zone, input.index, input.steered);
+  const { zone } = check;
+
+  const unusedRegionOwners = new Set(Object.keys(regions));
   const rows: SteeredOwner[] = [];
   const followed = new Set<number>();
   const opaqueOwners = new Set<string>();
-  const all = [...aliasesIn(c)];
-  const fit = all.flatMap(({ record, obstacle }) => (obstacle === null ? record : []));
-  const { count, excess } = beyondLimit(zone, fit, isNamed);
-  const named = excess.values().find(isNamed);
-  if (named !== undefined) {
-    report(c, "ZONE_ALIAS_LIMIT", named, tooManyAliases(count));
-    return { ...given, faults: c.faults, opaqueOwners };
+
+  const aliases = [...listAliases(check)];
+  const followable = aliases.flatMap(({ record, obstacle }) => (obstacle === null ? record : []));
+  const { count, excess } = findExcessAliases(zone, followable, isNamed);
+  const namedExcess = excess.values().find(isNamed);
+  if (namedExcess !== undefined) {
+    report(check, "ZONE_ALIAS_LIMIT", namedExcess, tooManyAliases(count));
+    return { ...input, faults: check.faults, opaqueOwners };
   }
-  for (const { record, obstacle, isAmbiguous, isToRoot } of all) {
+
+  for (const { record, obstacle, isAmbiguous, isToRoot } of aliases) {
     const owner = recordOwner(zone, record);
     const name = nameToText(owner);
-    unused.delete(name);
+    unusedRegionOwners.delete(name);
     if (obstacle !== null) {
       // Release 0.3.0 accepted `ALIAS .`.
       const isError = isNamed(record) && (isLenient ? isAmbiguous : !isToRoot);
       const key = isError ? "ZONE_ALIAS_UNFIT" : "ZONE_ALIAS_OPAQUE";
-      report(c, key, record, `${describe(c, record)} ${obstacle}`);
+      report(check, key, record, `${describe(check, record)} ${obstacle}`);
       if (!isError) opaqueOwners.add(name);
       continue;
     }
+
     if (excess.has(record)) {
-      report(c, "ZONE_ALIAS_OPAQUE", record, `${describe(c, record)}: ${tooManyAliases(count)}`);
+      report(
+        check,
+        "ZONE_ALIAS_OPAQUE",
+        record,
+        `${describe(check, record)}: ${tooManyAliases(count)}`,
+      );
       opaqueOwners.add(name);
       continue;
     }
+
     followed.add(record);
     const target = nameToText(lowerName(recordRdata(zone, record)));
     if (isNumbered(record)) {
       const detail = `${name} TYPE${Type.ALIAS} is not served as data, but as an ALIAS of ${target}`;
-      report(c, "ZONE_ALIAS_NUMBER", record, detail);
+      report(check, "ZONE_ALIAS_NUMBER", record, detail);
     }
+
     const alias = { ttlSecs: recordTtl(zone, record), target, by: regions[name] };
     for (const type of ALIAS_TYPES) {
       rows.push({ owner, types: [Type[type]], policy: aliasId({ ...alias, type }) });
     }
   }
-  for (const name of unused) reportZone(c, "ZONE_ALIAS_MISSING", `${name} has no ALIAS record`);
-  if (followed.size === 0) return { ...given, faults: c.faults, opaqueOwners };
-  // Copies of a record are not in the index, and go with it.
+
+  for (const name of unusedRegionOwners)
+    reportZone(check, "ZONE_ALIAS_MISSING", `${name} has no ALIAS record`);
+  if (followed.size === 0) return { ...input, faults: check.faults, opaqueOwners };
+
+  // Filter by owner and type, because duplicates of a record are not in the index and must go too.
   const owners = new Set(rows.map(({ owner }) => nameToText(owner)));
   const isKept = (record: number): boolean =>
     recordType(zone, record) !== Type.ALIAS || !owners.has(nameToText(recordOwner(zone, record)));
-  const steered = withSteered(given.steered, rows, make);
-  return { ...withRecords(zone, isKept, make), steered, faults: c.faults, opaqueOwners };
+  const steered = withSteered(input.steered, rows, make);
+  return { ...withRecords(zone, isKept, make), steered, faults: check.faults, opaqueOwners };
 }
 
 /** A secondary follows no ALIAS. Warns of each one whose name is left without addresses. */
 export function checkReceivedAliases({ zone, index, steered }: AliasedZone): readonly Fault[] {
-  let c: Check | undefined;
+  let check: Check | undefined;
   for (let record = 0; record < zone.recordCount; record += 1) {
     if (recordType(zone, record) !== Type.ALIAS) continue;
     const target = recordRdata(zone, record);
     if (!isAliasTarget(target) || isRoot(target)) continue;
 
-    c ??= checkOf(zone, index, steered);
+    check ??= createCheck(zone, index, steered);
     const name = recordOwner(zone, record);
     const owner = index.find(name, 0, name.length);
-    const steeredTypes = c.steered.typesOf(name);
+    const steeredTypes = check.steered.typesOf(name);
     const isAnswered = (type: number): boolean =>
       steeredTypes.includes(type) || findRRset(zone, index, owner, type) >= 0;
-    if (IN_THE_WAY.some(isAnswered)) continue;
+    if (CONFLICTING_TYPES.some(isAnswered)) continue;
 
     const advice = "let the primary send addresses, or steer the name here";
-    const detail = `${describe(c, record)} gives no addresses on a secondary: ${advice}`;
-    report(c, "ZONE_ALIAS_OPAQUE", record, detail);
+    const detail = `${describe(check, record)} gives no addresses on a secondary: ${advice}`;
+    report(check, "ZONE_ALIAS_OPAQUE", record, detail);
   }
-  return c?.faults ?? [];
+  return check?.faults ?? [];
 }
 
-/** Equal for records that count once. */
+/** ALIAS records with the same key count once towards the limit of a zone. */
 export function aliasKey(ttlSecs: number, target: Uint8Array): string {
   return `${ttlSecs} ${String.fromCharCode(...lowerName(target))}`;
 }
@@ -155,36 +174,42 @@ export function tooManyAliases(count: number): string {
   return `the zone has ${count} ALIAS records that differ in target or TTL, but the maximum is ${ZONE_ALIASES_MAX}`;
 }
 
-/** Those that may stay as data go first. The order of the records does not matter, as servers may differ in it. */
-function beyondLimit(
+/**
+ * Counts the distinct aliases, and picks the records above the limit. Those that may stay as opaque
+ * data are dropped first. Keys are sorted, since the order of records may differ between servers.
+ */
+function findExcessAliases(
   zone: ZoneValue,
   records: readonly number[],
   isNamed: AliasOptions["isNamed"],
 ): { readonly count: number; readonly excess: ReadonlySet<number> } {
   const keyOf = (record: number) => aliasKey(recordTtl(zone, record), recordRdata(zone, record));
-  const equal = Map.groupBy(records, keyOf);
-  const keys = equal.size > ZONE_ALIASES_MAX ? [...equal.keys()].sort() : [];
+  const recordsByKey = Map.groupBy(records, keyOf);
+  const keys = recordsByKey.size > ZONE_ALIASES_MAX ? [...recordsByKey.keys()].sort() : [];
   const { named = [], data = [] } = Object.groupBy(keys, (key) =>
-    equal.get(key)!.some(isNamed) ? "named" : "data",
+    recordsByKey.get(key)!.some(isNamed) ? "named" : "data",
   );
-  const excess = [...named, ...data].slice(ZONE_ALIASES_MAX).flatMap((key) => equal.get(key)!);
-  return { count: equal.size, excess: new Set(excess) };
+  const excess = [...named, ...data]
+    .slice(ZONE_ALIASES_MAX)
+    .flatMap((key) => recordsByKey.get(key)!);
+  return { count: recordsByKey.size, excess: new Set(excess) };
 }
 
 /** Why one of the ALIAS records of a zone cannot be followed; null if all can. */
 export function aliasError(zone: ZoneValue, index: ZoneIndex, steered: Steered): string | null {
-  const c = checkOf(zone, index, steered);
-  const found = aliasesIn(c).find(({ obstacle, isToRoot }) => obstacle !== null && !isToRoot);
-  return found === undefined ? null : `${describe(c, found.record)} ${found.obstacle}`;
+  const check = createCheck(zone, index, steered);
+  const found = listAliases(check).find(({ obstacle, isToRoot }) => obstacle !== null && !isToRoot);
+  return found === undefined ? null : `${describe(check, found.record)} ${found.obstacle}`;
 }
 
-function checkOf(zone: ZoneValue, index: ZoneIndex, steered: Steered): Check {
+function createCheck(zone: ZoneValue, index: ZoneIndex, steered: Steered): Check {
   const apex = index.find(zone.apex, 0, zone.apex.length);
   return { zone, index, apex, steered: createSteeredTypes(steered), ...createFaultList() };
 }
 
 interface FoundAlias {
   readonly record: number;
+  /** Why the record cannot be followed; null if it can. */
   readonly obstacle: string | null;
   /** It has several targets, and would be followed if it had one. */
   readonly isAmbiguous: boolean;
@@ -193,16 +218,17 @@ interface FoundAlias {
 }
 
 /** The first ALIAS record of each owner. */
-function* aliasesIn(c: Check): Generator<FoundAlias> {
-  const { zone, index } = c;
+function* listAliases(check: Check): Generator<FoundAlias> {
+  const { zone, index } = check;
   for (let record = 0; record < zone.recordCount; record += 1) {
     if (recordType(zone, record) !== Type.ALIAS) continue;
     const name = recordOwner(zone, record);
     const owner = index.find(name, 0, name.length);
     const first = findRRset(zone, index, owner, Type.ALIAS);
     if (index.order[first] !== record) continue;
+
     const isAlone = rrsetEnd(zone, index, owner, first) === first + 1;
-    const obstacle = obstacleOf(c, record, owner);
+    const obstacle = findObstacle(check, record, owner);
     const isToRoot = isAlone && isRoot(recordRdata(zone, record));
     const isAmbiguous = !isAlone && obstacle === null;
     yield { record, obstacle: isAlone ? obstacle : "has several targets", isAmbiguous, isToRoot };
@@ -212,18 +238,21 @@ function* aliasesIn(c: Check): Generator<FoundAlias> {
 /** A single zero octet is likelier to be private data than the root, which has no addresses. */
 const isRoot = (rdata: Uint8Array): boolean => rdata.length === 1 && isAliasTarget(rdata);
 
-const IN_THE_WAY = [Type.A, Type.AAAA, Type.CNAME];
+const CONFLICTING_TYPES = [Type.A, Type.AAAA, Type.CNAME];
 
-function obstacleOf(c: Check, record: number, owner: number): string | null {
-  const { zone, index } = c;
+function findObstacle(check: Check, record: number, owner: number): string | null {
+  const { zone, index } = check;
   const [name, rdata] = [recordOwner(zone, record), recordRdata(zone, record)];
   if (!isAliasTarget(rdata)) return "has a target that is not a domain name";
   if (isRoot(rdata)) return "has the root as its target";
-  for (const type of IN_THE_WAY) {
+
+  for (const type of CONFLICTING_TYPES) {
     if (findRRset(zone, index, owner, type) >= 0) return `conflicts with ${typeText(type)}`;
-    if (c.steered.typesOf(name).includes(type)) return `conflicts with a steered ${typeText(type)}`;
+    if (check.steered.typesOf(name).includes(type))
+      return `conflicts with a steered ${typeText(type)}`;
   }
+
   if (isSigned(zone, index)) return "is in a zone that was signed elsewhere";
-  const cover = coverOf(c, name);
+  const cover = coverOf(check, name);
   return cover && `is ${cover}`;
 }

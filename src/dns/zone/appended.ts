@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Differences at the end of a master file, so that a secondary saves a change without writing the
- * whole zone. Each has all records of the owners that it changes:
+ * Writes and reads the changes that a secondary appends to its saved zone file, so that it need not
+ * rewrite the whole zone after each IXFR. Each such "difference" has all records of the owners that
+ * it changes:
  *
  *   ;;IXFR-difference at 8123456 from 5 to 6      its offset in the file, and the serials
  *   ;= www.example.org.                           the earlier records of this owner are void
  *   ;+ www.example.org. 300 IN A 192.0.2.1
  *   ;;end 9f86d081884c7d65                        checksum of the lines above
  *
- * They are comments, so a program that does not know them reads a version that once was the zone.
+ * All lines are comments, so a program that ignores them reads an earlier, complete version of the
+ * zone.
  *
  * Invariants
  *   A1  A difference counts as a whole or not at all. What an interrupted writer has left is ignored.
@@ -27,11 +29,14 @@ import { RECORD_OWNER, RECORD_RDATA, RECORD_WORDS, type ZoneValue } from "./valu
 
 /** The first octets of a difference. */
 export const DIFFERENCE_MARK = ";;IXFR-difference at ";
-/** A smaller file has no differences: it is written and compiled within some milliseconds. Octets. */
+/**
+ * A file of fewer octets gets no differences, since it is rewritten and compiled within
+ * milliseconds.
+ */
 export const APPENDABLE_SIZE_MIN = 64 * 1024;
 
 const HEAD = /^;;IXFR-difference at (\d+) from (\d+) to (\d+)\r?$/;
-/** Or an empty line. A power cut may leave zeros. */
+/** Matches a comment or an empty line, and the zeros that a power cut may leave. */
 const COMMENT = /^\s*(?:[;\0]|$)/;
 const END_MARK = ";;end ";
 const CHECKSUM_SIZE = 8;
@@ -40,13 +45,13 @@ const CHECKSUM_SIZE = 8;
 type Checksum = (octets: Uint8Array) => Uint8Array;
 
 export interface Difference {
-  /** Serials. */
+  /** The serials before and after the change. */
   readonly from: number;
   readonly to: number;
   readonly changes: readonly { readonly owner: Uint8Array; readonly after: readonly RRset[] }[];
 }
 
-/** The text of a difference for a file of `at` octets. */
+/** Formats a difference for appending to a file whose size is `at`. */
 export function differenceText(
   { from, to, changes }: Difference,
   at: number,
@@ -71,7 +76,7 @@ export interface ScannedZone {
   readonly faults: readonly Fault[];
 }
 
-/** The zone after the differences of its text, the first of which is at `at`. */
+/** Applies the differences in a zone's text, which start at offset `at`, to the scanned zone. */
 export function withDifferences(
   scanned: ScannedZone,
   { text, at }: { readonly text: Uint8Array; readonly at: number },
@@ -83,101 +88,123 @@ export function withDifferences(
   const [file = ""] = files;
   const soa = findRRset(zone, index, index.find(apex, 0, apex.length), Type.SOA);
   if (soa < 0) return scanned;
+
   const lines = new TextDecoder().decode(text.slice(at)).split("\n");
   const serial = soaSerial(recordRdata(zone, index.order[soa]!));
-  const count = soundLines(lines, { at, serial }, checksum);
+  const lineCountOrError = countValidLines(lines, { at, serial }, checksum);
+
   // A secondary writes nothing but records in front of the differences.
   const firstLine = recordLine(zone, zone.recordCount - 1) + 1;
-  if (typeof count === "string") {
-    const wrong = fault("ZONE_DIFFERENCES", { file, line: firstLine, column: 1 }, count);
-    return { ...scanned, faults: [...scanned.faults, wrong] };
+  if (typeof lineCountOrError === "string") {
+    const damage = fault(
+      "ZONE_DIFFERENCES",
+      { file, line: firstLine, column: 1 },
+      lineCountOrError,
+    );
+    return { ...scanned, faults: [...scanned.faults, damage] };
   }
-  const { owners, records } = latestRecords(lines.slice(0, count));
+
+  const { owners, records } = collectLatestRecords(lines.slice(0, lineCountOrError));
   const added = scanZone(new TextEncoder().encode(records), { apex, file, firstLine });
   const value = replaceOwners(scanned, owners, added.value, make);
   const faults = [...scanned.faults, ...added.faults];
   return { zone: value, index: indexZone(value, make), faults };
 }
 
-/** How many lines belong to differences that count; or why none may (A2). */
-function soundLines(
+/**
+ * Returns the number of leading lines that form valid differences, or an error message if the file
+ * must be refused (A2).
+ */
+function countValidLines(
   lines: readonly string[],
   start: { readonly at: number; readonly serial: number },
   checksum: Checksum,
 ): number | string {
-  let { at, serial } = start;
-  let [count, head, headAt] = [0, 0, at];
+  let { at: lineOffset, serial } = start;
+  let [validCount, headLine, headOffset] = [0, 0, lineOffset];
+
   for (const [i, line] of lines.entries()) {
-    // A record that was added here would be void if a difference has its owner.
+    // Refuse a record added by hand here: a difference with the same owner would discard it.
     if (!COMMENT.test(line)) return EDITED;
-    if (line.startsWith(DIFFERENCE_MARK)) [head, headAt] = [i, at];
-    at += line.length + 1;
-    // The last one has no line end.
+    if (line.startsWith(DIFFERENCE_MARK)) [headLine, headOffset] = [i, lineOffset];
+    lineOffset += line.length + 1;
+    // The last line has no line end, so it is incomplete.
     if (!line.startsWith(END_MARK) || i === lines.length - 1) continue;
-    const [, offset, from, to] = (HEAD.exec(lines[head]!) ?? []).map(Number);
-    if (offset !== headAt && head === 0) return EDITED;
+
+    const [, offset, from, to] = (HEAD.exec(lines[headLine]!) ?? []).map(Number);
+    if (offset !== headOffset && headLine === 0) return EDITED;
     // Two servers have appended at once, as during an upgrade: the first one counts.
-    if (offset !== headAt) continue;
-    if (line !== endLine(`${lines.slice(head, i).join("\n")}\n`, checksum)) continue;
-    if (head !== count) return `the difference from serial ${serial} is damaged`;
+    if (offset !== headOffset) continue;
+    if (line !== endLine(`${lines.slice(headLine, i).join("\n")}\n`, checksum)) continue;
+
+    if (headLine !== validCount) return `the difference from serial ${serial} is damaged`;
     if (from !== serial) return EDITED;
-    [count, serial] = [i + 1, to!];
+    [validCount, serial] = [i + 1, to!];
   }
-  return count;
+  return validCount;
 }
 
 const EDITED = "the file was edited after differences were appended to it";
 
-/** The changed owners, and the last records of each. Every record keeps its line. */
-function latestRecords(lines: readonly string[]): { owners: Uint8Array[]; records: string } {
+/**
+ * Returns the changed owners, and the text of the latest records of each. Other lines are blanked,
+ * so that line numbers stay.
+ */
+function collectLatestRecords(lines: readonly string[]): { owners: Uint8Array[]; records: string } {
   const latest = new Map<string, number>();
   for (const [i, line] of lines.entries()) if (line.startsWith(";= ")) latest.set(line, i);
+
   let isLatest = false;
   const records = lines.map((line, i) => {
     if (line.startsWith(";+ ")) return isLatest ? `${line.slice(3)}\n` : "\n";
     isLatest = latest.get(line) === i;
     return "\n";
   });
+
   const owners = [...latest.keys()].flatMap((line) => nameFromText(line.slice(3)) ?? []);
   return { owners, records: records.join("") };
 }
 
+/** Builds a zone value in which the records of `added` replace all records of `owners`. */
 function replaceOwners(
   { zone, index }: ScannedZone,
   owners: readonly Uint8Array[],
   added: ZoneValue,
   make: MakeBuffer | null,
 ): ZoneValue {
-  const isVoid = new Uint8Array(zone.recordCount);
+  const isRemoved = new Uint8Array(zone.recordCount);
   const replaced = new Set(owners.map((name) => index.find(name, 0, name.length)));
   replaced.delete(-1);
   for (const owner of replaced) {
     for (let i = index.start[owner]!; i < index.start[owner + 1]!; i += 1) {
-      isVoid[index.order[i]!] = 1;
+      isRemoved[index.order[i]!] = 1;
     }
   }
-  // The index lists the copies of a record apart.
+  // The index lists duplicate records separately.
   for (const record of index.duplicates) {
     const owner = index.find(
       zone.octets,
       recordOwnerAt(zone, record),
       recordOwnerSize(zone, record),
     );
-    if (replaced.has(owner)) isVoid[record] = 1;
+    if (replaced.has(owner)) isRemoved[record] = 1;
   }
-  const bufferOf = make ?? ((size: number) => new ArrayBuffer(size));
+
+  const allocate = make ?? ((size: number) => new ArrayBuffer(size));
   const shift = zone.octets.length;
-  const octets = new Uint8Array(bufferOf(shift + added.octets.length));
+  const octets = new Uint8Array(allocate(shift + added.octets.length));
   octets.set(zone.octets);
   octets.set(added.octets, shift);
+
   const size = (zone.recordCount + added.recordCount) * RECORD_WORDS;
-  const records = new Uint32Array(bufferOf(size * 4));
+  const records = new Uint32Array(allocate(size * 4));
   let end = 0;
   for (let word = 0; word < zone.recordCount * RECORD_WORDS; word += RECORD_WORDS) {
-    if (isVoid[word / RECORD_WORDS] === 1) continue;
+    if (isRemoved[word / RECORD_WORDS] === 1) continue;
     for (let i = 0; i < RECORD_WORDS; i += 1) records[end + i] = zone.records[word + i]!;
     end += RECORD_WORDS;
   }
+
   records.set(added.records, end);
   for (let i = 0; i < added.recordCount; i += 1, end += RECORD_WORDS) {
     records[end + RECORD_OWNER]! += shift;

@@ -19,13 +19,16 @@ import { coveredType, recordRdata } from "./records.ts";
 import { signaturesFrom } from "./signed.ts";
 import type { ZoneValue } from "./value.ts";
 
-/** Octets of RRSIG RDATA before the time of its end, and of its beginning. */
+/** The offsets of expiration and inception in RRSIG RDATA. */
 const ENDS_AT = 8;
 const BEGINS_AT = 12;
 
-/** A finding for each RRset without a signature that holds at `nowSecs`, of UNIX time. */
+/**
+ * Returns a finding for each RRset that has signatures, but none that is valid at the UNIX time
+ * `nowSecs`.
+ */
 export function checkDates(zone: ZoneValue, index: ZoneIndex, nowSecs: number): Fault[] {
-  const c = { zone, index, ...createFaultList() };
+  const check = { zone, index, ...createFaultList() };
   for (let owner = 0; owner < index.ownerCount; owner += 1) {
     const first = findRRset(zone, index, owner, Type.RRSIG);
     if (first < 0) continue;
@@ -33,34 +36,41 @@ export function checkDates(zone: ZoneValue, index: ZoneIndex, nowSecs: number): 
     for (let from = first; from < end; ) {
       const type = coveredType(zone, index.order[from]!);
       const [, to] = signaturesFrom(zone, index.order, from, end, type);
-      checkRun(c, owner, type, from, to, nowSecs);
+      checkSignatureDates(check, owner, type, from, to, nowSecs);
       from = to;
     }
   }
-  return c.faults;
+  return check.faults;
 }
 
-/** The signatures order[from, to) of one RRset: one that holds is enough. */
-function checkRun(
-  c: FaultList & { readonly zone: ZoneValue; readonly index: ZoneIndex },
+/** Checks the signatures `index.order[from, to)` of one RRset. One valid signature is enough. */
+function checkSignatureDates(
+  check: FaultList & { readonly zone: ZoneValue; readonly index: ZoneIndex },
   owner: number,
   type: number,
   from: number,
   to: number,
   nowSecs: number,
 ): void {
-  const { zone, index } = c;
-  let wrong: readonly [FaultKey, string] | null = null;
+  const { zone, index } = check;
+  let problem: readonly [FaultKey, string] | null = null;
   for (let i = from; i < to; i += 1) {
     const rdata = recordRdata(zone, index.order[i]!);
     const [ends, begins] = [get32(rdata, ENDS_AT), get32(rdata, BEGINS_AT)];
-    // Differences are what counts (RFC 1982).
-    if (((ends - nowSecs) | 0) < 0) wrong = ["ZONE_RRSIG_EXPIRED", `ended ${timeText(ends >>> 0)}`];
+    // Times are compared by serial number arithmetic (RFC 1982).
+    if (((ends - nowSecs) | 0) < 0)
+      problem = ["ZONE_RRSIG_EXPIRED", `ended ${timeText(ends >>> 0)}`];
     else if (((nowSecs - begins) | 0) < 0)
-      wrong ??= ["ZONE_RRSIG_EARLY", `begins ${timeText(begins >>> 0)}`];
+      problem ??= ["ZONE_RRSIG_EARLY", `begins ${timeText(begins >>> 0)}`];
     else return;
   }
-  if (wrong === null) return;
+
+  if (problem === null) return;
   const name = nameToText(ownerName(zone, index, owner));
-  report(c, wrong[0], index.order[from]!, `the signature of ${name} ${typeText(type)} ${wrong[1]}`);
+  report(
+    check,
+    problem[0],
+    index.order[from]!,
+    `the signature of ${name} ${typeText(type)} ${problem[1]}`,
+  );
 }

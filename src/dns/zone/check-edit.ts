@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds out whether an edit changes the findings of a zone, with work that depends on the edit alone.
+ * Finds out whether an edit changes the findings (errors and warnings) of a zone, without checking
+ * the whole zone.
  *
- * The checks of check.ts run twice on an excerpt of the zone, before and after the edit. It has the
- * changed owners, the names in the zone that their records point at, and all names above these. What
- * the excerpt lacks gives the same findings both times. So no rule is written a second time, but for
- * that of the chain.
+ * The checks of check.ts run twice on an excerpt of the zone, before and after the edit. The
+ * excerpt has the changed owners, the names in the zone that their records point at, and all
+ * ancestors of these. Missing records cause the same findings both times. So only one rule is
+ * implemented again here: that the NSEC or NSEC3 chain has no gap.
  *
  * Invariants
  *   E1  An edit that brings an error into a zone changes the findings of the excerpt.
@@ -44,110 +45,135 @@ export interface EditedZone {
   rrsetsAt(owner: Uint8Array): readonly RRset[];
 }
 
-/** The names in these need not exist. */
+/** Types whose RDATA has names that need not exist in the zone. */
 const WITHOUT_TARGET: ReadonlySet<number> = new Set([Type.SOA, Type.RRSIG, Type.NSEC]);
 
-/** False also if that cannot be told. */
+/**
+ * Whether the findings are the same before and after the changes. Also false if that cannot be
+ * decided.
+ */
 export function keepsFindings(zone: EditedZone, changes: readonly OwnerChange[]): boolean {
-  const around = textOf(surroundings(zone, changes));
-  const before = findingsOf(zone, around + textOf(changes.flatMap((one) => one.before)));
-  const after = findingsOf(zone, around + textOf(changes.flatMap((one) => one.after)));
+  const unchangedText = rrsetsToText(collectUnchangedRRsets(zone, changes));
+  const before = summarizeFindings(
+    zone,
+    unchangedText + rrsetsToText(changes.flatMap((change) => change.before)),
+  );
+  const after = summarizeFindings(
+    zone,
+    unchangedText + rrsetsToText(changes.flatMap((change) => change.after)),
+  );
   return before !== null && before === after;
 }
 
-function textOf(rrsets: readonly RRset[]): string {
+function rrsetsToText(rrsets: readonly RRset[]): string {
   return rrsets.map(linesOf).join("");
 }
 
 /** The records of the unchanged owners of the excerpt. */
-function surroundings(zone: EditedZone, changes: readonly OwnerChange[]): RRset[] {
+function collectUnchangedRRsets(zone: EditedZone, changes: readonly OwnerChange[]): RRset[] {
   const { apex } = zone;
   const keyOf = (name: Uint8Array): string => String.fromCharCode(...name);
-  const known = new Set(changes.map(({ owner }) => keyOf(owner)));
-  const found: RRset[] = [];
-  const take = (name: Uint8Array): void => {
-    for (let at = name; at.length >= apex.length; at = at.subarray(1 + at[0]!)) {
-      if (known.has(keyOf(at))) continue;
-      known.add(keyOf(at));
-      found.push(...zone.rrsetsAt(at));
+  const visited = new Set(changes.map(({ owner }) => keyOf(owner)));
+  const rrsets: RRset[] = [];
+  const addWithAncestors = (name: Uint8Array): void => {
+    for (
+      let ancestor = name;
+      ancestor.length >= apex.length;
+      ancestor = ancestor.subarray(1 + ancestor[0]!)
+    ) {
+      if (visited.has(keyOf(ancestor))) continue;
+      visited.add(keyOf(ancestor));
+      rrsets.push(...zone.rrsetsAt(ancestor));
     }
   };
+
   for (const { owner, before, after } of changes) {
-    take(owner);
-    for (const target of [...before, ...after].flatMap(targetsOf)) {
-      if (isSubdomain(target, apex)) take(target);
+    addWithAncestors(owner);
+    for (const target of [...before, ...after].flatMap(listTargets)) {
+      if (isSubdomain(target, apex)) addWithAncestors(target);
     }
   }
-  return found;
+  return rrsets;
 }
 
-function targetsOf({ type, rdatas }: RRset): Uint8Array[] {
+function listTargets({ type, rdatas }: RRset): Uint8Array[] {
   if (WITHOUT_TARGET.has(type)) return [];
   return rdatas.flatMap((rdata) =>
     rdataNames(type, rdata).map(({ at, size }) => lowerName(rdata.subarray(at, at + size))),
   );
 }
 
-/** From text, because the scanner has findings too. Null if the list is cut, or records do not fit. */
-function findingsOf({ apex, steered }: EditedZone, text: string): string | null {
+/**
+ * Returns the sorted findings as one string; null if there are too many, or records do not fit into
+ * answers. It starts from text, because the scanner has findings too.
+ */
+function summarizeFindings({ apex, steered }: EditedZone, text: string): string | null {
   const { value, faults } = scanZone(new TextEncoder().encode(text), { apex, file: "" });
   const index = indexZone(value);
   if (fitZone(value, index, steered).faults.length > 0) return null;
-  const all = [...faults, ...checkZone(value, index, steered, true)];
-  if (all.length >= FAULTS_MAX) return null;
-  return all
+
+  const findings = [...faults, ...checkZone(value, index, steered, true)];
+  if (findings.length >= FAULTS_MAX) return null;
+  return findings
     .map(({ key, detail }) => `${key} ${detail}`)
     .sort()
     .join("\n");
 }
 
-/** From one name or hash of a chain to the next. */
+/** One NSEC or NSEC3 record: from its own name or hash to the next. */
 interface Link {
   readonly from: Uint8Array;
   readonly to: Uint8Array;
 }
 
 /**
- * Whether a chain without a gap has none after a difference, and still has the apex.
+ * Whether a complete NSEC or NSEC3 chain is still complete after `diff`, and still contains the
+ * apex.
  *
- * In such a chain one link leaves each key and one arrives, and exactly one link does not ascend. The
- * converse holds too, so it is enough that the difference keeps these numbers.
+ * In a complete chain one link leaves each name or hash and one arrives, and exactly one link (the
+ * last) does not ascend. The converse holds too, so it is enough that the diff leaves these counts
+ * unchanged.
  */
 export function keepsChain(apex: Uint8Array, form: DenialForm, diff: ZoneDiff): boolean {
   const isHashed = form.kind === "nsec3";
   const compare = isHashed
     ? (a: Uint8Array, b: Uint8Array) => compareOctets(a, 0, a.length, b, 0, b.length)
     : compareNames;
-  const first = isHashed ? hashOfName(apex, form) : apex;
-  const sums = new Map<string | symbol, number>();
-  const add = (key: string | symbol, by: number) => sums.set(key, (sums.get(key) ?? 0) + by);
-  const count = (rrsets: readonly RRset[], sign: number): boolean =>
+  const apexKey = isHashed ? hashOfName(apex, form) : apex;
+
+  const countChanges = new Map<string | symbol, number>();
+  const add = (key: string | symbol, by: number) =>
+    countChanges.set(key, (countChanges.get(key) ?? 0) + by);
+  const countLinks = (rrsets: readonly RRset[], sign: number): boolean =>
     rrsets.every((rrset) => {
       if (rrset.type !== (isHashed ? Type.NSEC3 : Type.NSEC)) return true;
-      const link = linkOf(rrset);
+      const link = readLink(rrset);
       if (link === null) return false;
       add(String.fromCharCode(...link.from), sign);
       add(String.fromCharCode(...link.to), -sign);
       if (compare(link.from, link.to) >= 0) add(DESCENTS, sign);
-      if (sameOctets(link.from, first)) add(FROM_APEX, sign);
+      if (sameOctets(link.from, apexKey)) add(FROM_APEX, sign);
       return true;
     });
-  const areLinks = count(diff.removed, -1) && count(diff.added, 1);
-  return areLinks && [...sums.values()].every((sum) => sum === 0);
+
+  const areAllLinks = countLinks(diff.removed, -1) && countLinks(diff.added, 1);
+  return areAllLinks && [...countChanges.values()].every((sum) => sum === 0);
 }
 
 const DESCENTS = Symbol("descents");
 const FROM_APEX = Symbol("from the apex");
 
-/** Null if the RRset is not one link. */
-function linkOf({ owner, type, rdatas }: RRset): Link | null {
+/** Returns null if the RRset is not exactly one valid link. */
+function readLink({ owner, type, rdatas }: RRset): Link | null {
   if (rdatas.length !== 1) return null;
   const rdata = rdatas[0]!;
   if (type === Type.NSEC) {
     return { from: owner, to: lowerName(rdata.subarray(0, nameSize(rdata, 0, rdata.length))) };
   }
+
   const from = hashOfLabel(owner, 0);
-  const at = 5 + rdata[4]!;
-  if (from === null || rdata[at] !== SHA1_SIZE) return null;
-  return { from, to: rdata.subarray(at + 1, at + 1 + SHA1_SIZE) };
+  // The next hash follows algorithm, flags, iterations and the salt.
+  const hashAt = 5 + rdata[4]!;
+  if (from === null || rdata[hashAt] !== SHA1_SIZE) return null;
+  return { from, to: rdata.subarray(hashAt + 1, hashAt + 1 + SHA1_SIZE) };
 }

@@ -29,80 +29,106 @@ import { recordRdata } from "./records.ts";
 import { isSigned, signaturesOf } from "./signed.ts";
 
 /** Checks the SVCB or HTTPS records `index.order[from, to)` of one owner. */
-export function checkHints(c: Check, owner: number, type: number, from: number, to: number): void {
-  const { zone, index } = c;
-  let autos = 0;
-  for (let i = from; i < to; i += 1) autos += checkRecord(c, owner, index.order[i]!);
-  if (autos === 0) return;
+export function checkHints(
+  check: Check,
+  owner: number,
+  type: number,
+  from: number,
+  to: number,
+): void {
+  const { zone, index } = check;
+  let autoHintCount = 0;
+  for (let i = from; i < to; i += 1) autoHintCount += checkRecord(check, owner, index.order[i]!);
+  if (autoHintCount === 0) return;
+
   const record = index.order[from]!;
-  if (autos > HINTS_MAX) {
-    const detail = `${describe(c, record)} has ${autos} auto hints, but the maximum is ${HINTS_MAX}`;
-    report(c, "ZONE_HINTS_MANY", record, detail);
+  if (autoHintCount > HINTS_MAX) {
+    const detail = `${describe(check, record)} has ${autoHintCount} auto hints, but the maximum is ${HINTS_MAX}`;
+    report(check, "ZONE_HINTS_MANY", record, detail);
   }
-  const [signed, end] = signaturesOf(zone, index, owner, type);
-  if (signed === end && !isSigned(zone, index)) return;
+
+  const [signaturesStart, signaturesEnd] = signaturesOf(zone, index, owner, type);
+  if (signaturesStart === signaturesEnd && !isSigned(zone, index)) return;
   report(
-    c,
+    check,
     "ZONE_HINT_SIGNED",
     record,
-    `${describe(c, record)} has auto hints, which would invalidate its signature`,
+    `${describe(check, record)} has auto hints, which would invalidate its signature`,
   );
 }
 
-/** Gives the number of hints that are to be filled in. */
-function checkRecord(c: Check, owner: number, record: number): number {
-  const rdata = recordRdata(c.zone, record);
-  // AliasMode has no parameters, and ZONE_ALIAS_PARAMS says so.
-  const service = get16(rdata, 0) !== 0;
+/** Checks the hints of one record, and returns the number of its `auto` hints. */
+function checkRecord(check: Check, owner: number, record: number): number {
+  const rdata = recordRdata(check.zone, record);
+  // AliasMode must have no parameters, which is reported as ZONE_ALIAS_PARAMS.
+  const isServiceMode = get16(rdata, 0) !== 0;
   const mandatory = new Set<number>();
-  let autos = 0;
+  let autoHintCount = 0;
   for (const { key, at, size } of paramsOf(rdata)) {
     if (key === KEY_MANDATORY) {
       for (let i = at + 4; i < at + 4 + size; i += 2) mandatory.add(get16(rdata, i));
     }
     if (key !== KEY_IPV4HINT && key !== KEY_IPV6HINT) continue;
-    const auto = isAutoHint(key, size);
-    if (auto) autos += 1;
-    if (!service) continue;
+    const isAuto = isAutoHint(key, size);
+    if (isAuto) autoHintCount += 1;
+    if (!isServiceMode) continue;
+
     const type = key === KEY_IPV4HINT ? Type.A : Type.AAAA;
-    const target = targetOf(c, owner, rdata);
-    const what = `${describe(c, record)} has ${keyText(key)}`;
-    const { steered, none } = sourceOf(c, target, type);
+    const target = readServiceTarget(check, owner, rdata);
+    const subject = `${describe(check, record)} has ${keyText(key)}`;
+    const { steered: policy, none: missingReason } = findAddressSource(check, target, type);
     const name = `${nameToText(target)} ${typeText(type)}`;
-    if (!auto) {
-      if (steered !== "") {
-        report(c, "ZONE_HINT_STATIC", record, `${what}, but ${name} is steered by ${steered}`);
+
+    if (!isAuto) {
+      if (policy !== "") {
+        report(
+          check,
+          "ZONE_HINT_STATIC",
+          record,
+          `${subject}, but ${name} is steered by ${policy}`,
+        );
       }
       continue;
     }
-    if (mandatory.has(key) && (steered !== "" || none !== "")) {
-      report(c, "ZONE_HINT_MANDATORY", record, `${what} as auto and mandatory`);
-    } else if (none !== "") report(c, "ZONE_HINT_NONE", record, `${what} as auto, but ${none}`);
+    if (mandatory.has(key) && (policy !== "" || missingReason !== "")) {
+      report(check, "ZONE_HINT_MANDATORY", record, `${subject} as auto and mandatory`);
+    } else if (missingReason !== "")
+      report(check, "ZONE_HINT_NONE", record, `${subject} as auto, but ${missingReason}`);
   }
-  return autos;
+  return autoHintCount;
 }
 
 /** The name that the service is at: the target, or the owner itself for `.`. */
-function targetOf(c: Check, owner: number, rdata: Uint8Array): Uint8Array {
-  if (rdata[2] === 0) return ownerName(c.zone, c.index, owner);
+function readServiceTarget(check: Check, owner: number, rdata: Uint8Array): Uint8Array {
+  if (rdata[2] === 0) return ownerName(check.zone, check.index, owner);
   let end = 2;
   while (rdata[end]! > 0) end += 1 + rdata[end]!;
   return lowerName(rdata.subarray(2, end + 1));
 }
 
-/** Where the addresses come from: the policy that steers them, or why there are none; both "" if static. */
-function sourceOf(c: Check, target: Uint8Array, type: number): { steered: string; none: string } {
-  const { zone, index } = c;
+/**
+ * Finds the source of a target's addresses. `steered` is the policy that steers them, and `none`
+ * the reason why there are none. Both are "" for static addresses.
+ */
+function findAddressSource(
+  check: Check,
+  target: Uint8Array,
+  type: number,
+): { steered: string; none: string } {
+  const { zone, index } = check;
   const name = nameToText(target);
   const none = (why: string) => ({ steered: "", none: why });
   if (!isSubdomain(target, zone.apex)) return none(`${name} is outside the zone`);
-  const cover = coverOf(c, target);
+  const cover = coverOf(check, target);
   if (cover !== null) return none(`${name} is ${cover}`);
-  const [policy] = c.steered.policiesOf(target, type);
+
+  const [policy] = check.steered.policiesOf(target, type);
   if (policy !== undefined) return { steered: policy, none: "" };
-  const id = index.find(target, 0, target.length);
-  if (findRRset(zone, index, id, type) >= 0) return { steered: "", none: "" };
-  const alias = findRRset(zone, index, id, Type.CNAME) >= 0;
-  if (alias || c.steered.typesOf(target).includes(Type.CNAME)) return none(`${name} is an alias`);
+  const owner = index.find(target, 0, target.length);
+  if (findRRset(zone, index, owner, type) >= 0) return { steered: "", none: "" };
+
+  const hasCname = findRRset(zone, index, owner, Type.CNAME) >= 0;
+  if (hasCname || check.steered.typesOf(target).includes(Type.CNAME))
+    return none(`${name} is an alias`);
   return none(`${name} has no ${typeText(type)} of its own`);
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds names that are probably mistakes: without their final dot, as `@ MX 10 mail.example.org` in
- * the zone example.org, or with characters that no client queries, as `büro` or a no-break space.
+ * Warns of names that are probably mistakes: those without their final dot, such as `@ MX 10
+ * mail.example.org` in the zone example.org, and those with characters that no client queries, such
+ * as `büro` or a no-break space.
  *
  * A zone value has no text, so a forgotten dot is recognised by its result: an owner or a name of
  * the SOA that ends in the zone's name twice, or a target of several labels in the zone that does
@@ -16,7 +17,7 @@ import { coverOf } from "./check-steered.ts";
 import { type Check, describe, report, wildcardOf } from "./findings.ts";
 import { recordOwnerAt, recordRdataAt, recordRdataSize, recordType } from "./records.ts";
 
-/** What is in front of the target in the RDATA of a type. */
+/** The offset of the target name in the RDATA of each type. */
 export const TARGET_AT: ReadonlyMap<number, number> = new Map([
   [Type.NS, 0],
   [Type.CNAME, 0],
@@ -28,75 +29,82 @@ export const TARGET_AT: ReadonlyMap<number, number> = new Map([
   [Type.SRV, 6],
 ]);
 
-/** Its target is there only while a certificate is renewed (RFC 8555 §8.4). */
+/** The target of such a CNAME exists only while a certificate is renewed (RFC 8555 §8.4). */
 const CHALLENGE = lowerName(new TextEncoder().encode("\x0f_acme-challenge"));
 
-export function checkNames(c: Check): void {
-  const { zone, index } = c;
+export function checkNames(check: Check): void {
+  const { zone, index } = check;
   const dnames: DanglingName[] = [];
   for (let owner = 0; owner < index.ownerCount; owner += 1) {
     const first = index.start[owner]!;
     if (isDoubled(zone.apex, zone.octets, index.ownerAt[owner]!, index.ownerSize[owner]!)) {
       const record = index.order[first]!;
-      reportDot(c, record, `${describe(c, record)} contains the zone name twice`);
+      reportDot(check, record, `${describe(check, record)} contains the zone name twice`);
     }
-    checkLetters(c, index.order[first]!, zone.octets, index.ownerAt[owner]!);
+    checkNonAscii(check, index.order[first]!, zone.octets, index.ownerAt[owner]!);
     if (isRemark(zone.octets, index.ownerAt[owner]!)) {
       const record = index.order[first]!;
-      const detail = `${describe(c, record)} is served as a record: a comment begins with ";", not with "#"`;
-      report(c, "ZONE_NAME_REMARK", record, detail);
+      const detail = `${describe(check, record)} is served as a record: a comment begins with ";", not with "#"`;
+      report(check, "ZONE_NAME_REMARK", record, detail);
     }
+
     for (let i = first; i < index.start[owner + 1]!; i += 1) {
       const record = index.order[i]!;
       const type = recordType(zone, record);
-      if (type === Type.SOA) checkSoa(c, record);
-      const skip = TARGET_AT.get(type);
-      if (skip === undefined) continue;
-      const at = recordRdataAt(zone, record) + skip;
-      checkLetters(c, record, zone.octets, at);
-      // The dots of name servers are judged with their glue.
+      if (type === Type.SOA) checkSoa(check, record);
+      const targetOffset = TARGET_AT.get(type);
+      if (targetOffset === undefined) continue;
+      const at = recordRdataAt(zone, record) + targetOffset;
+      checkNonAscii(check, record, zone.octets, at);
+      // A missing dot in an NS target is found by the glue check in check-place.ts.
       if (type === Type.NS) continue;
-      const name = danglingTarget(c, record, at);
+
+      const name = findDanglingTarget(check, record, at);
       if (name === null) continue;
       if (type === Type.DNAME) dnames.push({ record, name });
-      else if (type !== Type.CNAME || !isChallenge(c, record)) reportTarget(c, { record, name });
+      else if (type !== Type.CNAME || !isChallenge(check, record))
+        reportTarget(check, { record, name });
     }
   }
-  if (dnames.length > 0) checkDnames(c, dnames);
+  if (dnames.length > 0) checkDnames(check, dnames);
 }
 
 /**
- * Whoever asks for `büro` sends xn--bro-hoa. Only instances of a service, as `Büro._ipp`, are UTF-8.
- * Octets that are no text were meant as octets.
+ * Warns of UTF-8 in a name, because a client queries `büro` as xn--bro-hoa. Exempt are service
+ * instances such as `Büro._ipp`, which use UTF-8, and octets that are not UTF-8, which are probably
+ * intended.
  */
-function checkLetters(c: Check, record: number, octets: Uint8Array, at: number): void {
+function checkNonAscii(check: Check, record: number, octets: Uint8Array, at: number): void {
   for (let from = at; octets[from]! > 0; ) {
     const next = from + 1 + octets[from]!;
     for (let i = from + 1; i < next; i += 1) {
-      if (!beginsLetter(octets, i, next)) continue;
+      if (!beginsUtf8Sequence(octets, i, next)) continue;
       if (octets[next]! > 0 && octets[next + 1] === 0x5f) break;
       const isSpace = octets[i] === 0xc2 && octets[i + 1] === 0xa0;
       const what = isSpace ? "a no-break space" : "characters that are not ASCII";
-      const detail = `${describe(c, record)} has ${what} in the name ${nameToText(octets, at)}`;
-      report(c, "ZONE_NAME_LETTERS", record, detail);
+      const detail = `${describe(check, record)} has ${what} in the name ${nameToText(octets, at)}`;
+      report(check, "ZONE_NAME_LETTERS", record, detail);
       return;
     }
     from = next;
   }
 }
 
-/** Whether a name begins with `#`, as if its record were to be left out. */
+/** Whether a name begins with `#`, which suggests an attempt to comment out its record. */
 export function isRemark(octets: Uint8Array, at: number): boolean {
   return octets[at]! > 0 && octets[at + 1] === 0x23;
 }
 
-/** Whether a letter outside of ASCII begins at `at`, as UTF-8 has it. */
-function beginsLetter(octets: Uint8Array, at: number, end: number): boolean {
+/** Whether a multi-octet UTF-8 character begins at `at`. */
+function beginsUtf8Sequence(octets: Uint8Array, at: number, end: number): boolean {
   const first = octets[at]!;
   return first >= 0xc2 && first <= 0xf4 && at + 1 < end && (octets[at + 1]! & 0xc0) === 0x80;
 }
 
-/** Whether a name ends in the apex twice. In the zone `com` the name com.com is as good as any. */
+/**
+ * Whether a name ends in the apex twice. An apex of one label is exempt: com.com is a normal name
+ * in the zone `com`.
+ */
 export function isDoubled(apex: Uint8Array, octets: Uint8Array, at: number, size: number): boolean {
   if (size < 2 * apex.length - 1 || labelCount(apex) < 2) return false;
   if (!isSubdomainAt(octets, at, size, apex)) return false;
@@ -105,9 +113,9 @@ export function isDoubled(apex: Uint8Array, octets: Uint8Array, at: number, size
   return isSubdomainAt(rest, 0, rest.length, apex);
 }
 
-/** Adds the finding, with what to do about it. */
-export function reportDot(c: Check, record: number, detail: string): void {
-  report(c, "ZONE_DOT_MISSING", record, `${detail}: is its final dot missing?`);
+/** Reports a finding, and suggests that a final dot is missing. */
+export function reportDot(check: Check, record: number, detail: string): void {
+  report(check, "ZONE_DOT_MISSING", record, `${detail}: is its final dot missing?`);
 }
 
 interface DanglingName {
@@ -115,69 +123,76 @@ interface DanglingName {
   readonly name: Uint8Array;
 }
 
-function reportTarget(c: Check, { record, name }: DanglingName): void {
+function reportTarget(check: Check, { record, name }: DanglingName): void {
   reportDot(
-    c,
+    check,
     record,
-    `${describe(c, record)} points at ${nameToText(name)}, which does not exist`,
+    `${describe(check, record)} points at ${nameToText(name)}, which does not exist`,
   );
 }
 
-/** The name servers and mailboxes of an SOA need not exist here, so only a doubled name is one. */
-function checkSoa(c: Check, record: number): void {
-  const { octets } = c.zone;
-  let at = recordRdataAt(c.zone, record);
-  const end = at + recordRdataSize(c.zone, record);
+/**
+ * The two names of an SOA need not exist in the zone, so only a doubled apex shows a missing dot.
+ */
+function checkSoa(check: Check, record: number): void {
+  const { octets } = check.zone;
+  let at = recordRdataAt(check.zone, record);
+  const end = at + recordRdataSize(check.zone, record);
   for (let i = 0; i < 2; i += 1) {
     const size = nameSize(octets, at, end);
-    if (isDoubled(c.zone.apex, octets, at, size)) {
-      reportDot(c, record, `${describe(c, record)} has ${nameToText(octets, at)}`);
+    if (isDoubled(check.zone.apex, octets, at, size)) {
+      reportDot(check, record, `${describe(check, record)} has ${nameToText(octets, at)}`);
     }
-    if (i === 1) checkMailbox(c, record, at);
+    if (i === 1) checkMailbox(check, record, at);
     at += size;
   }
 }
 
 /** The first dot of a mailbox stands for its @ (RFC 1035 §8). */
-function checkMailbox(c: Check, record: number, at: number): void {
-  const { octets } = c.zone;
-  const first = octets.subarray(at + 1, at + 1 + octets[at]!);
-  if (!first.includes(0x40)) return;
-  const meant = nameToText(octets, at).replace(/\\?@/, ".");
-  const detail = `${describe(c, record)} has an @ in its mailbox: write ${meant}`;
-  report(c, "ZONE_SOA_MAILBOX", record, detail);
+function checkMailbox(check: Check, record: number, at: number): void {
+  const { octets } = check.zone;
+  const firstLabel = octets.subarray(at + 1, at + 1 + octets[at]!);
+  if (!firstLabel.includes(0x40)) return;
+  const suggestion = nameToText(octets, at).replace(/\\?@/, ".");
+  const detail = `${describe(check, record)} has an @ in its mailbox: write ${suggestion}`;
+  report(check, "ZONE_SOA_MAILBOX", record, detail);
 }
 
-/** The name at `at`, lower case, if it has several labels in the zone and nothing answers for it. */
-function danglingTarget(c: Check, record: number, at: number): Uint8Array | null {
-  const { octets, apex } = c.zone;
-  const end = recordRdataAt(c.zone, record) + recordRdataSize(c.zone, record);
+/**
+ * Returns the name at `at` in lower case if it is at least two labels below the apex and nothing
+ * answers for it; else null.
+ */
+function findDanglingTarget(check: Check, record: number, at: number): Uint8Array | null {
+  const { octets, apex } = check.zone;
+  const end = recordRdataAt(check.zone, record) + recordRdataSize(check.zone, record);
   const size = nameSize(octets, at, end);
   if (size <= apex.length || !isSubdomainAt(octets, at, size, apex)) return null;
   if (labelCount(octets, at) < labelCount(apex) + 2) return null;
+
   const name = lowerName(octets.subarray(at, at + size));
-  if (c.index.find(name, 0, size) >= 0 || c.steered.typesOf(name).length > 0) return null;
-  return coverOf(c, name) !== null || wildcardOf(c, name) !== null ? null : name;
+  if (check.index.find(name, 0, size) >= 0 || check.steered.typesOf(name).length > 0) return null;
+  return coverOf(check, name) !== null || wildcardOf(check, name) !== null ? null : name;
 }
 
-function isChallenge(c: Check, record: number): boolean {
-  const at = recordOwnerAt(c.zone, record);
-  return CHALLENGE.every((octet, i) => c.zone.octets[at + i] === octet);
+function isChallenge(check: Check, record: number): boolean {
+  const at = recordOwnerAt(check.zone, record);
+  return CHALLENGE.every((octet, i) => check.zone.octets[at + i] === octet);
 }
 
 /** A DNAME may point at a name without data, if there are names below it. */
-function checkDnames(c: Check, dnames: readonly DanglingName[]): void {
-  const { zone, index } = c;
+function checkDnames(check: Check, dnames: readonly DanglingName[]): void {
+  const { zone, index } = check;
   const parents = new Set<string>();
   for (let owner = 0; owner < index.ownerCount; owner += 1) {
     const end = index.ownerAt[owner]! + index.ownerSize[owner]!;
     for (let at = index.ownerAt[owner]!; end - at > zone.apex.length; ) {
       at += 1 + zone.octets[at]!;
       const text = nameToText(zone.octets, at);
-      // Whoever is above a known name is known.
+      // The ancestors of a known name were added with it.
       if (parents.has(text)) break;
       parents.add(text);
     }
   }
-  for (const row of dnames) if (!parents.has(nameToText(row.name))) reportTarget(c, row);
+
+  for (const row of dnames) if (!parents.has(nameToText(row.name))) reportTarget(check, row);
 }

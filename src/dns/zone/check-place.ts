@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks the positions of owners and the targets of records: cuts, occlusion, glue, aliases as
- * targets.
+ * Checks the zone for records that a delegation (a cut) or a DNAME hides, for name servers without
+ * glue, and for NS, MX and SRV records that point at a CNAME.
  *
  * Ancestors are looked up in the owner index, nearest first. In a zone without delegations and
  * DNAMEs no owner can be occluded, so the walk is skipped. That is the case for nearly every zone
@@ -21,40 +21,44 @@ const OWNER_CUT = 1;
 const OWNER_DNAME = 2;
 const OWNER_CNAME = 4;
 const OWNER_ADDRESS = 8;
-/** An NS of this zone points at it. */
+/** An NS record of this zone points at the owner. */
 const OWNER_SERVER = 16;
 
-/** Per owner id, OWNER_ bits; and whether there is any cut or DNAME at all. */
+/** `flags` has the OWNER_ bits of each owner. `any` is their union, without OWNER_SERVER. */
 interface Marks {
   readonly flags: Uint8Array;
   readonly any: number;
 }
 
-/** Returns a function that recognises owners below a cut or a DNAME. */
-export function checkPlaces(c: Check): (owner: number) => boolean {
-  const marks = markOwners(c);
-  const hides = (marks.any & (OWNER_CUT | OWNER_DNAME)) !== 0;
-  const { zone, index } = c;
+/**
+ * Runs the checks. Returns a predicate for later checks: whether an owner is below a cut or a
+ * DNAME.
+ */
+export function checkPlaces(check: Check): (owner: number) => boolean {
+  const marks = markOwners(check);
+  const hasCutOrDname = (marks.any & (OWNER_CUT | OWNER_DNAME)) !== 0;
+  const { zone, index } = check;
   for (let owner = 0; owner < index.ownerCount; owner += 1) {
     for (let i = index.start[owner]!; i < index.start[owner + 1]!; i += 1) {
       const record = index.order[i]!;
       const type = recordType(zone, record);
       if (type === Type.NS || type === Type.MX || type === Type.SRV) {
-        checkTarget(c, marks, owner, record, type);
+        checkTarget(check, marks, owner, record, type);
       }
     }
-    if (hides) checkOccluded(c, marks, owner);
+    if (hasCutOrDname) checkOccluded(check, marks, owner);
   }
+
   return (owner) => {
-    if (!hides) return false;
+    if (!hasCutOrDname) return false;
     const at = index.ownerAt[owner]!;
     const size = index.ownerSize[owner]!;
-    return above(c, marks, zone.octets, at, size, OWNER_CUT | OWNER_DNAME) >= 0;
+    return findMarkedAncestor(check, marks, zone.octets, at, size, OWNER_CUT | OWNER_DNAME) >= 0;
   };
 }
 
-function markOwners(c: Check): Marks {
-  const { zone, index } = c;
+function markOwners(check: Check): Marks {
+  const { zone, index } = check;
   const flags = new Uint8Array(index.ownerCount);
   let any = 0;
   for (let owner = 0; owner < index.ownerCount; owner += 1) {
@@ -66,7 +70,7 @@ function markOwners(c: Check): Marks {
       else if (type === Type.CNAME) flag = OWNER_CNAME;
       else if (type === Type.DNAME) flag = OWNER_DNAME;
       else if (type === Type.NS) {
-        if (owner !== c.apex) flag = OWNER_CUT;
+        if (owner !== check.apex) flag = OWNER_CUT;
         const target = lowerName(recordRdata(zone, record));
         const server = index.find(target, 0, target.length);
         if (server >= 0) flags[server]! |= OWNER_SERVER;
@@ -82,8 +86,8 @@ function markOwners(c: Check): Marks {
  * The nearest owner strictly above the name at `at` and at or below the apex that has one of the
  * bits; -1 if there is none.
  */
-function above(
-  c: Check,
+function findMarkedAncestor(
+  check: Check,
   marks: Marks,
   octets: Uint8Array,
   at: number,
@@ -91,46 +95,66 @@ function above(
   bits: number,
 ): number {
   let from = at;
-  let left = size;
-  while (left > c.zone.apex.length) {
+  let sizeLeft = size;
+  while (sizeLeft > check.zone.apex.length) {
     const step = 1 + octets[from]!;
     from += step;
-    left -= step;
-    const owner = c.index.find(octets, from, left);
+    sizeLeft -= step;
+    const owner = check.index.find(octets, from, sizeLeft);
     if (owner >= 0 && (marks.flags[owner]! & bits) !== 0) return owner;
   }
   return -1;
 }
 
-function checkOccluded(c: Check, marks: Marks, owner: number): void {
-  const { zone, index } = c;
+function checkOccluded(check: Check, marks: Marks, owner: number): void {
+  const { zone, index } = check;
   const at = index.ownerAt[owner]!;
   const size = index.ownerSize[owner]!;
   const first = index.start[owner]!;
-  const upper = above(c, marks, zone.octets, at, size, OWNER_CUT | OWNER_DNAME);
-  if (upper >= 0 && (marks.flags[upper]! & OWNER_CUT) === 0) {
+  const hidingAncestor = findMarkedAncestor(
+    check,
+    marks,
+    zone.octets,
+    at,
+    size,
+    OWNER_CUT | OWNER_DNAME,
+  );
+  if (hidingAncestor >= 0 && (marks.flags[hidingAncestor]! & OWNER_CUT) === 0) {
     const record = index.order[first]!;
-    const dname = nameToText(zone.octets, index.ownerAt[upper]!);
-    report(c, "ZONE_BELOW_DNAME", record, `${describe(c, record)} is below the DNAME ${dname}`);
+    const dname = nameToText(zone.octets, index.ownerAt[hidingAncestor]!);
+    report(
+      check,
+      "ZONE_BELOW_DNAME",
+      record,
+      `${describe(check, record)} is below the DNAME ${dname}`,
+    );
     return;
   }
-  const atCut = (marks.flags[owner]! & OWNER_CUT) !== 0;
-  if (upper < 0 && !atCut) return;
-  const glue = (marks.flags[owner]! & OWNER_SERVER) !== 0;
+
+  const isAtCut = (marks.flags[owner]! & OWNER_CUT) !== 0;
+  if (hidingAncestor < 0 && !isAtCut) return;
+
+  const isNameServer = (marks.flags[owner]! & OWNER_SERVER) !== 0;
   for (let i = first; i < index.start[owner + 1]!; i += 1) {
     const record = index.order[i]!;
     const type = recordType(zone, record);
-    if (glue && (type === Type.A || type === Type.AAAA)) continue;
-    if (upper < 0 && atCut && standsAtCut(type)) continue;
-    const cut = nameToText(zone.octets, index.ownerAt[upper < 0 ? owner : upper]!);
-    const detail = `${describe(c, record)} is at or below the delegation ${cut}`;
-    report(c, "ZONE_OCCLUDED", record, detail);
+    if (isNameServer && (type === Type.A || type === Type.AAAA)) continue;
+    if (hidingAncestor < 0 && isAtCut && isAllowedAtCut(type)) continue;
+    const cut = nameToText(
+      zone.octets,
+      index.ownerAt[hidingAncestor < 0 ? owner : hidingAncestor]!,
+    );
+    const detail = `${describe(check, record)} is at or below the delegation ${cut}`;
+    report(check, "ZONE_OCCLUDED", record, detail);
     return;
   }
 }
 
-/** What the parent holds at a cut (RFC 4035 §2). A CNAME there is an error of its own already. */
-function standsAtCut(type: number): boolean {
+/**
+ * Whether the parent may hold this type at a cut (RFC 4035 §2). A CNAME passes, because another
+ * check reports it.
+ */
+function isAllowedAtCut(type: number): boolean {
   return (
     type === Type.NS ||
     type === Type.DS ||
@@ -140,41 +164,59 @@ function standsAtCut(type: number): boolean {
   );
 }
 
-function checkTarget(c: Check, marks: Marks, owner: number, record: number, type: number): void {
-  const { zone, index } = c;
+function checkTarget(
+  check: Check,
+  marks: Marks,
+  owner: number,
+  record: number,
+  type: number,
+): void {
+  const { zone, index } = check;
   const rdata = recordRdata(zone, record);
   const span = rdataTarget(type, rdata);
   if (span === null) return;
   const target = lowerName(rdata.subarray(span.at, span.at + span.size));
   if (!isSubdomainAt(target, 0, target.length, zone.apex)) return;
-  const found = index.find(target, 0, target.length);
+
+  const targetOwner = index.find(target, 0, target.length);
   const text = nameToText(target);
-  if (found >= 0 && (marks.flags[found]! & OWNER_CNAME) !== 0) {
-    report(c, "ZONE_TARGET_CNAME", record, `${describe(c, record)} points at the alias ${text}`);
+  if (targetOwner >= 0 && (marks.flags[targetOwner]! & OWNER_CNAME) !== 0) {
+    report(
+      check,
+      "ZONE_TARGET_CNAME",
+      record,
+      `${describe(check, record)} points at the alias ${text}`,
+    );
     return;
   }
+
   if (type !== Type.NS) return;
-  if (found >= 0 && (marks.flags[found]! & OWNER_ADDRESS) !== 0) return;
-  if (c.steered.hasAddress(target)) return;
-  const isCut = found >= 0 && (marks.flags[found]! & OWNER_CUT) !== 0;
-  const cut = isCut ? found : above(c, marks, target, 0, target.length, OWNER_CUT);
-  // Addresses of a sister delegation's servers help, but nobody requires them (RFC 9471 §3.2).
+  if (targetOwner >= 0 && (marks.flags[targetOwner]! & OWNER_ADDRESS) !== 0) return;
+  if (check.steered.hasAddress(target)) return;
+
+  const isCut = targetOwner >= 0 && (marks.flags[targetOwner]! & OWNER_CUT) !== 0;
+  const cut = isCut
+    ? targetOwner
+    : findMarkedAncestor(check, marks, target, 0, target.length, OWNER_CUT);
+  // Sibling glue helps, but is not required (RFC 9471 §3.2).
   if (cut >= 0 && cut !== owner) return;
-  if (cut < 0 && found < 0 && hasWildcard(c, target)) return;
-  if (isDoubled(c.zone.apex, target, 0, target.length)) {
-    reportDot(c, record, `${describe(c, record)} points at ${text}, which does not exist`);
+  if (cut < 0 && targetOwner < 0 && hasWildcard(check, target)) return;
+
+  if (isDoubled(check.zone.apex, target, 0, target.length)) {
+    reportDot(check, record, `${describe(check, record)} points at ${text}, which does not exist`);
     return;
   }
-  report(c, "ZONE_GLUE_MISSING", record, `${text} has neither A nor AAAA in this zone`);
+  report(check, "ZONE_GLUE_MISSING", record, `${text} has neither A nor AAAA in this zone`);
 }
 
-/** Whether a wildcard with an address, or an alias, answers for a name that is not there. */
-function hasWildcard(c: Check, name: Uint8Array): boolean {
-  const source = wildcardOf(c, name);
+/** Whether a wildcard with an address or a CNAME answers for a name that does not exist. */
+function hasWildcard(check: Check, name: Uint8Array): boolean {
+  const source = wildcardOf(check, name);
   if (source === null) return false;
-  const owner = c.index.find(source, 0, source.length);
+  const owner = check.index.find(source, 0, source.length);
   return [Type.A, Type.AAAA, Type.CNAME].some(
     (type) =>
-      findRRset(c.zone, c.index, owner, type) >= 0 || c.steered.policiesOf(source, type).length > 0,
+      findRRset(check.zone, check.index, owner, type) >= 0 ||
+      check.steered.policiesOf(source, type).length > 0,
   );
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks a signed zone for data that a validator would miss, as far as that is possible without
- * keys and without a clock.
+ * Checks a DNSSEC-signed zone for missing signatures and gaps in its NSEC or NSEC3 chain. It needs
+ * neither keys nor a clock, and verifies no signature.
  *
  * Nearly all findings are warnings: a zone with a gap is answered with its existing data, as in NSD
  * and Knot, and only queries that need the missing data fail. Errors are zones that the server
@@ -25,72 +25,78 @@ import { type DenialForm, denialForm, isOfChain, isSigned, signaturesOf } from "
 import { type SteeredIndex, steeredName } from "./steered.ts";
 
 /**
- * Checks a zone whose SOA is signed; of others, that nothing of a signed one is left over. `isHidden` tells owners below a cut or a DNAME,
- * `isCut` delegations.
+ * Checks a zone whose SOA is signed. In an unsigned zone it only looks for leftover DNSSEC records.
+ * `isHidden` recognises owners below a cut or a DNAME. The chain of an excerpt is not checked.
  */
 export function checkSigned(
-  c: Check,
+  check: Check,
   steered: SteeredIndex,
   isHidden: (owner: number) => boolean,
   isExcerpt: boolean,
 ): void {
-  const { zone, index } = c;
+  const { zone, index } = check;
   if (!isSigned(zone, index)) {
-    checkLeftOver(c);
+    checkLeftOver(check);
     return;
   }
+
   const form = denialForm(zone, index);
-  for (let i = 0; i < steered.count && hasRoom(c, "ZONE_STEERED_SIGNED"); i += 1) {
+  for (let i = 0; i < steered.count && hasRoom(check, "ZONE_STEERED_SIGNED"); i += 1) {
     for (const { policy } of steered.kinds[steered.kindOf[i]!]!) {
-      const what = `${nameToText(steeredName(steered, i))} of policy ${policy}`;
-      reportZone(c, "ZONE_STEERED_SIGNED", `${what} would be answered without a signature`);
+      const subject = `${nameToText(steeredName(steered, i))} of policy ${policy}`;
+      reportZone(check, "ZONE_STEERED_SIGNED", `${subject} would be answered without a signature`);
     }
   }
+
   if (form === null)
     reportZone(
-      c,
+      check,
       "ZONE_DENIAL_MISSING",
       `${nameToText(zone.apex)} has signatures, but no NSEC or NSEC3 chain`,
     );
-  if (form?.kind === "nsec3") checkParameters(c, form);
+  if (form?.kind === "nsec3") checkParameters(check, form);
+
   const chain: ChainRow[] = [];
   for (let owner = 0; owner < index.ownerCount; owner += 1) {
-    checkOwner(c, owner, form, isHidden(owner), chain);
+    checkOwner(check, owner, form, isHidden(owner), chain);
   }
+
   if (isExcerpt) return;
-  // Above the bound nobody takes the hashes that the rest wants.
-  if (form !== null && form.iterations <= NSEC3_ITERATIONS_MAX) checkChain(c, form, chain);
+  // With too many iterations, the hashing that the chain check needs is refused.
+  if (form !== null && form.iterations <= NSEC3_ITERATIONS_MAX) checkChain(check, form, chain);
 }
 
-/** One finding for all: they came together, and go together. */
-function checkLeftOver(c: Check): void {
-  const { zone } = c;
+/** Reports only the first leftover DNSSEC record, since they all have the same cause. */
+function checkLeftOver(check: Check): void {
+  const { zone } = check;
   for (let record = 0; record < zone.recordCount; record += 1) {
     const type = recordType(zone, record);
     if (type !== Type.RRSIG && type !== Type.NSEC && type !== Type.NSEC3) continue;
     const apex = nameToText(zone.apex);
     report(
-      c,
+      check,
       "ZONE_UNSIGNED",
       record,
-      `${describe(c, record)} is present, but the SOA of ${apex} is not signed`,
+      `${describe(check, record)} is present, but the SOA of ${apex} is not signed`,
     );
     return;
   }
 }
 
-function checkParameters(c: Check, { iterations, salt }: DenialForm): void {
-  const { zone, index } = c;
-  const record = index.order[findRRset(zone, index, c.apex, Type.NSEC3PARAM)]!;
-  const what = `${describe(c, record)} asks for ${iterations} iterations`;
+function checkParameters(check: Check, { iterations, salt }: DenialForm): void {
+  const { zone, index } = check;
+  const record = index.order[findRRset(zone, index, check.apex, Type.NSEC3PARAM)]!;
+  const subject = `${describe(check, record)} asks for ${iterations} iterations`;
   if (iterations > NSEC3_ITERATIONS_MAX) {
-    report(c, "ZONE_NSEC3_ITERATIONS", record, `${what}, more than ${NSEC3_ITERATIONS_MAX}`);
+    report(check, "ZONE_NSEC3_ITERATIONS", record, `${subject}, more than ${NSEC3_ITERATIONS_MAX}`);
   } else if (iterations > 0 || salt.length > 0) {
-    report(c, "ZONE_NSEC3_PARAMETERS", record, `${what} and ${salt.length} bytes of salt`);
+    report(check, "ZONE_NSEC3_PARAMETERS", record, `${subject} and ${salt.length} bytes of salt`);
   }
 }
 
-/** A link of the chain, in order by `key`: an owner, or a hash. */
+/**
+ * One NSEC or NSEC3 record. `key` is its owner name or hash, and `next` the one that it points to.
+ */
 interface ChainRow {
   readonly record: number;
   readonly key: Uint8Array;
@@ -98,54 +104,59 @@ interface ChainRow {
 }
 
 function checkOwner(
-  c: Check,
+  check: Check,
   owner: number,
   form: DenialForm | null,
-  hidden: boolean,
+  isHidden: boolean,
   chain: ChainRow[],
 ): void {
-  const { zone, index } = c;
-  const cut = owner !== c.apex && findRRset(zone, index, owner, Type.NS) >= 0;
+  const { zone, index } = check;
+  const isCut = owner !== check.apex && findRRset(zone, index, owner, Type.NS) >= 0;
   for (let from = index.start[owner]!; from < index.start[owner + 1]!; ) {
     const to = rrsetEnd(zone, index, owner, from);
     const record = index.order[from]!;
     const type = recordType(zone, record);
-    if (type === Type.RRSIG) checkStray(c, owner, from, to);
-    else if (type === Type.NSEC3) checkNsec3(c, owner, from, to, form, chain);
+    if (type === Type.RRSIG) checkStray(check, owner, from, to);
+    else if (type === Type.NSEC3) checkNsec3(check, owner, from, to, form, chain);
     else if (type === Type.NSEC && form?.kind === "nsec") {
       const rdata = recordRdata(zone, record);
       chain.push({ record, key: ownerName(zone, index, owner), next: rdata });
     }
-    const own = !hidden && (!cut || type === Type.DS || type === Type.NSEC);
-    if (type !== Type.RRSIG && own) checkCovered(c, owner, type, from, to);
+    const isAuthoritative = !isHidden && (!isCut || type === Type.DS || type === Type.NSEC);
+    if (type !== Type.RRSIG && isAuthoritative) checkCovered(check, owner, type, from, to);
     from = to;
   }
-  if (form?.kind !== "nsec" || hidden || findRRset(zone, index, owner, Type.NSEC) >= 0) return;
+
+  if (form?.kind !== "nsec" || isHidden || findRRset(zone, index, owner, Type.NSEC) >= 0) return;
   const record = index.order[index.start[owner]!]!;
   report(
-    c,
+    check,
     "ZONE_DENIAL_BROKEN",
     record,
     `${nameToText(ownerName(zone, index, owner))} has no NSEC`,
   );
 }
 
-/** An RRset that is ours to sign: is it, and does its TTL keep the rule? */
-function checkCovered(c: Check, owner: number, type: number, from: number, to: number): void {
-  const { zone, index } = c;
+/**
+ * Checks that an authoritative RRset is signed, and that the TTL of NSEC or NSEC3 does not exceed
+ * the negative TTL.
+ */
+function checkCovered(check: Check, owner: number, type: number, from: number, to: number): void {
+  const { zone, index } = check;
   const record = index.order[from]!;
-  const [signed, end] = signaturesOf(zone, index, owner, type);
-  if (signed === end)
-    report(c, "ZONE_RRSIG_MISSING", record, `${describe(c, record)} has no RRSIG`);
+  const [signaturesStart, signaturesEnd] = signaturesOf(zone, index, owner, type);
+  if (signaturesStart === signaturesEnd)
+    report(check, "ZONE_RRSIG_MISSING", record, `${describe(check, record)} has no RRSIG`);
+
   if (type !== Type.NSEC && type !== Type.NSEC3) return;
   const ttl = rrsetTtl(zone, index, from, to);
-  const most = negativeTtl(c);
-  if (ttl <= most) return;
+  const ttlMax = negativeTtl(check);
+  if (ttl <= ttlMax) return;
   report(
-    c,
+    check,
     "ZONE_DENIAL_TTL",
     record,
-    `${describe(c, record)} has the TTL ${ttl}, but negative answers have ${most}`,
+    `${describe(check, record)} has the TTL ${ttl}, but negative answers have ${ttlMax}`,
   );
 }
 
@@ -156,74 +167,84 @@ function negativeTtl({ zone, index, apex }: Check): number {
   return Math.min(rrsetTtl(zone, index, soa, soa + 1), get32(rdata, rdata.length - 4));
 }
 
-/** Signatures [from, to) of an owner that cover nothing of it. */
-function checkStray(c: Check, owner: number, from: number, to: number): void {
-  const { zone, index } = c;
+/** Reports those of the signatures `[from, to)` that cover a type that the owner lacks. */
+function checkStray(check: Check, owner: number, from: number, to: number): void {
+  const { zone, index } = check;
   for (let i = from; i < to; i += 1) {
     const type = coveredType(zone, index.order[i]!);
     if (findRRset(zone, index, owner, type) >= 0) continue;
     const record = index.order[i]!;
-    const detail = `${describe(c, record)} covers ${typeText(type)}, which does not exist`;
-    report(c, "ZONE_RRSIG_STRAY", record, detail);
+    const detail = `${describe(check, record)} covers ${typeText(type)}, which does not exist`;
+    report(check, "ZONE_RRSIG_STRAY", record, detail);
   }
 }
 
-/** NSEC3 records [from, to) of an owner: of the chain in force, and no others. */
+/**
+ * Adds the NSEC3 records `[from, to)` of an owner to `chain`, and reports those that do not belong
+ * to it.
+ */
 function checkNsec3(
-  c: Check,
+  check: Check,
   owner: number,
   from: number,
   to: number,
   form: DenialForm | null,
   chain: ChainRow[],
 ): void {
-  const { zone, index } = c;
+  const { zone, index } = check;
   for (let i = from; i < to; i += 1) {
     const record = index.order[i]!;
     const rdata = recordRdata(zone, record);
     if (form?.kind !== "nsec3" || !isOfChain(rdata, form)) {
-      report(c, "ZONE_NSEC3_STRAY", record, `${describe(c, record)} matches no NSEC3PARAM`);
+      report(check, "ZONE_NSEC3_STRAY", record, `${describe(check, record)} matches no NSEC3PARAM`);
       continue;
     }
+
     const hashAt = 5 + rdata[4]!;
     const next = rdata.subarray(hashAt + 1, hashAt + 1 + rdata[hashAt]!);
     const key = hashOfLabel(zone.octets, index.ownerAt[owner]!);
     if (key === null || next.length !== SHA1_SIZE) {
-      report(c, "ZONE_DENIAL_BROKEN", record, `${describe(c, record)} is not a SHA-1 hash`);
+      report(check, "ZONE_DENIAL_BROKEN", record, `${describe(check, record)} is not a SHA-1 hash`);
     } else chain.push({ record, key, next });
   }
 }
 
-/** Each link leads to the next key, and the last to the first; the apex has one. */
-function checkChain(c: Check, form: DenialForm, chain: ChainRow[]): void {
-  const { zone } = c;
-  const hashed = form.kind === "nsec3";
-  const compare = hashed
+/**
+ * Checks that the apex is in the chain, that each link points to the next, and the last to the
+ * first.
+ */
+function checkChain(check: Check, form: DenialForm, chain: ChainRow[]): void {
+  const { zone } = check;
+  const isHashed = form.kind === "nsec3";
+  const compare = isHashed
     ? (a: Uint8Array, b: Uint8Array) => compareOctets(a, 0, a.length, b, 0, b.length)
     : compareNames;
   chain.sort((a, b) => compare(a.key, b.key));
-  const apex = hashed ? hashOfName(zone.apex, form) : zone.apex;
+
+  const apex = isHashed ? hashOfName(zone.apex, form) : zone.apex;
   if (!chain.some(({ key }) => compare(key, apex) === 0)) {
     reportZone(
-      c,
+      check,
       "ZONE_DENIAL_MISSING",
       `${nameToText(zone.apex)} is not in the NSEC or NSEC3 chain`,
     );
   }
+
   for (const [i, { record, next }] of chain.entries()) {
     if (compare(next, chain[(i + 1) % chain.length]!.key) === 0) continue;
-    const detail = `${describe(c, record)} does not point to the next name`;
-    report(c, "ZONE_DENIAL_BROKEN", record, detail);
+    const detail = `${describe(check, record)} does not point to the next name`;
+    report(check, "ZONE_DENIAL_BROKEN", record, detail);
   }
 }
 
-/** RFC 5155 §5. */
+/** Computes the NSEC3 hash of a name (RFC 5155 §5). */
 export function hashOfName(name: Uint8Array, { iterations, salt }: DenialForm): Uint8Array {
   const hash = new Uint8Array(SHA1_SIZE);
   const input = new Uint8Array(Math.max(name.length, SHA1_SIZE) + salt.length);
   input.set(name);
   input.set(salt, name.length);
   sha1(input, 0, name.length + salt.length, hash, 0);
+
   for (let round = 0; round < iterations; round += 1) {
     input.set(hash);
     input.set(salt, SHA1_SIZE);

@@ -44,12 +44,13 @@ import {
 import { createSteeredTypes, indexSteered, type Steered } from "./steered.ts";
 import { RECORD_TTL, RECORD_WORDS, type ZoneValue } from "./value.ts";
 
-/** Pointer, type, class, TTL, RDLENGTH. */
+/** The size of a record without its RDATA: compression pointer, type, class, TTL and RDLENGTH. */
 const RR_FIXED_SIZE = 12;
 
 /**
- * Checks a zone and the steering bound to it. At most FAULTS_MAX errors, and so many warnings.
- * `isExcerpt`: it has only some owners of a zone, so the links of its chain are not followed.
+ * Checks a zone and its steered names. Returns at most FAULTS_MAX errors, and as many warnings.
+ * `isExcerpt` means that it has only some owners of a zone, so its NSEC or NSEC3 chain is not
+ * checked.
  */
 export function checkZone(
   zone: ZoneValue,
@@ -58,27 +59,32 @@ export function checkZone(
   isExcerpt = false,
 ): readonly Fault[] {
   const steered = indexSteered(owners);
-  const c: Check = {
+  const check: Check = {
     zone,
     index,
     apex: index.find(zone.apex, 0, zone.apex.length),
     steered: createSteeredTypes(steered),
     ...createFaultList(),
   };
-  checkApex(c);
-  checkTtlRange(c);
+
+  checkApex(check);
+  checkTtlRange(check);
   for (const record of index.duplicates) {
-    report(c, "ZONE_DUPLICATE", record, `${describe(c, record)} appears more than once`);
+    report(check, "ZONE_DUPLICATE", record, `${describe(check, record)} appears more than once`);
   }
-  for (let owner = 0; owner < index.ownerCount; owner += 1) checkOwner(c, owner);
-  const isHidden = checkPlaces(c);
-  checkNames(c);
-  checkSteered(c, steered);
-  checkSigned(c, steered, isHidden, isExcerpt);
-  return c.faults;
+  for (let owner = 0; owner < index.ownerCount; owner += 1) checkOwner(check, owner);
+
+  const isHidden = checkPlaces(check);
+  checkNames(check);
+  checkSteered(check, steered);
+  checkSigned(check, steered, isHidden, isExcerpt);
+  return check.faults;
 }
 
-/** The same after fitZone, which has warned of RRsets that are larger than a message. */
+/**
+ * Like `checkZone`, for use after `fitZone`, which has already warned of RRsets larger than a
+ * message.
+ */
 export function checkFittedZone(
   zone: ZoneValue,
   index: ZoneIndex,
@@ -87,147 +93,166 @@ export function checkFittedZone(
   return checkZone(zone, index, steered).filter(({ key }) => key !== "ZONE_RRSET_TOO_LARGE");
 }
 
-function checkApex(c: Check): void {
-  const { zone, index } = c;
+function checkApex(check: Check): void {
+  const { zone, index } = check;
   const name = nameToText(zone.apex);
-  if (findRRset(zone, index, c.apex, Type.SOA) < 0) {
-    reportZone(c, "ZONE_NO_SOA", `${name} has no SOA`);
+  if (findRRset(zone, index, check.apex, Type.SOA) < 0) {
+    reportZone(check, "ZONE_NO_SOA", `${name} has no SOA`);
   }
-  if (findRRset(zone, index, c.apex, Type.NS) < 0) {
-    reportZone(c, "ZONE_NO_NS", `${name} has no NS`);
+  if (findRRset(zone, index, check.apex, Type.NS) < 0) {
+    reportZone(check, "ZONE_NO_NS", `${name} has no NS`);
   }
 }
 
-function checkTtlRange(c: Check): void {
-  const { records, recordCount } = c.zone;
+function checkTtlRange(check: Check): void {
+  const { records, recordCount } = check.zone;
   for (let record = 0; record < recordCount; record += 1) {
     const ttl = records[record * RECORD_WORDS + RECORD_TTL]!;
     if (ttl <= TTL_MAX) continue;
     report(
-      c,
+      check,
       "ZONE_TTL_RANGE",
       record,
-      `${describe(c, record)} has the TTL ${ttl}, which is too large`,
+      `${describe(check, record)} has the TTL ${ttl}, which is too large`,
     );
   }
 }
 
-function checkOwner(c: Check, owner: number): void {
-  const { zone, index } = c;
-  let cname = -1;
-  let other = -1;
+function checkOwner(check: Check, owner: number): void {
+  const { zone, index } = check;
+  let cnamePosition = -1;
+  let conflictPosition = -1;
   for (let from = index.start[owner]!; from < index.start[owner + 1]!; ) {
     const to = rrsetEnd(zone, index, owner, from);
     const type = recordType(zone, index.order[from]!);
-    if (type === Type.CNAME) cname = from;
-    else if (!standsBesideCname(type) && other < 0) other = from;
-    if (to - from > 1) checkMany(c, type, from, to);
-    checkRRset(c, owner, type, from, to);
+    if (type === Type.CNAME) cnamePosition = from;
+    else if (!standsBesideCname(type) && conflictPosition < 0) conflictPosition = from;
+    if (to - from > 1) checkMultiRecordRRset(check, type, from, to);
+    checkRRset(check, owner, type, from, to);
     from = to;
   }
-  if (cname < 0 || other < 0) return;
-  const line = recordLine(zone, index.order[other]!);
-  const record = index.order[cname]!;
+
+  if (cnamePosition < 0 || conflictPosition < 0) return;
+  const line = recordLine(zone, index.order[conflictPosition]!);
+  const record = index.order[cnamePosition]!;
   const name = nameToText(zone.octets, recordOwnerAt(zone, record));
-  const beside = typeText(recordType(zone, index.order[other]!));
-  const detail = `${name} has a CNAME here and ${beside} at line ${line}`;
-  report(c, "ZONE_CNAME_NOT_ALONE", record, detail);
+  const conflictingType = typeText(recordType(zone, index.order[conflictPosition]!));
+  const detail = `${name} has a CNAME here and ${conflictingType} at line ${line}`;
+  report(check, "ZONE_CNAME_NOT_ALONE", record, detail);
 }
 
-/** RRsets of more than one record: types of which there is one, mixed TTLs, size. */
-function checkMany(c: Check, type: number, from: number, to: number): void {
-  const { zone, index } = c;
+/**
+ * Checks an RRset of several records: that its type allows several, that the TTLs agree, and that
+ * it fits into a message.
+ */
+function checkMultiRecordRRset(check: Check, type: number, from: number, to: number): void {
+  const { zone, index } = check;
   const second = index.order[from + 1]!;
   if (type === Type.CNAME) {
     report(
-      c,
+      check,
       "ZONE_CNAME_MANY",
       second,
-      `${describe(c, second)} is the second record of this type`,
+      `${describe(check, second)} is the second record of this type`,
     );
   }
   if (type === Type.DNAME) {
     report(
-      c,
+      check,
       "ZONE_DNAME_MANY",
       second,
-      `${describe(c, second)} is the second record of this type`,
+      `${describe(check, second)} is the second record of this type`,
     );
   }
   if (type === Type.SOA) {
-    report(c, "ZONE_SOA_MANY", second, `${describe(c, second)} is the second record of this type`);
+    report(
+      check,
+      "ZONE_SOA_MANY",
+      second,
+      `${describe(check, second)} is the second record of this type`,
+    );
   }
+
   let size = 0;
-  let mixed = -1;
+  let recordWithOtherTtl = -1;
   const ttl = recordTtl(zone, index.order[from]!);
   for (let i = from; i < to; i += 1) {
     const record = index.order[i]!;
     size += RR_FIXED_SIZE + recordRdataSize(zone, record);
-    if (recordTtl(zone, record) !== ttl && mixed < 0) mixed = record;
+    if (recordTtl(zone, record) !== ttl && recordWithOtherTtl < 0) recordWithOtherTtl = record;
   }
+
   // Each RRSIG has the TTL of the RRset that it covers (RFC 4034 §3).
-  if (mixed >= 0 && type !== Type.RRSIG) {
-    const detail = `${describe(c, mixed)} has the TTLs ${recordTtl(zone, mixed)} and ${ttl}`;
-    report(c, "ZONE_TTL_MIXED", mixed, detail);
+  if (recordWithOtherTtl >= 0 && type !== Type.RRSIG) {
+    const detail = `${describe(check, recordWithOtherTtl)} has the TTLs ${recordTtl(zone, recordWithOtherTtl)} and ${ttl}`;
+    report(check, "ZONE_TTL_MIXED", recordWithOtherTtl, detail);
   }
+
   const first = index.order[from]!;
-  // Signatures are stored with what they cover, and measured there.
+  // Signatures are stored with the RRset that they cover, and measured there.
   if (type === Type.RRSIG) return;
   if (size > rrsetSizeMax(nameSize(zone.octets, recordOwnerAt(zone, first), zone.octets.length))) {
     report(
-      c,
+      check,
       "ZONE_RRSET_TOO_LARGE",
       first,
-      `${describe(c, first)} has ${size} bytes, which do not fit into one message`,
+      `${describe(check, first)} has ${size} bytes, which do not fit into one message`,
     );
   }
 }
 
-/** Rules of single types. */
-function checkRRset(c: Check, owner: number, type: number, from: number, to: number): void {
-  const { zone, index } = c;
+/** Applies the rules that are specific to the RRset's type. */
+function checkRRset(check: Check, owner: number, type: number, from: number, to: number): void {
+  const { zone, index } = check;
   const record = index.order[from]!;
-  if (type === Type.SOA && owner !== c.apex) {
-    report(c, "ZONE_SOA_NOT_AT_APEX", record, `${describe(c, record)} is below the apex`);
+  if (type === Type.SOA && owner !== check.apex) {
+    report(check, "ZONE_SOA_NOT_AT_APEX", record, `${describe(check, record)} is below the apex`);
   }
   if (type === Type.NS) {
     const at = index.ownerAt[owner]!;
     if (zone.octets[at] === 1 && zone.octets[at + 1] === 0x2a) {
-      report(c, "ZONE_WILDCARD_NS", record, `${describe(c, record)} is a wildcard`);
+      report(check, "ZONE_WILDCARD_NS", record, `${describe(check, record)} is a wildcard`);
     }
   }
   if (type === Type.SVCB || type === Type.HTTPS) {
     for (let i = from; i < to; i += 1) {
-      checkAliasMode(c, index.order[i]!);
-      checkProtocols(c, index.order[i]!);
+      checkAliasMode(check, index.order[i]!);
+      checkAlpn(check, index.order[i]!);
     }
-    checkHints(c, owner, type, from, to);
+    checkHints(check, owner, type, from, to);
   }
-  if (type === Type.REFLECT) checkReflect(c, owner, from, to);
+  if (type === Type.REFLECT) checkReflect(check, owner, from, to);
 }
 
-function checkAliasMode(c: Check, record: number): void {
-  const { zone } = c;
+/** Reports parameters in an SVCB or HTTPS record of priority 0 (AliasMode). */
+function checkAliasMode(check: Check, record: number): void {
+  const { zone } = check;
   const at = recordRdataAt(zone, record);
   if (get16(zone.octets, at) !== 0) return;
+
   let end = at + 2;
   while (zone.octets[end]! > 0) end += 1 + zone.octets[end]!;
   if (end + 1 < at + recordRdataSize(zone, record)) {
     report(
-      c,
+      check,
       "ZONE_ALIAS_PARAMS",
       record,
-      `${describe(c, record)} has parameters, although its priority is 0`,
+      `${describe(check, record)} has parameters, although its priority is 0`,
     );
   }
 }
 
-function checkProtocols(c: Check, record: number): void {
-  let without = false;
-  for (const { key } of paramsOf(recordRdata(c.zone, record))) {
+function checkAlpn(check: Check, record: number): void {
+  let hasNoDefaultAlpn = false;
+  for (const { key } of paramsOf(recordRdata(check.zone, record))) {
     if (key === KEY_ALPN) return;
-    if (key === KEY_NO_DEFAULT_ALPN) without = true;
+    if (key === KEY_NO_DEFAULT_ALPN) hasNoDefaultAlpn = true;
   }
-  if (!without) return;
-  report(c, "ZONE_ALPN_MISSING", record, `${describe(c, record)} has no-default-alpn, but no alpn`);
+  if (!hasNoDefaultAlpn) return;
+  report(
+    check,
+    "ZONE_ALPN_MISSING",
+    record,
+    `${describe(check, record)} has no-default-alpn, but no alpn`,
+  );
 }

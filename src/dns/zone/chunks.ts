@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Scans a large master file in chunks that do not depend on each other.
+ * Scans a large zone file in independent chunks, so that several threads can share the work:
+ * `cutZone` plans the chunks, `scanChunk` scans one, and `joinChunks` combines the results.
  *
  * A chunk begins at a line whose first octet looks like an owner, with a guess of the scanner's
  * state there. $ORIGIN and $TTL are found by a search for dollar signs at the beginning of lines,
@@ -35,12 +36,14 @@ import {
   type ZoneValue,
 } from "./value.ts";
 
-/** The zone that a text is of. */
+/** Identifies the zone of a text. */
 export interface ChunkOptions {
   /** Lower-case wire form. */
   readonly apex: Uint8Array;
   readonly file: string;
-  /** Octets from the beginning that are scanned to guess; HEAD_SIZE unless given. */
+  /**
+   * How many leading octets are scanned in full to guess the contexts. The default is HEAD_SIZE.
+   */
   readonly headSize?: number;
 }
 
@@ -48,41 +51,44 @@ export interface ChunkOptions {
 export interface ZoneChunk {
   readonly from: number;
   readonly to: number;
-  /** What the scanner is thought to know at `from`; null at the beginning of the text. */
+  /** The guessed state of the scanner at `from`; null for the first chunk. */
   readonly context: ScanContext | null;
-  /** Where its octets go in the pool of all, and how many fit. */
+  /** The offset and size of this chunk's part of the shared octet pool. */
   readonly poolAt: number;
   readonly poolSize: number;
-  /** Likewise for its records, in words. */
+  /** The offset and size of its part of the shared record array, in words. */
   readonly wordsAt: number;
   readonly wordsSize: number;
 }
 
 /** Memory of all chunks. */
 export interface ChunkMemory extends ScanMemory {
-  /** The hash of each record's owner: taken by the scanning threads, where the name is at hand. */
+  /**
+   * The hash of each record's owner. The scanning threads compute it while they have the name at
+   * hand.
+   */
   readonly hashes: Int32Array;
 }
 
 /** A chunk that was scanned without a fault. The chunk has the positions of its records. */
 export interface ChunkScan {
   readonly recordCount: number;
-  /** Octets of the pool that it took. */
+  /** The octets of the pool that the chunk used. */
   readonly poolUsed: number;
-  /** Newlines in it. */
+  /** The number of newlines in the chunk. */
   readonly lines: number;
   /** What the next entry inherits, as far as this chunk knows. */
   readonly context: ScanContext;
-  /** Places between two entries, from the beginning of the whole text. */
+  /** Positions between two entries, as offsets in the whole text. */
   readonly checkpoints: readonly Checkpoint[];
   readonly hasSoa: boolean;
 }
 
-/** Pieces handed to a scanner at once: between two of them is a checkpoint. Octets. */
+/** The octets passed to a scanner at once. A checkpoint is taken between two pieces. */
 export const PIECE_SIZE = 8 * 1024;
-/** Octets from the beginning in which $ORIGIN, $TTL and the SOA mostly stand. */
+/** The leading octets of a file that usually contain $ORIGIN, $TTL and the SOA. */
 const HEAD_SIZE = 32 * 1024;
-/** Octets in which a line for the beginning of a chunk is looked for. */
+/** How many octets are searched for a line at which a chunk can begin. */
 const LINE_SEARCH_SIZE = 64 * 1024;
 /** $ORIGIN and $TTL lines that are followed to guess a context. */
 const DIRECTIVES_MAX = 20_000;
@@ -91,7 +97,7 @@ const DIRECTIVES_MAX = 20_000;
  * size of the apex. Room that is not used costs no memory.
  */
 const POOL_FACTOR = 4;
-/** An RDATA of the largest size needs so much behind it (dns/sink.ts S1). */
+/** Spare room for one RDATA of the largest size (S1 of ../protocol/sink.ts). */
 const POOL_SLACK = 128 * 1024;
 /** A record takes at least `\tA 1.2.3.4\n`, that is eleven octets, and few are as short. */
 const TEXT_PER_RECORD_MIN = 8;
@@ -107,12 +113,14 @@ export function cutZone(
   const cuts: number[] = [];
   const { headSize = HEAD_SIZE } = options;
   for (let i = 1; i < count; i += 1) {
-    const cut = cutFrom(text, Math.floor((text.length * i) / count));
+    const cut = findCut(text, Math.floor((text.length * i) / count));
     if (cut > (cuts.at(-1) ?? headSize)) cuts.push(cut);
   }
   if (cuts.length === 0) return null;
+
   const contexts = guessContexts(text, options, cuts);
   if (contexts === null) return null;
+
   const chunks: ZoneChunk[] = [];
   let poolAt = 0;
   let wordsAt = 0;
@@ -129,8 +137,8 @@ export function cutZone(
   return poolAt > POOL_SIZE_MAX ? null : chunks;
 }
 
-/** The beginning of the first line at or behind `at` that looks as if it began with an owner. */
-function cutFrom(text: Uint8Array, at: number): number {
+/** Finds the first line after `at` that seems to begin with an owner. Returns its offset, or -1. */
+function findCut(text: Uint8Array, at: number): number {
   const end = Math.min(text.length - 1, at + LINE_SEARCH_SIZE);
   for (let i = at; i < end; i += 1) {
     if (text[i] === NEWLINE && looksLikeOwner(text[i + 1]!)) return i + 1;
@@ -143,34 +151,41 @@ function looksLikeOwner(octet: number): boolean {
   return octet >= 0x2a && octet !== 0x3b;
 }
 
-/** What the scanner will know at each of `cuts`, if the lines that look like directives are. */
+/**
+ * Guesses the scanner's state at each cut, assuming that every line that looks like a directive is
+ * one.
+ */
 function guessContexts(
   text: Uint8Array,
   { apex, file, headSize = HEAD_SIZE }: ChunkOptions,
   cuts: readonly number[],
 ): readonly ScanContext[] | null {
-  const head = text.indexOf(NEWLINE, headSize) + 1;
-  if (head === 0 || head > cuts[0]!) return null;
+  const headEnd = text.indexOf(NEWLINE, headSize) + 1;
+  if (headEnd === 0 || headEnd > cuts[0]!) return null;
+
   const scanner = createScanner({ apex, file });
-  scanner.push(text.subarray(0, head));
+  scanner.push(text.subarray(0, headEnd));
   const contexts: ScanContext[] = [];
   const end = cuts.at(-1)!;
   let directives = 0;
-  for (let at = text.indexOf(DOLLAR, head); ; at = text.indexOf(DOLLAR, at + 1)) {
-    const here = at < 0 ? end : at;
-    while (contexts.length < cuts.length && cuts[contexts.length]! <= here) {
+
+  for (let at = text.indexOf(DOLLAR, headEnd); ; at = text.indexOf(DOLLAR, at + 1)) {
+    const nextDirectiveAt = at < 0 ? end : at;
+    while (contexts.length < cuts.length && cuts[contexts.length]! <= nextDirectiveAt) {
       contexts.push({ ...scanner.context(), ttlLast: null, owner: null });
     }
     if (contexts.length === cuts.length) break;
+
     if (text[at - 1] !== NEWLINE) continue;
-    const second = text[at + 1]! | 0x20;
-    // $INCLUDE is not for chunks; $GENERATE changes nothing that a chunk begins with.
-    if (second === 0x69) return null;
-    if (second !== 0x6f && second !== 0x74) continue;
+    const firstLetter = text[at + 1]! | 0x20;
+    // Only $ORIGIN and $TTL change a context. A text with $INCLUDE cannot be scanned in chunks.
+    if (firstLetter === 0x69) return null;
+    if (firstLetter !== 0x6f && firstLetter !== 0x74) continue;
     directives += 1;
     if (directives > DIRECTIVES_MAX) return null;
     scanner.push(text.subarray(at, text.indexOf(NEWLINE, at) + 1));
   }
+
   return scanner.end().faults.length > 0 ? null : contexts;
 }
 
@@ -188,25 +203,28 @@ export function scanChunk(
   memory: ChunkMemory,
 ): ChunkScan | null {
   const { from, to, context, poolAt, poolSize, wordsAt, wordsSize } = chunk;
-  const own = {
+  const chunkMemory = {
     octets: memory.octets.subarray(poolAt, poolAt + poolSize),
     records: memory.records.subarray(wordsAt, wordsAt + wordsSize),
   };
   const inherited = context === null ? {} : { context };
-  // What outgrows its memory is scanned in one go: the rest of it is not worth the time.
-  const sizeMax = own.octets.length + own.records.byteLength;
-  const scanner = createScanner({ apex, file, memory: own, sizeMax, ...inherited });
+  // Stop when the chunk outgrows its memory, since the text must then be scanned as a whole anyway.
+  const sizeMax = chunkMemory.octets.length + chunkMemory.records.byteLength;
+  const scanner = createScanner({ apex, file, memory: chunkMemory, sizeMax, ...inherited });
+
   const checkpoints = pushPieces(scanner, text, from, to);
-  const whole = from + scanner.position() === to;
-  if (!whole && to < text.length) return null;
+  const endsBetweenEntries = from + scanner.position() === to;
+  if (!endsBetweenEntries && to < text.length) return null;
+
   const lines = scanner.line() - 1;
   const { value, faults } = scanner.end();
   const { octets, records, recordCount, files } = value;
   if (faults.length > 0 || files.length > 1) return null;
-  // Memory that was too small: the scanner went on with its own.
+  // If the memory was too small, the scanner has moved to buffers of its own.
   if (octets.buffer !== memory.octets.buffer || records.buffer !== memory.records.buffer) {
     return null;
   }
+
   hashOwners(value, memory.hashes.subarray(wordsAt / RECORD_WORDS));
   return {
     recordCount,
@@ -219,8 +237,8 @@ export function scanChunk(
 }
 
 /**
- * Hands octets [from, to) of a text to a scanner that has seen none yet; gives the places between two
- * entries that it came by, from the beginning of the text.
+ * Feeds `text[from, to)` to a new scanner in pieces. Returns the checkpoints between them, as
+ * offsets in the whole text.
  */
 export function pushPieces(
   scanner: Scanner,
@@ -231,7 +249,7 @@ export function pushPieces(
   const checkpoints: Checkpoint[] = [];
   for (let at = from; at < to; at += PIECE_SIZE) {
     const position = from + scanner.position();
-    // A piece in the midst of one long entry has no place between two.
+    // A piece in the middle of one long entry gives no new checkpoint.
     if (position > (checkpoints.at(-1)?.at ?? -1)) {
       checkpoints.push({ at: position, context: scanner.context() });
     }
@@ -240,32 +258,39 @@ export function pushPieces(
   return checkpoints;
 }
 
-/** The hashes of all owners. Most share all but the first label with the owner before. */
+/**
+ * Hashes the owner of each record. The parent's hash is reused, since most owners have the same
+ * parent as the previous one.
+ */
 export function hashOwners({ octets, records, recordCount }: ZoneValue, hashes: Int32Array): void {
   let parentAt = 0;
   let parentSize = 1;
   let parentHash = NAME_HASH_ROOT;
-  let known = false;
+  let hasParent = false;
   for (let i = 0; i < recordCount; i += 1) {
     const at = records[i * RECORD_WORDS + RECORD_OWNER]!;
     const size = records[i * RECORD_WORDS + RECORD_SIZE_TYPE]! >>> 16;
-    const label = octets[at]!;
-    const from = at + 1 + label;
-    if (label === 0) {
+    const labelSize = octets[at]!;
+    const from = at + 1 + labelSize;
+    if (labelSize === 0) {
       hashes[i] = NAME_HASH_ROOT;
       continue;
     }
-    if (!known || size - 1 - label !== parentSize || !same(octets, from, parentAt, parentSize)) {
-      known = true;
+    if (
+      !hasParent ||
+      size - 1 - labelSize !== parentSize ||
+      !areSpansEqual(octets, from, parentAt, parentSize)
+    ) {
+      hasParent = true;
       parentAt = from;
-      parentSize = size - 1 - label;
+      parentSize = size - 1 - labelSize;
       parentHash = nameHash(octets, from, parentSize);
     }
-    hashes[i] = hashLabel(parentHash, octets, at + 1, label);
+    hashes[i] = hashLabel(parentHash, octets, at + 1, labelSize);
   }
 }
 
-function same(octets: Uint8Array, a: number, b: number, size: number): boolean {
+function areSpansEqual(octets: Uint8Array, a: number, b: number, size: number): boolean {
   for (let i = 0; i < size; i += 1) if (octets[a + i] !== octets[b + i]) return false;
   return true;
 }
@@ -279,12 +304,15 @@ function hasType(records: Uint32Array, count: number, type: number): boolean {
 
 export interface JoinedChunks {
   readonly zone: ZoneValue;
-  /** Of each record's owner. */
+  /** The hash of each record's owner. */
   readonly hashes: Int32Array;
   readonly checkpoints: readonly Checkpoint[];
 }
 
-/** The zone of all chunks, in their memory; null if they do not fit together. */
+/**
+ * Joins the scanned chunks into one zone, within their memory. Returns null if a scan failed or a
+ * guessed context was wrong.
+ */
 export function joinChunks(
   options: ChunkOptions,
   chunks: readonly ZoneChunk[],
@@ -292,46 +320,62 @@ export function joinChunks(
   memory: ChunkMemory,
 ): JoinedChunks | null {
   let recordCount = 0;
-  let before: ScanContext | null = null;
+  let previousContext: ScanContext | null = null;
   const checkpoints: Checkpoint[] = [];
+
   for (const [i, scan] of scans.entries()) {
     if (scan === null) return null;
     const { context } = chunks[i]!;
-    if (context !== null && (before === null || scan.hasSoa || !sameStart(context, before))) {
+    if (
+      context !== null &&
+      (previousContext === null || scan.hasSoa || !isGuessCorrect(context, previousContext))
+    ) {
       return null;
     }
-    for (const one of scan.checkpoints) {
-      checkpoints.push({ at: one.at, context: completed(one.context, before) });
+    for (const checkpoint of scan.checkpoints) {
+      checkpoints.push({
+        at: checkpoint.at,
+        context: completeContext(checkpoint.context, previousContext),
+      });
     }
-    before = completed(scan.context, before);
+    previousContext = completeContext(scan.context, previousContext);
     recordCount += scan.recordCount;
   }
   if (recordCount > RECORDS_MAX) return null;
+
   // The gaps between the chunks are closed in place: fresh memory costs more than the loop.
   const { records, hashes } = memory;
-  let at = 0;
-  let line = 0;
+  let targetWord = 0;
+  let linesBefore = 0;
   for (const [i, scan] of scans.entries()) {
     const { poolAt, wordsAt } = chunks[i]!;
     const end = wordsAt + scan!.recordCount * RECORD_WORDS;
-    for (let from = wordsAt; from < end; from += RECORD_WORDS, at += RECORD_WORDS) {
-      for (let word = 0; word < RECORD_WORDS; word += 1) records[at + word] = records[from + word]!;
-      hashes[at / RECORD_WORDS] = hashes[from / RECORD_WORDS]!;
-      records[at + RECORD_OWNER]! += poolAt;
-      records[at + RECORD_RDATA]! += poolAt;
-      records[at + RECORD_LINE]! += line;
+    for (let from = wordsAt; from < end; from += RECORD_WORDS, targetWord += RECORD_WORDS) {
+      for (let word = 0; word < RECORD_WORDS; word += 1)
+        records[targetWord + word] = records[from + word]!;
+      hashes[targetWord / RECORD_WORDS] = hashes[from / RECORD_WORDS]!;
+      records[targetWord + RECORD_OWNER]! += poolAt;
+      records[targetWord + RECORD_RDATA]! += poolAt;
+      records[targetWord + RECORD_LINE]! += linesBefore;
     }
-    line += scan!.lines;
+    linesBefore += scan!.lines;
   }
+
   const end = chunks.at(-1)!.poolAt + scans.at(-1)!.poolUsed;
   const { apex, file } = options;
   const octets = memory.octets.subarray(0, end);
-  const zone = { apex, octets, records: records.subarray(0, at), recordCount, files: [file] };
+  const zone = {
+    apex,
+    octets,
+    records: records.subarray(0, targetWord),
+    recordCount,
+    files: [file],
+  };
   return { zone, hashes: hashes.subarray(0, recordCount), checkpoints };
 }
 
-/** What a chunk could not know of the lines in front of it. */
-function completed(context: ScanContext, before: ScanContext | null): ScanContext {
+/** Fills in the last owner and TTL from the previous chunk, where this chunk has not set them. */
+function completeContext(context: ScanContext, before: ScanContext | null): ScanContext {
   if (before === null || (context.owner !== null && context.ttlLast !== null)) return context;
   return {
     ...context,
@@ -340,7 +384,7 @@ function completed(context: ScanContext, before: ScanContext | null): ScanContex
   };
 }
 
-function sameStart(guess: ScanContext, before: ScanContext): boolean {
+function isGuessCorrect(guess: ScanContext, before: ScanContext): boolean {
   const { origin } = guess;
   return (
     guess.ttlDefault === before.ttlDefault &&

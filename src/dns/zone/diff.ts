@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The difference of two zone values, as whole RRsets.
+ * Computes the difference between two parsed zones, as whole RRsets.
  *
- * RRsets and not records, because an RRset is what the table stores and what an answer carries;
- * a changed one is removed and added. The order of the result is canonical, so that two nodes that
- * compare the same zones propose the same octets.
+ * It compares RRsets and not records, because an RRset is what the table stores and what an answer
+ * carries. A changed RRset is both removed and added. The order of the result is canonical, so that
+ * two nodes that compare the same zones propose the same octets.
  *
  * Invariants
  *   D1  With diffZones(a, b) applied, a holds the same RRsets as b.
@@ -37,7 +37,10 @@ export interface ZoneDiff {
   readonly added: readonly RRset[];
 }
 
-/** What has to be removed from `before` and added to it to get `after`. RDATA are views. */
+/**
+ * Returns the RRsets to remove from `before` and to add to it to get `after`. Their RDATA shares
+ * memory with the zones.
+ */
 export function diffZones(
   before: ZoneValue,
   after: ZoneValue,
@@ -45,34 +48,37 @@ export function diffZones(
   afterIndex: ZoneIndex = indexZone(after),
 ): ZoneDiff {
   return {
-    removed: without(before, beforeIndex, after, afterIndex),
-    added: without(after, afterIndex, before, beforeIndex),
+    removed: subtractZones(before, beforeIndex, after, afterIndex),
+    added: subtractZones(after, afterIndex, before, beforeIndex),
   };
 }
 
-/** The RRsets of `a` that `b` lacks or has otherwise. */
-function without(a: ZoneValue, aIndex: ZoneIndex, b: ZoneValue, bIndex: ZoneIndex): RRset[] {
-  const out: RRset[] = [];
+/** Lists the RRsets of `a` that are missing or different in `b`. */
+function subtractZones(a: ZoneValue, aIndex: ZoneIndex, b: ZoneValue, bIndex: ZoneIndex): RRset[] {
+  const rrsets: RRset[] = [];
   for (let owner = 0; owner < aIndex.ownerCount; owner += 1) {
     const hash = aIndex.ownerHash[owner]!;
     const size = aIndex.ownerSize[owner]!;
-    const other = bIndex.findHashed(hash, a.octets, aIndex.ownerAt[owner]!, size);
+    const bOwner = bIndex.findHashed(hash, a.octets, aIndex.ownerAt[owner]!, size);
     for (let from = aIndex.start[owner]!; from < aIndex.start[owner + 1]!; ) {
       const to = rrsetEnd(a, aIndex, owner, from);
-      const found = findSame(b, bIndex, other, a, aIndex.order[from]!);
-      const match =
-        found >= 0 &&
-        to - from === rrsetEnd(b, bIndex, other, found) - found &&
-        sameSpan(a, aIndex, from, to, b, bIndex, found);
-      if (!match) out.push(rrsetValue(a, aIndex, from, to));
+      const bFrom = findCounterpart(b, bIndex, bOwner, a, aIndex.order[from]!);
+      const isUnchanged =
+        bFrom >= 0 &&
+        to - from === rrsetEnd(b, bIndex, bOwner, bFrom) - bFrom &&
+        areRRsetsEqual(a, aIndex, from, to, b, bIndex, bFrom);
+      if (!isUnchanged) rrsets.push(rrsetValue(a, aIndex, from, to));
       from = to;
     }
   }
-  return out.sort(compareRRsets);
+  return rrsets.sort(compareRRsets);
 }
 
-/** Where the RRset begins in `b` that `record` of `a` would belong to; −1 if it is not there. */
-function findSame(
+/**
+ * Finds the RRset in `b` that corresponds to `record` of `a`. Returns its position in
+ * `bIndex.order`, or −1.
+ */
+function findCounterpart(
   b: ZoneValue,
   bIndex: ZoneIndex,
   owner: number,
@@ -86,31 +92,39 @@ function findSame(
   return from < to ? from : -1;
 }
 
-/** Whether the RRset `aIndex.order[from, to)` is that of equal size from `found` on in `b`. */
-function sameSpan(
+/**
+ * Whether the RRset `aIndex.order[from, to)` has the same TTL and RDATA as the one at `bFrom`,
+ * which has as many records.
+ */
+function areRRsetsEqual(
   a: ZoneValue,
   aIndex: ZoneIndex,
   from: number,
   to: number,
   b: ZoneValue,
   bIndex: ZoneIndex,
-  found: number,
+  bFrom: number,
 ): boolean {
   const size = to - from;
-  if (rrsetTtl(a, aIndex, from, to) !== rrsetTtl(b, bIndex, found, found + size)) return false;
+  if (rrsetTtl(a, aIndex, from, to) !== rrsetTtl(b, bIndex, bFrom, bFrom + size)) return false;
+
   for (let i = 0; i < size; i += 1) {
-    const x = aIndex.order[from + i]!;
-    const y = bIndex.order[found + i]!;
-    const octets = recordRdataSize(a, x);
-    if (octets !== recordRdataSize(b, y)) return false;
-    const xAt = recordRdataAt(a, x);
-    const yAt = recordRdataAt(b, y);
-    for (let k = 0; k < octets; k += 1) if (a.octets[xAt + k] !== b.octets[yAt + k]) return false;
+    const aRecord = aIndex.order[from + i]!;
+    const bRecord = bIndex.order[bFrom + i]!;
+    const rdataSize = recordRdataSize(a, aRecord);
+    if (rdataSize !== recordRdataSize(b, bRecord)) return false;
+    const aAt = recordRdataAt(a, aRecord);
+    const bAt = recordRdataAt(b, bRecord);
+    for (let k = 0; k < rdataSize; k += 1)
+      if (a.octets[aAt + k] !== b.octets[bAt + k]) return false;
   }
   return true;
 }
 
-/** The difference that takes each RRset `before` to what it is now; null is one that is not there. */
+/**
+ * Builds a difference from the old and new version of each RRset. Null means that the RRset does
+ * not exist.
+ */
 export function diffOfPairs(
   pairs: Iterable<{ readonly before: RRset | null; readonly now: RRset | null }>,
 ): ZoneDiff {
@@ -123,5 +137,6 @@ export function diffOfPairs(
     if (before !== null) removed.push(before);
     if (now !== null) added.push(now);
   }
+
   return { removed: removed.sort(compareRRsets), added: added.sort(compareRRsets) };
 }

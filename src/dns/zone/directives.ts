@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Lines that begin with a dollar sign: $ORIGIN, $TTL, $INCLUDE, $GENERATE.
+ * Executes the directives of a zone file for the scanner: $ORIGIN, $TTL, $INCLUDE and $GENERATE.
  *
  * An unknown directive is an error and is not skipped: its effect on the records below is unknown,
  * and a zone that is only partly understood is worse than the last good one.
@@ -14,115 +14,133 @@ import type { Tokeniser } from "../protocol/tokens.ts";
 import { generate } from "./generate.ts";
 import { addFault, FILES_MAX, INCLUDE_DEPTH_MAX, type ScanState, setOrigin } from "./state.ts";
 
-/** Scans the octets of an included file; given by the scanner, which alone can. */
+/** Scans an included file. `scan.ts` passes it in, since importing it would form a cycle. */
 export type ScanFile = (s: ScanState, octets: Uint8Array) => void;
 
-/** Carries out the directive whose tokens lie in `t`. */
-export function directive(s: ScanState, t: Tokeniser, scanFile: ScanFile): void {
-  const count = t.list.count;
-  switch (tokenText(t.list, 0).toUpperCase()) {
+/** Executes the directive whose tokens the tokeniser holds. */
+export function directive(state: ScanState, tokeniser: Tokeniser, scanFile: ScanFile): void {
+  const count = tokeniser.list.count;
+  switch (tokenText(tokeniser.list, 0).toUpperCase()) {
     case "$ORIGIN": {
       if (count !== 2) {
-        wrongCount(s, t, "one name");
+        reportArgumentCount(state, tokeniser, "one name");
         return;
       }
-      const origin = nameOf(s, t, 1);
-      if (origin !== null) setOrigin(s, origin);
+      const origin = readNameToken(state, tokeniser, 1);
+      if (origin !== null) setOrigin(state, origin);
       return;
     }
     case "$TTL": {
       if (count !== 2) {
-        wrongCount(s, t, "one TTL");
+        reportArgumentCount(state, tokeniser, "one TTL");
         return;
       }
-      const ttl = tokenTtl(t.list, 1);
-      if (ttl < 0) addFault(s, t, "ZONE_TTL", 1, `${tokenText(t.list, 1)} is not a TTL`);
-      else s.ttlDefault = ttl;
+      const ttl = tokenTtl(tokeniser.list, 1);
+      if (ttl < 0)
+        addFault(state, tokeniser, "ZONE_TTL", 1, `${tokenText(tokeniser.list, 1)} is not a TTL`);
+      else state.ttlDefault = ttl;
       return;
     }
     case "$INCLUDE":
       if (count !== 2 && count !== 3) {
-        wrongCount(s, t, "a file name and an optional origin");
+        reportArgumentCount(state, tokeniser, "a file name and an optional origin");
         return;
       }
-      include(s, t, scanFile);
+      runInclude(state, tokeniser, scanFile);
       return;
     case "$GENERATE":
-      generate(s, t);
+      generate(state, tokeniser);
       return;
     default:
-      addFault(s, t, "ZONE_DIRECTIVE", 0, `${tokenText(t.list, 0)} is not supported`);
+      addFault(
+        state,
+        tokeniser,
+        "ZONE_DIRECTIVE",
+        0,
+        `${tokenText(tokeniser.list, 0)} is not supported`,
+      );
   }
 }
 
-function wrongCount(s: ScanState, t: Tokeniser, wanted: string): void {
-  addFault(s, t, "ZONE_DIRECTIVE", 0, `${tokenText(t.list, 0)} takes ${wanted}`);
+function reportArgumentCount(state: ScanState, tokeniser: Tokeniser, wanted: string): void {
+  addFault(
+    state,
+    tokeniser,
+    "ZONE_DIRECTIVE",
+    0,
+    `${tokenText(tokeniser.list, 0)} takes ${wanted}`,
+  );
 }
 
-/** The name of a token, relative to the origin; null, with a fault, if it is none. */
-function nameOf(s: ScanState, t: Tokeniser, index: number): Uint8Array | null {
-  const { list } = t;
+/** Parses a token as a name relative to the origin. On error it adds a fault and returns null. */
+function readNameToken(state: ScanState, tokeniser: Tokeniser, index: number): Uint8Array | null {
+  const { list } = tokeniser;
   const out = new Uint8Array(NAME_SIZE_MAX + 2);
   const start = list.start[index]!;
-  const size = writeName(list.octets, start, list.end[index]!, s.sink.origin, out, 0);
+  const size = writeName(list.octets, start, list.end[index]!, state.sink.origin, out, 0);
   if (size >= 0) return out.slice(0, size);
-  addFault(s, t, "ZONE_DIRECTIVE", index, nameErrorText(size));
+  addFault(state, tokeniser, "ZONE_DIRECTIVE", index, nameErrorText(size));
   return null;
 }
 
-/** A token with its escapes resolved, as text; null if an escape is none. */
-function pathOf(s: ScanState, t: Tokeniser, index: number): string | null {
-  const { sink } = s;
+/** Returns a token as text with its escapes resolved, or null if an escape is invalid. */
+function readPathToken(state: ScanState, tokeniser: Tokeniser, index: number): string | null {
+  const { sink } = state;
   beginRdata(sink);
   const from = sink.at;
-  const size = writeDecoded(t.list, index, sink, RDATA_SIZE_MAX);
+  const size = writeDecoded(tokeniser.list, index, sink, RDATA_SIZE_MAX);
   sink.at = from;
   return size < 0 ? null : new TextDecoder().decode(sink.octets.slice(from, from + size));
 }
 
-function include(s: ScanState, t: Tokeniser, scanFile: ScanFile): void {
-  const path = pathOf(s, t, 1);
+function runInclude(state: ScanState, tokeniser: Tokeniser, scanFile: ScanFile): void {
+  const path = readPathToken(state, tokeniser, 1);
   if (path === null) {
-    addFault(s, t, "ZONE_INCLUDE", 1, "the file name has a bad escape");
+    addFault(state, tokeniser, "ZONE_INCLUDE", 1, "the file name has a bad escape");
     return;
   }
-  const { open } = s.options;
+
+  const { open } = state.options;
   if (open === undefined) {
-    addFault(s, t, "ZONE_INCLUDE", 1, "$INCLUDE is not possible here");
+    addFault(state, tokeniser, "ZONE_INCLUDE", 1, "$INCLUDE is not possible here");
     return;
   }
-  if (s.depth >= INCLUDE_DEPTH_MAX) {
+  if (state.depth >= INCLUDE_DEPTH_MAX) {
     addFault(
-      s,
-      t,
+      state,
+      tokeniser,
       "ZONE_INCLUDE",
       1,
       `$INCLUDE is nested more than ${INCLUDE_DEPTH_MAX} files deep`,
     );
     return;
   }
-  if (s.files.length >= FILES_MAX) {
-    addFault(s, t, "ZONE_INCLUDE", 1, `the zone includes more than ${FILES_MAX} files`);
-    return;
-  }
-  const origin = t.list.count === 3 ? nameOf(s, t, 2) : s.sink.origin;
-  if (origin === null) return;
-  const got = open(path, s.files[s.file]!);
-  if ("key" in got) {
-    addFault(s, t, got.key, 1, got.detail);
+  if (state.files.length >= FILES_MAX) {
+    addFault(state, tokeniser, "ZONE_INCLUDE", 1, `the zone includes more than ${FILES_MAX} files`);
     return;
   }
 
-  const { file, ownerAt, ownerSize } = s;
-  const outerOrigin = s.sink.origin;
-  s.file = s.files.length;
-  s.files.push("name" in got ? got.name : path);
-  s.depth += 1;
-  setOrigin(s, origin);
-  scanFile(s, "name" in got ? got.octets : got);
-  setOrigin(s, outerOrigin);
-  s.depth -= 1;
-  s.file = file;
-  s.ownerAt = ownerAt;
-  s.ownerSize = ownerSize;
+  const origin =
+    tokeniser.list.count === 3 ? readNameToken(state, tokeniser, 2) : state.sink.origin;
+  if (origin === null) return;
+  const opened = open(path, state.files[state.file]!);
+  if ("key" in opened) {
+    addFault(state, tokeniser, opened.key, 1, opened.detail);
+    return;
+  }
+
+  // File, origin and owner are restored after the included file.
+  const { file, ownerAt, ownerSize } = state;
+  const outerOrigin = state.sink.origin;
+  state.file = state.files.length;
+  state.files.push("name" in opened ? opened.name : path);
+  state.depth += 1;
+  setOrigin(state, origin);
+  scanFile(state, "name" in opened ? opened.octets : opened);
+
+  setOrigin(state, outerOrigin);
+  state.depth -= 1;
+  state.file = file;
+  state.ownerAt = ownerAt;
+  state.ownerSize = ownerSize;
 }

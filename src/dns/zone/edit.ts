@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Compares an edited zone text with the previous one: finds the RRsets that lost or got records.
+ * Finds the records that an edit of a zone file removed and added, without scanning the whole file
+ * again.
  *
- * A text of a million records is compared octet by octet, which the shell does at the speed of
- * memory. Only the spans that differ are scanned, from a checkpoint before a difference to one
- * behind it. A checkpoint is a position between two entries, with the scanner's state there.
- * Between the spans the texts are equal, so their entries have the same meaning as before.
+ * The old and new text are compared octet by octet, at the speed of memory. Only the spans that
+ * differ are scanned, from a checkpoint before a difference to one after it. A checkpoint is a
+ * position between two entries, with the scanner's state there. Between the spans the texts are
+ * equal, so their entries have the same meaning as before.
  *
  * Only simple edits are handled: records of types whose checks look at their own RRset alone. Null
  * is not an error; it means that the whole text has to be scanned.
@@ -29,9 +30,9 @@ import { type RRset, recordRdata, recordTtl, recordType, TTL_MAX } from "./recor
 import { createScanner, type ScanContext } from "./scan.ts";
 import { RECORD_TTL, RECORD_WORDS, type ZoneValue } from "./value.ts";
 
-/** A place between two entries of a text, and what the scanner knew there. */
+/** A position between two entries of a text, and the scanner's state there. */
 export interface Checkpoint {
-  /** Octets in front of it. */
+  /** The offset in the text. */
   readonly at: number;
   readonly context: ScanContext;
 }
@@ -47,16 +48,16 @@ export interface ZoneText {
 }
 
 export interface ZoneEdit {
-  /** Records that went, by owner and type; not always all of an RRset. */
+  /** The removed records, grouped by owner and type. A group may be only part of an RRset. */
   readonly removed: readonly RRset[];
   readonly added: readonly RRset[];
-  /** Records of the new text less those of the old one. */
+  /** The change in the number of records. */
   readonly recordDelta: number;
   /** The checkpoints of the new text. */
   readonly checkpoints: readonly Checkpoint[];
 }
 
-/** Whether `size` octets of two memories are equal; handed in because the shell has a native one. */
+/** Whether `size` octets of two arrays are equal. The caller supplies a native implementation. */
 export type EqualOctets = (
   a: Uint8Array,
   aAt: number,
@@ -65,7 +66,7 @@ export type EqualOctets = (
   size: number,
 ) => boolean;
 
-/** Types of which an RRset can be judged by itself, as long as its owner has no alias or cut. */
+/** Types whose RRsets can be checked in isolation, as long as the owner has no alias or cut. */
 const PLAIN_TYPES: ReadonlySet<number> = new Set([
   Type.A,
   Type.AAAA,
@@ -77,20 +78,23 @@ const PLAIN_TYPES: ReadonlySet<number> = new Set([
   Type.TXT,
 ]);
 
-/** Serial to minimum, behind the two names of an SOA. */
+/** The size of the five numbers that end an SOA. */
 const SOA_NUMBERS_SIZE = 20;
 
-/** Spans of one edit: beyond it the whole scan is not much slower. */
+/** With more differing spans than this, a full scan is not much slower. */
 const SPANS_MAX = 16;
 /** Octets of all spans together. The control thread does the edit, and other changes wait meanwhile. */
 const EDIT_SIZE_MAX = 192 * 1024;
-/** Octets of their records. Only $GENERATE makes more, which is then compiled with the whole zone. */
+/**
+ * The limit in octets on the scanned records of a span. Only $GENERATE can exceed it, and then the
+ * whole zone is compiled.
+ */
 const SCANNED_SIZE_MAX = 4 * 1024 * 1024;
-/** Octets behind a span that must be equal: fewer could be so by accident. */
+/** How many octets after a span must be equal. Fewer could match by accident. */
 const RESUME_SIZE = 512;
-/** Octets by which the place of a checkpoint in the new text is looked for. */
+/** How many octets after a checkpoint are searched for, to find it in the new text. */
 const NEEDLE_SIZE = 48;
-/** How much longer than before a span may have become, octets, to be found again. */
+/** How many octets a span may have grown for its end still to be found. */
 const GROWTH_MAX = 64 * 1024;
 /** Octets compared at once. */
 const BLOCK_SIZE = 64 * 1024;
@@ -109,7 +113,9 @@ interface Texts {
   readonly equal: EqualOctets;
 }
 
-/** What has become of the records; null if the whole text has to be scanned. */
+/**
+ * Returns the records that the edit removed and added, or null if the whole text has to be scanned.
+ */
 export function readEdit(before: ZoneText, after: Uint8Array, equal: EqualOctets): ZoneEdit | null {
   const texts: Texts = { before, after, equal };
   const removed: RRset[] = [];
@@ -119,35 +125,42 @@ export function readEdit(before: ZoneText, after: Uint8Array, equal: EqualOctets
   let at = 0;
   let newAt = 0;
   let sizeLeft = EDIT_SIZE_MAX;
+
   for (let spans = 0; ; spans += 1) {
-    const same = commonSize(texts, at, newAt);
-    const end = at + same === before.octets.length && newAt + same === after.length;
-    if (!end && spans === SPANS_MAX) return null;
-    const first = firstFrom(before.checkpoints, at);
-    const last = end ? before.checkpoints.length : lastUpTo(before.checkpoints, at + same) + 1;
+    const equalSize = commonSize(texts, at, newAt);
+    const isAtEnd = at + equalSize === before.octets.length && newAt + equalSize === after.length;
+    if (!isAtEnd && spans === SPANS_MAX) return null;
+
+    // The checkpoints in the equal part stay valid, at shifted offsets.
+    const first = firstCheckpointFrom(before.checkpoints, at);
+    const last = isAtEnd
+      ? before.checkpoints.length
+      : lastCheckpointUpTo(before.checkpoints, at + equalSize) + 1;
     for (let i = first; i < last; i += 1) {
       const { at: place, context } = before.checkpoints[i]!;
       checkpoints.push({ at: place + newAt - at, context });
     }
-    if (end) return { removed, added, recordDelta, checkpoints };
-    const read = readSpan(texts, last - 1, newAt - at, at + same, sizeLeft);
-    if (read === null) return null;
-    sizeLeft -= read.span.newTo - read.span.newFrom;
-    removed.push(...read.removed);
-    added.push(...read.added);
-    recordDelta += read.recordDelta;
-    at = read.span.to;
-    newAt = read.span.newTo;
+    if (isAtEnd) return { removed, added, recordDelta, checkpoints };
+
+    const spanEdit = readSpan(texts, last - 1, newAt - at, at + equalSize, sizeLeft);
+    if (spanEdit === null) return null;
+    sizeLeft -= spanEdit.span.newTo - spanEdit.span.newFrom;
+    removed.push(...spanEdit.removed);
+    added.push(...spanEdit.added);
+    recordDelta += spanEdit.recordDelta;
+    at = spanEdit.span.to;
+    newAt = spanEdit.span.newTo;
   }
 }
 
-interface SpanRead extends Omit<ZoneEdit, "checkpoints"> {
+interface SpanEdit extends Omit<ZoneEdit, "checkpoints"> {
   readonly span: Span;
 }
 
 /**
- * Reads the span from checkpoint `start` to the first one behind the difference at `at` from which
- * the texts agree again. `delta`: how far the new text is ahead in front of the span.
+ * Reads the span that begins at checkpoint `start`, contains the difference at `at`, and ends at
+ * the first checkpoint from which the texts agree again. `delta` is the new offset minus the old
+ * one at the start of the span.
  */
 function readSpan(
   texts: Texts,
@@ -155,7 +168,7 @@ function readSpan(
   delta: number,
   at: number,
   sizeMax: number,
-): SpanRead | null {
+): SpanEdit | null {
   const { before, after } = texts;
   const { checkpoints } = before;
   const from = checkpoints[start]!;
@@ -164,43 +177,56 @@ function readSpan(
     const end = to?.at ?? before.octets.length;
     if (end - from.at > sizeMax) return null;
     if (to !== undefined && to.at <= at) continue;
-    const newTo = to === undefined ? after.length : placeOf(texts, from.at, to.at, delta);
+
+    const newTo = to === undefined ? after.length : locateCheckpoint(texts, from.at, to.at, delta);
     if (newTo < 0) continue;
     const span: Span = { from: from.at, to: end, newFrom: from.at + delta, newTo };
     if (span.newTo - span.newFrom > sizeMax) return null;
-    const read = compareSpan(texts, span, from.context, to?.context ?? null);
-    if (read === "inherits otherwise") continue;
-    return read;
+
+    const spanEdit = compareSpan(texts, span, from.context, to?.context ?? null);
+    // The entries after the span would inherit another state, so extend the span.
+    if (spanEdit === "inherits otherwise") continue;
+    return spanEdit;
   }
 }
 
-/** Where in the new text the checkpoint at `to` lies; −1 if that is not clear. */
-function placeOf(texts: Texts, from: number, to: number, delta: number): number {
+/**
+ * Finds the offset in the new text that corresponds to the checkpoint at `to`; −1 if there is none.
+ */
+function locateCheckpoint(texts: Texts, from: number, to: number, delta: number): number {
   const { before, after } = texts;
-  if (resumes(texts, from, to, to + delta, delta)) return to + delta;
+  if (textsAgreeFrom(texts, from, to, to + delta, delta)) return to + delta;
+
   const needle = before.octets.subarray(to, to + NEEDLE_SIZE);
   const newFrom = from + delta;
   const window = after.subarray(newFrom, to + delta + GROWTH_MAX + NEEDLE_SIZE);
-  for (let i = find(window, needle, 0); i >= 0; i = find(window, needle, i + 1)) {
-    if (resumes(texts, from, to, newFrom + i, delta)) return newFrom + i;
+  for (let i = indexOfOctets(window, needle, 0); i >= 0; i = indexOfOctets(window, needle, i + 1)) {
+    if (textsAgreeFrom(texts, from, to, newFrom + i, delta)) return newFrom + i;
   }
   return -1;
 }
 
 /** Whether the texts agree from `to` and `newTo` on, and an entry can begin there. */
-function resumes(texts: Texts, from: number, to: number, newTo: number, delta: number): boolean {
+function textsAgreeFrom(
+  texts: Texts,
+  from: number,
+  to: number,
+  newTo: number,
+  delta: number,
+): boolean {
   const { before, after, equal } = texts;
   const newFrom = from + delta;
   if (newTo < newFrom || newTo > after.length) return false;
   if (newTo > newFrom && after[newTo - 1] !== 0x0a) return false;
+
   const left = before.octets.length - to;
   const newLeft = after.length - newTo;
   if (Math.min(left, newLeft) < RESUME_SIZE && left !== newLeft) return false;
   return equal(before.octets, to, after, newTo, Math.min(left, RESUME_SIZE));
 }
 
-/** The first place of `needle` from `at` on; −1 without. */
-function find(octets: Uint8Array, needle: Uint8Array, at: number): number {
+/** Finds the first occurrence of `needle` from `at` on; −1 if there is none. */
+function indexOfOctets(octets: Uint8Array, needle: Uint8Array, at: number): number {
   const first = needle[0];
   if (first === undefined) return -1;
   for (let i = octets.indexOf(first, at); i >= 0; i = octets.indexOf(first, i + 1)) {
@@ -211,13 +237,16 @@ function find(octets: Uint8Array, needle: Uint8Array, at: number): number {
   return -1;
 }
 
-/** Scans a span of both texts; null if the edit is not plain. */
+/**
+ * Scans a span in both texts and compares the records. Returns null if the edit is not simple, and
+ * "inherits otherwise" if the scanner's state after the new span differs from `next`.
+ */
 function compareSpan(
   texts: Texts,
   span: Span,
   context: ScanContext,
   next: ScanContext | null,
-): SpanRead | "inherits otherwise" | null {
+): SpanEdit | "inherits otherwise" | null {
   const { apex, file, octets } = texts.before;
   const scan = (text: Uint8Array): { value: ZoneValue; context: ScanContext } | null => {
     const scanner = createScanner({
@@ -231,10 +260,12 @@ function compareSpan(
     const { value, faults } = scanner.end();
     return faults.length > 0 ? null : { value, context: scanner.context() };
   };
+
   const before = scan(octets.subarray(span.from, span.to));
   const after = scan(texts.after.subarray(span.newFrom, span.newTo));
   if (before === null || after === null) return null;
   if (next !== null && !sameContext(after.context, next)) return "inherits otherwise";
+
   const beforeIndex = indexZone(before.value);
   const afterIndex = indexZone(after.value);
   const { removed, added } = diffZones(before.value, after.value, beforeIndex, afterIndex);
@@ -242,39 +273,44 @@ function compareSpan(
     for (const { type } of list) if (!PLAIN_TYPES.has(type)) return null;
   }
   if (!isUniform(before.value, beforeIndex) || !isUniform(after.value, afterIndex)) return null;
-  if (added.some((one) => hasNewNames(one, apex, removed))) return null;
+  if (added.some((rrset) => hasSuspectNames(rrset, apex, removed))) return null;
+
   const recordDelta = after.value.recordCount - before.value.recordCount;
   return { span, removed, added, recordDelta };
 }
 
 /**
- * Whether an added RRset has names that a warning of check-names.ts may be about. That a removed name
- * was somebody's target is only noticed by the next whole scan.
+ * Whether an added RRset has names that check-names.ts might warn about. A removed name that
+ * another record points at is only noticed by the next full scan.
  */
-function hasNewNames(
+function hasSuspectNames(
   { owner, type, rdatas }: RRset,
   apex: Uint8Array,
   removed: readonly RRset[],
 ): boolean {
-  if (isOdd(owner, apex)) return true;
+  if (isSuspectName(owner, apex)) return true;
   if (type === Type.PTR) {
     return rdatas.some(
-      (target) => isOdd(target, apex) || isSubdomainAt(target, 0, target.length, apex),
+      (target) => isSuspectName(target, apex) || isSubdomainAt(target, 0, target.length, apex),
     );
   }
+
   if (type !== Type.SOA) return false;
-  const before = removed.find((one) => one.type === Type.SOA)?.rdatas[0];
+  const before = removed.find((rrset) => rrset.type === Type.SOA)?.rdatas[0];
   const names = (rdata: Uint8Array): Uint8Array => rdata.subarray(0, -SOA_NUMBERS_SIZE);
   return before === undefined || !sameOctets(names(before), names(rdatas[0]!));
 }
 
-/** Letters outside of ASCII, `#` in front, or the zone's name twice. */
-function isOdd(name: Uint8Array, apex: Uint8Array): boolean {
+/** Whether a name has non-ASCII octets, begins with `#`, or ends in the zone's name twice. */
+function isSuspectName(name: Uint8Array, apex: Uint8Array): boolean {
   if (isRemark(name, 0) || isDoubled(apex, name, 0, name.length)) return true;
   return name.some((octet) => octet >= 0x80);
 }
 
-/** No copies, no TTL out of range, and one TTL in each RRset of the plain types. */
+/**
+ * Whether there is no duplicate, no TTL out of range, and only one TTL in each RRset of the plain
+ * types.
+ */
 function isUniform(zone: ZoneValue, index: ZoneIndex): boolean {
   if (index.duplicates.length > 0) return false;
   for (let record = 0; record < zone.recordCount; record += 1) {
@@ -284,8 +320,8 @@ function isUniform(zone: ZoneValue, index: ZoneIndex): boolean {
     for (let from = index.start[owner]!; from < index.start[owner + 1]!; ) {
       const to = rrsetEnd(zone, index, owner, from);
       const ttl = recordTtl(zone, index.order[from]!);
-      const plain = PLAIN_TYPES.has(recordType(zone, index.order[from]!));
-      for (let i = from + 1; plain && i < to; i += 1) {
+      const isPlainType = PLAIN_TYPES.has(recordType(zone, index.order[from]!));
+      for (let i = from + 1; isPlainType && i < to; i += 1) {
         if (recordTtl(zone, index.order[i]!) !== ttl) return false;
       }
       from = to;
@@ -308,23 +344,25 @@ function sameContext(a: ScanContext, b: ScanContext): boolean {
 function commonSize(texts: Texts, at: number, newAt: number): number {
   const { before, after, equal } = texts;
   const size = Math.min(before.octets.length - at, after.length - newAt);
-  let same = 0;
-  for (; same < size; same += BLOCK_SIZE) {
-    const block = Math.min(BLOCK_SIZE, size - same);
-    if (!equal(before.octets, at + same, after, newAt + same, block)) break;
+  let equalSize = 0;
+  for (; equalSize < size; equalSize += BLOCK_SIZE) {
+    const block = Math.min(BLOCK_SIZE, size - equalSize);
+    if (!equal(before.octets, at + equalSize, after, newAt + equalSize, block)) break;
   }
-  if (same >= size) return size;
-  while (same < size && before.octets[at + same] === after[newAt + same]) same += 1;
-  return same;
+
+  if (equalSize >= size) return size;
+  while (equalSize < size && before.octets[at + equalSize] === after[newAt + equalSize])
+    equalSize += 1;
+  return equalSize;
 }
 
-/** Index of the first checkpoint at or behind `at`. */
-function firstFrom(checkpoints: readonly Checkpoint[], at: number): number {
-  return lastUpTo(checkpoints, at - 1) + 1;
+/** Index of the first checkpoint at or after `at`. */
+function firstCheckpointFrom(checkpoints: readonly Checkpoint[], at: number): number {
+  return lastCheckpointUpTo(checkpoints, at - 1) + 1;
 }
 
-/** Index of the last checkpoint at or in front of `at`; −1 if there is none. */
-function lastUpTo(checkpoints: readonly Checkpoint[], at: number): number {
+/** Index of the last checkpoint at or before `at`; −1 if there is none. */
+function lastCheckpointUpTo(checkpoints: readonly Checkpoint[], at: number): number {
   let low = 0;
   let high = checkpoints.length;
   while (low < high) {
@@ -336,8 +374,8 @@ function lastUpTo(checkpoints: readonly Checkpoint[], at: number): number {
 }
 
 /**
- * The names of all servers inside the zone, each with addresses of its own; null if one has none.
- * As long as these owners are left alone, an edit of other addresses cannot make glue missing.
+ * Lists the NS targets inside the zone, or returns null if one has no address. As long as an edit
+ * leaves these owners alone, it cannot remove glue.
  */
 export function addressedServers(zone: ZoneValue, index: ZoneIndex): readonly Uint8Array[] | null {
   const servers: Uint8Array[] = [];

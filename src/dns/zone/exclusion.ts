@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Which RRsets and steered types cannot stand at the same name. */
+/**
+ * Predicates for the record types that one name cannot have together: CNAME and other data, ALIAS
+ * and addresses, and static records beside the types that a steering policy answers.
+ */
 import { isSteerable, Type } from "../protocol/iana.ts";
 import { rdataNames } from "../protocol/rdata.ts";
 import { standsBesideCname } from "./findings.ts";
@@ -11,12 +14,18 @@ export function excludes(a: number, b: number): boolean {
   return (a === Type.CNAME && !standsBesideCname(b)) || (b === Type.CNAME && !standsBesideCname(a));
 }
 
-/** Whether a policy answers in the place of this type. A row of it rests as long as that is so. */
+/**
+ * Whether a policy answers this type, or one that excludes it. A stored record of this type is not
+ * served while that holds.
+ */
 export function isSteeredAway(steeredTypes: readonly number[], type: number): boolean {
-  return steeredTypes.some((one) => one === type || excludes(one, type));
+  return steeredTypes.some((steeredType) => steeredType === type || excludes(steeredType, type));
 }
 
-/** Whether a secondary hides a record of its primary behind the steering. It never hides a delegation or the like. */
+/**
+ * Whether a secondary serves its own steering in place of a record from its primary. It never hides
+ * structural types such as NS.
+ */
 export function isCoveredBySteering(steeredTypes: readonly number[], type: number): boolean {
   return isSteeredAway(steeredTypes, type) && isSteerable(type);
 }
@@ -27,11 +36,17 @@ const isAddress = (type: number): boolean => type === Type.A || type === Type.AA
 export const displaces = (a: number, b: number): boolean =>
   excludes(a, b) || ([a, b].includes(Type.ALIAS) && [a, b].some(isAddress));
 
-/** Data of the type of ALIAS that is no name is served as it is. */
+/**
+ * Whether ALIAS RDATA is a domain name. Other data under that private type number is served
+ * unchanged.
+ */
 export const isAliasTarget = (rdata: Uint8Array): boolean =>
   rdataNames(Type.ALIAS, rdata)[0]?.size === rdata.length;
 
-/** Whether these RRsets of one name have an ALIAS that addresses keep from being followed. */
+/**
+ * Whether these RRsets of one name have an ALIAS that cannot be followed because of A or AAAA
+ * records beside it.
+ */
 export function blockAlias(sets: readonly RRset[]): boolean {
   const target = sets.find(({ type }) => type === Type.ALIAS)?.rdatas[0];
   const isName = target !== undefined && isAliasTarget(target);

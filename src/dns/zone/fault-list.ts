@@ -15,7 +15,9 @@ import {
   severityOf,
 } from "../../base/common/faults.ts";
 
-/** Errors kept of one zone, and likewise warnings. More would not be read. */
+/**
+ * The limit on the errors kept for one zone, and likewise on the warnings. Nobody would read more.
+ */
 export const FAULTS_MAX = 1000;
 
 /** Written by `addToList` and `takeLast` only. */
@@ -29,7 +31,10 @@ export function createFaultList(): FaultList {
   return { faults: [], errorCount: 0, warningCount: 0 };
 }
 
-/** Whether a finding of this kind would still be kept: its text costs more than the question. */
+/**
+ * Whether a finding of this kind would still be kept. Callers check this to avoid building its
+ * text.
+ */
 export function hasRoom(list: FaultList, key: FaultKey): boolean {
   const isError = rows[key].severity === "error";
   return (isError ? list.errorCount : list.warningCount) < FAULTS_MAX;
@@ -47,6 +52,7 @@ export function addToList(list: FaultList, key: FaultKey, place: Place, detail: 
       );
     return;
   }
+
   list.warningCount += 1;
   if (list.warningCount < FAULTS_MAX) list.faults.push(fault(key, place, detail));
   else
@@ -55,10 +61,11 @@ export function addToList(list: FaultList, key: FaultKey, place: Place, detail: 
     );
 }
 
-/** Takes the last finding away again. */
+/** Removes the last finding and returns it. */
 export function takeLast(list: FaultList): Fault | undefined {
   const last = list.faults.pop();
   if (last === undefined) return undefined;
+
   if (severityOf(last) === "error") list.errorCount -= 1;
   else list.warningCount -= 1;
   return last;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds records of a zone that do not fit into answers: records of an RRset beyond one TCP message,
- * and types of a name beyond the number that a node can count. The former stay in the zone for
- * transfers (src/serving/table/overflow.ts), if their type allows it. The others are removed.
+ * Finds the records of a zone that do not fit into answers, and warns of them. Records by which an
+ * RRset exceeds one TCP message stay in the zone for transfers (src/serving/table/overflow.ts), if
+ * their type allows it. Types by which a name exceeds NODE_TYPES_MAX are removed.
  *
  * Other servers load such zones, and one RRset that is too large must not take all other names out
  * of service. Signatures are counted for each type that they cover, as they are stored. The
@@ -36,10 +36,13 @@ import {
 } from "./steered.ts";
 import type { ZoneValue } from "./value.ts";
 
-/** Pointer, type, class, TTL, RDLENGTH. */
+/** The size of a record without its RDATA: compression pointer, type, class, TTL and RDLENGTH. */
 const RR_FIXED_SIZE = 12;
 
-/** Types without overflow: the table stores them in another way, or fills in their hints. */
+/**
+ * Excess records of these types are removed, because the table stores them differently or fills in
+ * their hints.
+ */
 const REMOVED_TYPES: ReadonlySet<number> = new Set([Type.RRSIG, Type.NSEC3, Type.SVCB, Type.HTTPS]);
 
 export interface FittingZone {
@@ -49,71 +52,81 @@ export interface FittingZone {
   readonly faults: readonly Fault[];
 }
 
-/** The zone without what does not fit. `make` gives the memory of a zone that threads share. */
+/**
+ * Returns the zone without the records that have to be removed. `make` allocates its memory, for a
+ * zone that threads share.
+ */
 export function fitZone(
   zone: ZoneValue,
   index: ZoneIndex,
   owners: Steered = [],
   make?: MakeBuffer,
 ): FittingZone {
-  let sizeMax = 0;
+  let recordSizeMax = 0;
   for (let i = 0; i < zone.recordCount; i += 1) {
-    sizeMax = Math.max(sizeMax, RR_FIXED_SIZE + recordRdataSize(zone, i));
+    recordSizeMax = Math.max(recordSizeMax, RR_FIXED_SIZE + recordRdataSize(zone, i));
   }
-  const job: Job = { ...createFaultList(), zone, index, left: new Set() };
+
+  const job: FitJob = { ...createFaultList(), zone, index, left: new Set() };
   // Steering adds to the types of a name.
   const steered = indexSteered(owners);
   const { typesOf } = createSteeredTypes(steered);
-  const steeredMax = steered.kinds.reduce(
+  const steeredTypesMax = steered.kinds.reduce(
     (most, kind) => Math.max(most, typesOfKind(kind).length),
     0,
   );
-  const countMax = Math.min(
-    NODE_TYPES_MAX - steeredMax,
-    Math.floor(rrsetSizeMax(NAME_SIZE_MAX) / sizeMax),
+
+  // An owner with at most this many records cannot exceed either limit.
+  const safeRecordCount = Math.min(
+    NODE_TYPES_MAX - steeredTypesMax,
+    Math.floor(rrsetSizeMax(NAME_SIZE_MAX) / recordSizeMax),
   );
   for (let owner = 0; owner < index.ownerCount; owner += 1) {
-    if (index.start[owner + 1]! - index.start[owner]! > countMax) fitOwner(job, owner, typesOf);
+    if (index.start[owner + 1]! - index.start[owner]! > safeRecordCount)
+      fitOwner(job, owner, typesOf);
   }
-  const { left, faults } = job;
-  if (left.size === 0) return { zone, index, faults };
-  return { ...withRecords(zone, (record) => !left.has(record), make), faults };
+
+  const { left: removed, faults } = job;
+  if (removed.size === 0) return { zone, index, faults };
+  return { ...withRecords(zone, (record) => !removed.has(record), make), faults };
 }
 
-interface Job extends FaultList {
+interface FitJob extends FaultList {
   readonly zone: ZoneValue;
   readonly index: ZoneIndex;
   /** Records that are left out. */
   readonly left: Set<number>;
 }
 
-function fitOwner(job: Job, owner: number, steeredAt: SteeredTypes["typesOf"]): void {
-  const { zone, index, left } = job;
+function fitOwner(job: FitJob, owner: number, steeredAt: SteeredTypes["typesOf"]): void {
+  const { zone, index, left: removed } = job;
   const end = index.start[owner + 1]!;
   const at = index.ownerAt[owner]!;
   const size = nameSize(zone.octets, at, zone.octets.length);
   const typesMax = NODE_TYPES_MAX - steeredAt(zone.octets.subarray(at, at + size)).length;
-  let types = 0;
-  let firstBeyond = -1;
+
+  let typeCount = 0;
+  let firstExcessRecord = -1;
   for (let from = index.start[owner]!; from < end; ) {
-    const to = runEnd(job, from, end);
+    const to = findRRsetEnd(job, from, end);
     const record = index.order[from]!;
-    if (recordType(zone, record) !== Type.RRSIG) types += 1;
-    if (types <= typesMax || recordType(zone, record) === Type.RRSIG) {
-      fitRun(job, from, to, size);
+    if (recordType(zone, record) !== Type.RRSIG) typeCount += 1;
+    if (typeCount <= typesMax || recordType(zone, record) === Type.RRSIG) {
+      fitRRset(job, from, to, size);
     } else {
-      if (firstBeyond < 0) firstBeyond = record;
-      for (let i = from; i < to; i += 1) left.add(index.order[i]!);
+      if (firstExcessRecord < 0) firstExcessRecord = record;
+      for (let i = from; i < to; i += 1) removed.add(index.order[i]!);
     }
     from = to;
   }
-  if (firstBeyond < 0) return;
-  const detail = `${nameToText(zone.octets, at)} has ${types} types, but only ${typesMax} are served: ${typeText(recordType(zone, firstBeyond))} and higher types are left out`;
-  report(job, "ZONE_TYPES_CUT", firstBeyond, detail);
+
+  if (firstExcessRecord < 0) return;
+  const detail = `${nameToText(zone.octets, at)} has ${typeCount} types, but only ${typesMax} are served: ${typeText(recordType(zone, firstExcessRecord))} and higher types are left out`;
+  report(job, "ZONE_TYPES_CUT", firstExcessRecord, detail);
 }
 
-/** The end of the records from `from` on that are stored together. */
-function runEnd({ zone, index }: Job, from: number, end: number): number {
+/** Finds the end of the RRset at `from`. RRSIGs form one RRset for each type that they cover. */
+function findRRsetEnd({ zone, index }: FitJob, from: number, end: number): number {
   const keyOf = (i: number): number => {
     const record = index.order[i]!;
     const type = recordType(zone, record);
@@ -126,14 +139,16 @@ function runEnd({ zone, index }: Job, from: number, end: number): number {
 }
 
 /**
- * The records of one RRset that answers leave out; none if it fits. Records are taken as long as
- * there is room, and a large one in the way of small ones is passed over.
+ * Lists the records of one RRset that answers leave out; none if it fits. Records are kept in order
+ * while there is room. A record that is too large is skipped, and smaller ones after it may still
+ * fit.
  */
 export function recordsBeyond(zone: ZoneValue, records: Uint32Array, ownerSize: number): number[] {
   const sizeOf = (record: number): number => RR_FIXED_SIZE + recordRdataSize(zone, record);
   const beyond: number[] = [];
-  const whole = records.reduce((sum, record) => sum + sizeOf(record), 0);
-  if (whole <= rrsetSizeMax(ownerSize)) return beyond;
+  const totalSize = records.reduce((sum, record) => sum + sizeOf(record), 0);
+  if (totalSize <= rrsetSizeMax(ownerSize)) return beyond;
+
   let room = cutRRsetSize(ownerSize);
   for (const record of records) {
     if (sizeOf(record) <= room) room -= sizeOf(record);
@@ -142,16 +157,18 @@ export function recordsBeyond(zone: ZoneValue, records: Uint32Array, ownerSize: 
   return beyond;
 }
 
-function fitRun(job: Job, from: number, to: number, ownerSize: number): void {
-  const { zone, index, left } = job;
+function fitRRset(job: FitJob, from: number, to: number, ownerSize: number): void {
+  const { zone, index, left: removed } = job;
   const beyond = recordsBeyond(zone, index.order.subarray(from, to), ownerSize);
   const [first] = beyond;
   if (first === undefined) return;
+
   const type = recordType(zone, first);
   for (const record of beyond) {
     const fitsAlone = RR_FIXED_SIZE + recordRdataSize(zone, record) <= cutRRsetSize(ownerSize);
-    if (!fitsAlone || REMOVED_TYPES.has(type)) left.add(record);
+    if (!fitsAlone || REMOVED_TYPES.has(type)) removed.add(record);
   }
+
   const name = nameToText(zone.octets, recordOwnerAt(zone, first));
   const detail = `${name} ${typeText(type)} has ${to - from} records, but only ${to - from - beyond.length} of them fit`;
   report(job, "ZONE_RRSET_CUT", first, detail);

@@ -6,11 +6,10 @@
  * record directly. So the result is the same as if the operator had written the lines out. The
  * first step that fails ends the directive, since the others would fail in the same way.
  *
- * `$` is the iterator, `\$` a dollar sign, `$$` likewise (BIND's older form), and
- * `${offset,width,base}` the iterator plus offset, padded with zeros to `width`, in base d, o, x, X
- * or as reversed nibbles n, N, where the width counts the dots too. Data in quotes lose them, so
- * that data of several parts can be written as BIND wants it; unlike BIND we also take the parts
- * without quotes.
+ * `$` is the iterator. `\$` and BIND's older `$$` are a dollar sign. `${offset,width,base}` is the
+ * iterator plus offset, padded with zeros to `width`, in base d, o, x or X, or as reversed nibbles
+ * (n, N), where the width includes the dots. Quotes around the data are removed, because BIND
+ * requires them for data of several fields. Unlike BIND, we also accept such data without quotes.
  */
 import { tokenText } from "../protocol/fields.ts";
 import {
@@ -47,20 +46,21 @@ export function parseRange(text: string): Range | null {
   return range.first <= range.last && range.step >= 1 ? range : null;
 }
 
-function nibbles(value: number, width: number, upper: boolean): string {
+/** Formats a number as in ip6.arpa: hexadecimal digits in reverse order, separated by dots. */
+function formatNibbles(value: number, width: number, upper: boolean): string {
   let text = "";
-  let left = value;
+  let remaining = value;
   let room = width;
   do {
-    const digit = (left % 16).toString(16);
+    const digit = (remaining % 16).toString(16);
     text += upper ? digit.toUpperCase() : digit;
-    left = Math.floor(left / 16);
+    remaining = Math.floor(remaining / 16);
     room -= 1;
-    if (room > 0 || left > 0) {
+    if (room > 0 || remaining > 0) {
       text += ".";
       room -= 1;
     }
-  } while (left > 0 || room > 0);
+  } while (remaining > 0 || room > 0);
   return text;
 }
 
@@ -73,15 +73,18 @@ function numberText(value: number, width: number, base: string): string {
     case "X":
       return value.toString(16).toUpperCase().padStart(width, "0");
     case "n":
-      return nibbles(value, width, false);
+      return formatNibbles(value, width, false);
     case "N":
-      return nibbles(value, width, true);
+      return formatNibbles(value, width, true);
     default:
       return String(value).padStart(width, "0");
   }
 }
 
-/** One step's text of a template; null if a modifier is malformed or its value negative. */
+/**
+ * Substitutes the iterator into a template. Returns null if a modifier is malformed or gives a
+ * negative value.
+ */
 export function expandTemplate(template: string, iterator: number): string | null {
   if (!template.includes("$")) return template;
 
@@ -106,10 +109,12 @@ export function expandTemplate(template: string, iterator: number): string | nul
       text += String(iterator);
       continue;
     }
+
     const close = template.indexOf("}", i);
-    const inner = close < 0 ? "" : template.slice(i + 2, close);
-    const match = /^([+-]?\d{1,10})(?:,(\d{1,3})(?:,([doxXnN]))?)?$/.exec(inner);
+    const modifier = close < 0 ? "" : template.slice(i + 2, close);
+    const match = /^([+-]?\d{1,10})(?:,(\d{1,3})(?:,([doxXnN]))?)?$/.exec(modifier);
     if (match === null) return null;
+
     const value = iterator + Number(match[1]);
     const width = Number(match[2] ?? 0);
     if (value < 0 || width > WIDTH_MAX) return null;
@@ -119,65 +124,88 @@ export function expandTemplate(template: string, iterator: number): string | nul
   return text;
 }
 
-/** Carries out the $GENERATE whose tokens lie in `t`. */
-export function generate(s: ScanState, t: Tokeniser): void {
-  const { list } = t;
+/** Executes the $GENERATE whose tokens the tokeniser holds. */
+export function generate(state: ScanState, tokeniser: Tokeniser): void {
+  const { list } = tokeniser;
   const words: string[] = [];
   for (let i = 0; i < list.count; i += 1) words.push(tokenText(list, i));
+
   const range = parseRange(words[1] ?? "");
   if (range === null) {
-    addFault(s, t, "ZONE_GENERATE", 1, "not a range of the form first-last or first-last/step");
+    addFault(
+      state,
+      tokeniser,
+      "ZONE_GENERATE",
+      1,
+      "not a range of the form first-last or first-last/step",
+    );
     return;
   }
   if (words.length < 5) {
-    addFault(s, t, "ZONE_GENERATE", words.length, "owner, type or data is missing");
+    addFault(state, tokeniser, "ZONE_GENERATE", words.length, "owner, type or data is missing");
     return;
   }
   if (list.flags[2]! & TOKEN_QUOTED) {
-    addFault(s, t, "ZONE_GENERATE", 2, "the owner is in quotes");
+    addFault(state, tokeniser, "ZONE_GENERATE", 2, "the owner is in quotes");
     return;
   }
+
   const steps = Math.floor((range.last - range.first) / range.step) + 1;
   if (steps > GENERATE_STEPS_MAX) {
-    addFault(s, t, "ZONE_GENERATE", 1, `${steps} steps, but the maximum is ${GENERATE_STEPS_MAX}`);
+    addFault(
+      state,
+      tokeniser,
+      "ZONE_GENERATE",
+      1,
+      `${steps} steps, but the maximum is ${GENERATE_STEPS_MAX}`,
+    );
     return;
   }
-  // Nobody has to wait for records that cannot stay.
-  if (sizeWith(s, steps) > s.sizeMax) {
-    stopTooLarge(s, t);
+  // Fail at once if the records would exceed the zone's size limit.
+  if (sizeWith(state, steps) > state.sizeMax) {
+    stopTooLarge(state, tokeniser);
     return;
   }
-  const g = createTokeniser();
-  for (let value = range.first; value <= range.last && !s.stopped; value += range.step) {
+
+  const recordTokeniser = createTokeniser();
+  for (let value = range.first; value <= range.last && !state.stopped; value += range.step) {
     const parts = words.slice(2).map((word) => expandTemplate(word, value));
-    const bad = parts.indexOf(null);
-    if (bad >= 0) {
+    const badPart = parts.indexOf(null);
+    if (badPart >= 0) {
       addFault(
-        s,
-        t,
+        state,
+        tokeniser,
         "ZONE_GENERATE",
-        bad + 2,
+        badPart + 2,
         // biome-ignore lint/suspicious/noTemplateCurlyInString: the syntax of $GENERATE
         "the modifier is not of the form ${offset,width,base}",
       );
       return;
     }
+
     const text = parts.join(" ");
-    const errorsBefore = s.errorCount;
-    if (generateOne(s, g, t.startLine, text)) continue;
-    // The fault of the record stands at a place within text that nobody wrote: say what was read.
+    const errorsBefore = state.errorCount;
+    if (scanGeneratedRecord(state, recordTokeniser, tokeniser.startLine, text)) continue;
+
+    // The record's fault points into generated text. Replace it with one at the directive that
+    // quotes that text.
     const cause =
-      s.errorCount > errorsBefore ? takeLast(s)!.detail : "this is not exactly one record";
-    addFault(s, t, "ZONE_GENERATE", 0, `at ${value}, "${text}": ${cause}`);
+      state.errorCount > errorsBefore ? takeLast(state)!.detail : "this is not exactly one record";
+    addFault(state, tokeniser, "ZONE_GENERATE", 0, `at ${value}, "${text}": ${cause}`);
     return;
   }
 }
 
-/** Reads the text of one generated record with the tokeniser `g`, as if it stood at `line`. */
-function generateOne(s: ScanState, g: Tokeniser, line: number, text: string): boolean {
+/** Scans the text of one generated record as if it were at `line`. */
+function scanGeneratedRecord(
+  state: ScanState,
+  tokeniser: Tokeniser,
+  line: number,
+  text: string,
+): boolean {
   const octets = new TextEncoder().encode(text);
-  restart(g, line);
-  if (nextEntry(g, octets, octets.length, true) !== Entry.READY) return false;
-  if (g.at !== octets.length || g.list.count === 0) return false;
-  return scanRecord(s, g, line);
+  restart(tokeniser, line);
+  if (nextEntry(tokeniser, octets, octets.length, true) !== Entry.READY) return false;
+  if (tokeniser.at !== octets.length || tokeniser.list.count === 0) return false;
+  return scanRecord(state, tokeniser, line);
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The warning about a steered name that no longer fits its zone. Signers of all versions send it to other servers with
- * only its key and its text, so the name at the start of the text is a part of that format.
+ * Creates and finds the warning that a steered name is left out because it conflicts with its zone.
+ * Signers of all versions send only its key and text to other servers, so the text must keep
+ * starting with the name.
  */
 import { type Fault, fault, type Place } from "../../base/common/faults.ts";
 

@@ -12,40 +12,43 @@ import { TOKEN_QUOTED, type TokenList } from "../protocol/tokens.ts";
 import { hasRoom } from "./fault-list.ts";
 import { addFault, type ScanState } from "./state.ts";
 
-const strict = new TextDecoder("utf-8", { fatal: true });
+const strictUtf8 = new TextDecoder("utf-8", { fatal: true });
 
-/** Whether a token from `index` on has octets outside of ASCII. */
+/** Whether any token from `index` on has a non-ASCII octet. */
 export function hasLetters({ octets, start, end, count }: TokenList, index: number): boolean {
-  let all = 0;
+  let combinedBits = 0;
   for (let i = index; i < count; i += 1) {
     const to = end[i]!;
-    for (let at = start[i]!; at < to; at += 1) all |= octets[at]!;
+    for (let at = start[i]!; at < to; at += 1) combinedBits |= octets[at]!;
   }
-  return all >= 0x80;
+  return combinedBits >= 0x80;
 }
 
-/** Warns of the strings from token `index` on; once for each record. */
-export function checkLetters(s: ScanState, t: Tokeniser, index: number): void {
-  const { octets, start, end, flags, count } = t.list;
+/**
+ * Warns of curly quotes or invalid UTF-8 in the tokens from `index` on, at most once for a record.
+ */
+export function checkLetters(state: ScanState, tokeniser: Tokeniser, index: number): void {
+  const { octets, start, end, flags, count } = tokeniser.list;
   for (let i = index; i < count; i += 1) {
     const from = start[i]!;
     if ((flags[i]! & TOKEN_QUOTED) === 0 && isCurly(octets, from)) {
       const detail = 'the curly quotes become a part of the text: write " instead';
-      addFault(s, t, "ZONE_TEXT_QUOTES", i, detail);
+      addFault(state, tokeniser, "ZONE_TEXT_QUOTES", i, detail);
       return;
     }
-    if (!hasRoom(s, "ZONE_TEXT_LETTERS")) return;
+
+    if (!hasRoom(state, "ZONE_TEXT_LETTERS")) return;
     try {
-      strict.decode(octets.subarray(from, end[i]!));
+      strictUtf8.decode(octets.subarray(from, end[i]!));
     } catch {
       const detail = "the text is not valid UTF-8: save the file as UTF-8, or write bytes as \\DDD";
-      addFault(s, t, "ZONE_TEXT_LETTERS", i, detail);
+      addFault(state, tokeniser, "ZONE_TEXT_LETTERS", i, detail);
       return;
     }
   }
 }
 
-/** U+201C to U+201F, as UTF-8 has them. */
+/** Whether a curly quote (U+201C to U+201F in UTF-8) begins at `at`. */
 function isCurly(octets: Uint8Array, at: number): boolean {
   return octets[at] === 0xe2 && octets[at + 1] === 0x80 && (octets[at + 2]! & 0xfc) === 0x9c;
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes the records of a transfer as the lines of `lineOfReceived` (master.ts), straight into octets:
- * the strings of a million lines take longer than to compile them.
+ * Writes the records of an incoming zone transfer as zone file lines. The output equals that of
+ * `lineOfReceived` (master.ts), but goes straight into a buffer, because building a million strings
+ * takes longer than compiling the records.
  */
 import { type Field, ipv4, name as nameField } from "../protocol/fields.ts";
 import { isPrivateType, typeText } from "../protocol/iana.ts";
@@ -13,18 +14,23 @@ import { lineOfReceived } from "./master.ts";
 type Received = Parameters<typeof lineOfReceived>[0];
 
 export interface LineWriter {
-  /** False if the RDATA is not valid for its type. */
+  /**
+   * Writes one line. Returns false if the RDATA is not valid for its type; the line is written
+   * anyway.
+   */
   write(record: Received): boolean;
   /** Octets of all lines so far. */
   size(): number;
-  /** Hands on the lines that wait. */
+  /** Passes the buffered lines to `onPiece`. */
   flush(): void;
-  /** Holds the lines that wait. A caller that appends whole lines itself calls `flushIfFull` afterwards. */
+  /**
+   * The buffer of lines. A caller that appends whole lines itself calls `flushIfFull` afterwards.
+   */
   readonly sink: Sink;
   flushIfFull(): void;
 }
 
-/** Octets that are gathered before they are handed on. */
+/** The buffer is flushed when it holds this many octets. */
 const PIECE_SIZE = 256 * 1024;
 /** More than a name takes as text, with the numbers and mnemonics beside it. */
 const FIELD_ROOM = 1100;
@@ -35,7 +41,7 @@ const IS_PLAIN = Uint8Array.from({ length: 256 }, (_, octet) =>
   nameToText(Uint8Array.of(1, octet, 0)).length === 2 ? 1 : 0,
 );
 
-/** `onPiece` gets whole lines, in memory that is used again afterwards. */
+/** `onPiece` gets whole lines, in a buffer that is reused afterwards. */
 export function createLineWriter(onPiece: (piece: Uint8Array) => void): LineWriter {
   const sink = createSink(new Uint8Array(1));
   let flushed = 0;
@@ -47,9 +53,10 @@ export function createLineWriter(onPiece: (piece: Uint8Array) => void): LineWrit
   const flushIfFull = (): void => {
     if (sink.at >= PIECE_SIZE) flush();
   };
-  // Neighbours mostly have the same, and octets are copied faster than characters.
+
+  // Consecutive records mostly share TTL and type, so that part of the line is cached as octets.
   let [lastTtl, lastType] = [-1, -1];
-  const middle = createSink(new Uint8Array(1), 64);
+  const ttlAndType = createSink(new Uint8Array(1), 64);
   return {
     sink,
     flush,
@@ -62,37 +69,39 @@ export function createLineWriter(onPiece: (piece: Uint8Array) => void): LineWrit
       if (fields === undefined || !isValid) putText(sink, lineOfReceived(record));
       else {
         if (ttl !== lastTtl || type !== lastType) {
-          [lastTtl, lastType, middle.at] = [ttl, type, 0];
-          putText(middle, ` ${ttl} IN ${typeText(type)} `);
+          [lastTtl, lastType, ttlAndType.at] = [ttl, type, 0];
+          putText(ttlAndType, ` ${ttl} IN ${typeText(type)} `);
         }
         putName(sink, owner, 0);
-        putWritten(sink, middle);
+        putSinkContents(sink, ttlAndType);
         putFields(sink, fields, rdata);
       }
+
       flushIfFull();
       return isValid;
     },
   };
 }
 
-/** Valid RDATA, and the end of the line. */
+/** Writes valid RDATA and the line end. */
 function putFields(sink: Sink, fields: readonly Field[], rdata: Uint8Array): void {
   const start = sink.at;
-  let at = 0;
+  let offset = 0;
   for (const field of fields) {
-    const size = field.size(rdata, at, rdata.length, 0);
+    const size = field.size(rdata, offset, rdata.length, 0);
     const from = sink.at;
-    if (field === nameField) putName(sink, rdata, at);
-    else if (field === ipv4) putAddress(sink, rdata, at);
-    else putText(sink, field.text(rdata, at, size, 0));
+    if (field === nameField) putName(sink, rdata, offset);
+    else if (field === ipv4) putAddress(sink, rdata, offset);
+    else putText(sink, field.text(rdata, offset, size, 0));
     if (sink.at > from) sink.octets[sink.at++] = SPACE;
-    at += size;
+    offset += size;
   }
+
   if (sink.at === start) sink.at += 1;
   sink.octets[sink.at - 1] = NEWLINE;
 }
 
-/** Of ASCII. It leaves room for one more octet, as the others do. */
+/** Writes ASCII text. Like the other `put` functions, it leaves room for one more octet. */
 function putText(sink: Sink, text: string): void {
   reserve(sink, text.length + 1);
   const { octets, at } = sink;
@@ -100,13 +109,16 @@ function putText(sink: Sink, text: string): void {
   sink.at = at + text.length;
 }
 
-function putWritten(sink: Sink, { octets: from, at: size }: Sink): void {
+function putSinkContents(sink: Sink, { octets: from, at: size }: Sink): void {
   reserve(sink, size + 1);
   const { octets, at } = sink;
   for (let i = 0; i < size; i += 1) octets[at + i] = from[i]!;
   sink.at = at + size;
 }
 
+/**
+ * Writes a name by copying its labels, or through `nameToText` if it is the root or needs escapes.
+ */
 function putName(sink: Sink, name: Uint8Array, from: number): void {
   reserve(sink, FIELD_ROOM);
   const { octets } = sink;
@@ -120,10 +132,12 @@ function putName(sink: Sink, name: Uint8Array, from: number): void {
     }
     octets[at++] = DOT;
   }
+
   if (isPlain === 1) sink.at = at;
   else putText(sink, nameToText(name, from));
 }
 
+/** Writes an IPv4 address in dotted decimal. */
 function putAddress(sink: Sink, rdata: Uint8Array, from: number): void {
   reserve(sink, FIELD_ROOM);
   const { octets } = sink;

@@ -16,10 +16,13 @@ import { awaitsHints, genericText, rdataToText } from "../protocol/rdata.ts";
 import type { ZoneDiff } from "./diff.ts";
 import { compareRRsets, type RRset } from "./records.ts";
 
-/** Characters of a piece, about: enough that joining and writing cost nothing beside. */
+/**
+ * The approximate characters of a piece: enough to make the overhead of joining and writing
+ * negligible.
+ */
 const PIECE_SIZE = 64 * 1024;
 
-/** The text of a zone in pieces: its SOA, then all else of `rrsets`, which may name the SOA again. */
+/** Yields the text of a zone in pieces: its SOA, then `rrsets`, in which that SOA is skipped. */
 export function* masterFile(soa: RRset, rrsets: Iterable<RRset>): Generator<string> {
   let piece = linesOf(soa);
   for (const rrset of rrsets) {
@@ -42,9 +45,10 @@ export function linesOf({ owner, ttl, type, rdatas, isOpaque }: RRset): string {
 }
 
 /**
- * The line of a record as a transfer brought it. An empty hint of SVCB stays octets: as text it would be
- * `auto`, and somebody would fill it in. Likewise type 65401 does not become an ALIAS. Other private types keep their
- * number too, so that a release without their mnemonic can read the file.
+ * Formats a record from a transfer so that it reads back unchanged. An empty SVCB hint is written
+ * in the generic form, because as `auto` it would be filled in. Private types are written by
+ * number, so that type 65401 does not become an ALIAS and a release without their mnemonic can read
+ * the file.
  */
 export function lineOfReceived(record: Omit<RRset, "rdatas"> & { rdata: Uint8Array }): string {
   const { owner, ttl, type, rdata } = record;
@@ -54,7 +58,7 @@ export function lineOfReceived(record: Omit<RRset, "rdatas"> & { rdata: Uint8Arr
   return `${nameToText(owner)} ${ttl} IN ${typeText(type)} ${text}\n`;
 }
 
-/** A line of a difference: what goes, or what comes. */
+/** A removed or added record. */
 export interface DiffLine {
   readonly sign: "-" | "+";
   /** As `linesOf` writes it, without the line end. */
@@ -62,21 +66,21 @@ export interface DiffLine {
 }
 
 /**
- * A difference record by record, in canonical order, what goes before what comes. An RRset that has
- * changed stands on both sides of `diff`; of it only the records that differ are given.
+ * Lists a difference record by record, in canonical order, removals before additions. Of an RRset
+ * that is on both sides of `diff`, only the records that differ are listed.
  */
 export function diffLines({ removed, added }: ZoneDiff): readonly DiffLine[] {
-  const rows = (rrset: RRset): readonly string[] => linesOf(rrset).split("\n").slice(0, -1);
-  const before = new Set(removed.flatMap(rows));
-  const after = new Set(added.flatMap(rows));
+  const listLines = (rrset: RRset): readonly string[] => linesOf(rrset).split("\n").slice(0, -1);
+  const before = new Set(removed.flatMap(listLines));
+  const after = new Set(added.flatMap(listLines));
   const sides = [
     ...removed.map((rrset) => ({ rrset, sign: "-", others: after }) as const),
     ...added.map((rrset) => ({ rrset, sign: "+", others: before }) as const),
   ];
-  // Stable: of equal owner and type those that go stay in front.
+  // The sort is stable, so removals stay before additions of the same owner and type.
   return sides
     .sort((a, b) => compareRRsets(a.rrset, b.rrset))
     .flatMap(({ rrset, sign, others }) =>
-      rows(rrset).flatMap((text) => (others.has(text) ? [] : [{ sign, text }])),
+      listLines(rrset).flatMap((text) => (others.has(text) ? [] : [{ sign, text }])),
     );
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The owner index: a zone value grouped by owner and type, in flat memories.
+ * The owner index: groups the records of a parsed zone (value.ts) by owner and type, in typed
+ * arrays.
  *
  * It is one open-addressed table over typed arrays and not a Map of strings: the index is built for
  * each compilation, and a million strings would have to be made before the first lookup. The
@@ -32,7 +33,10 @@ import {
 } from "./records.ts";
 import { RECORD_WORDS, type ZoneValue } from "./value.ts";
 
-/** The index as plain data, which crosses threads; `openIndex` makes it answer. */
+/**
+ * The index as plain data, which can be sent to another thread. `openIndex` adds the lookup
+ * functions.
+ */
 export interface ZoneIndexData {
   readonly ownerCount: number;
   /** Per owner id: offset of its name in `zone.octets`. Arrays may be longer than needed. */
@@ -43,6 +47,9 @@ export interface ZoneIndexData {
   readonly ownerHash: Uint32Array;
   /** Owner i has the records `order[start[i] .. start[i + 1])`. */
   readonly start: Uint32Array;
+  /**
+   * Record numbers, sorted by owner, type and RDATA (I2). An RRset is a range `[from, to)` of it.
+   */
   readonly order: Uint32Array;
   /** Record numbers that were dropped because a copy was kept. */
   readonly duplicates: readonly number[];
@@ -58,15 +65,20 @@ export interface ZoneIndex extends ZoneIndexData {
   findHashed(hash: number, name: Uint8Array, at: number, size: number): number;
 }
 
-/** The hash stands beside the id, so that most looks end at the slot. */
+/** A slot holds the hash beside the id, so that most mismatches need no comparison of names. */
 const SLOT_WORDS = 2;
-/** Records whose hashes are taken, and whose slots are read, before the first is entered. */
+/** The number of records whose slots are prefetched together (see `enterRecords`). */
 const BATCH_RECORDS = 256;
 
-/** Makes memory of zeros for an index: `ArrayBuffer` or, if other threads are to read it, shared. */
+/**
+ * Allocates zeroed memory: an ArrayBuffer, or a SharedArrayBuffer if other threads are to read it.
+ */
 export type MakeBuffer = (size: number) => ArrayBufferLike;
 
-/** `hashes`: the hash of each record's owner, if it is known. */
+/**
+ * Builds the index of a zone. `hashes` has the hash of each record's owner, if these are already
+ * known.
+ */
 export function indexZone(
   zone: ZoneValue,
   make: MakeBuffer | null = null,
@@ -75,24 +87,26 @@ export function indexZone(
   const count = zone.recordCount;
   let slotCount = 16;
   while (slotCount < count * 1.5) slotCount *= 2;
-  const words = (length: number): Uint32Array =>
+  const allocateWords = (length: number): Uint32Array =>
     make === null ? scratchWords(length) : new Uint32Array(make(length * 4), 0, length);
   const draft: Draft = {
     zone,
     hashes,
-    slots: words(slotCount * SLOT_WORDS),
-    ownerAt: words(count),
+    slots: allocateWords(slotCount * SLOT_WORDS),
+    ownerAt: allocateWords(count),
     ownerSize: make === null ? scratchOctets(count) : new Uint8Array(make(count), 0, count),
-    ownerHash: words(count),
+    ownerHash: allocateWords(count),
     ownerCount: 0,
   };
+
   const ownerOf = scratchWords(count);
   for (let from = 0; from < count; from += BATCH_RECORDS) {
     enterRecords(draft, ownerOf, from, Math.min(count, from + BATCH_RECORDS));
   }
+
   const { ownerCount, ownerAt, ownerSize, ownerHash, slots } = draft;
-  const start = words(ownerCount + 1);
-  const order = words(count);
+  const start = allocateWords(ownerCount + 1);
+  const order = allocateWords(count);
   const groups = groupRecords(zone, ownerOf, ownerCount, start, order);
   return openIndex(zone, { ownerCount, ownerAt, ownerSize, ownerHash, slots, ...groups });
 }
@@ -101,7 +115,7 @@ export function indexZone(
 export function openIndex(zone: ZoneValue, data: ZoneIndexData): ZoneIndex {
   const { slots } = data;
   const findHashed = (hash: number, name: Uint8Array, at: number, size: number): number =>
-    slots[slotOf(zone.octets, data, hash, name, at, size)]! - 1;
+    slots[findSlot(zone.octets, data, hash, name, at, size)]! - 1;
   return {
     ...data,
     findHashed,
@@ -115,7 +129,7 @@ export function indexData(index: ZoneIndex): ZoneIndexData {
   return data;
 }
 
-/** An index while it is made. */
+/** An index under construction. */
 interface Draft {
   readonly zone: ZoneValue;
   readonly hashes: Int32Array | null;
@@ -126,8 +140,11 @@ interface Draft {
   ownerCount: number;
 }
 
-/** Where in `slots` the owner of this name stands, or the empty place where it would. */
-function slotOf(
+/**
+ * Returns the position in `slots` of the owner with this name, or of the empty slot where it
+ * belongs.
+ */
+function findSlot(
   octets: Uint8Array,
   data: Pick<ZoneIndexData, "slots" | "ownerAt" | "ownerSize">,
   hash: number,
@@ -150,15 +167,15 @@ function slotOf(
 
 const batchHash = new Int32Array(BATCH_RECORDS);
 
-/** Keeps what enterRecords reads ahead from being optimised away. */
+/** Keeps the prefetching reads of `enterRecords` from being optimised away. */
 const fetched = new Uint32Array(1);
 
 /**
- * Enters the owners of some records. The slots of all are read before the first is needed: these
- * are reads of main memory, and here none waits for another.
+ * Enters the owners of records `[from, to)` into the hash table. A first loop touches all their
+ * slots, so that the cache misses overlap.
  */
-function enterRecords(d: Draft, ownerOf: Uint32Array, from: number, to: number): void {
-  const { zone, slots, hashes } = d;
+function enterRecords(draft: Draft, ownerOf: Uint32Array, from: number, to: number): void {
+  const { zone, slots, hashes } = draft;
   const { octets } = zone;
   const mask = slots.length - 1;
   let sum = 0;
@@ -171,21 +188,23 @@ function enterRecords(d: Draft, ownerOf: Uint32Array, from: number, to: number):
     sum ^= slots[(mixHash(hash) << 1) & mask]!;
   }
   fetched[0] = sum;
+
   for (let record = from; record < to; record += 1) {
     const at = recordOwnerAt(zone, record);
     if (record > 0 && at === recordOwnerAt(zone, record - 1)) {
       ownerOf[record] = ownerOf[record - 1]!;
       continue;
     }
+
     const size = recordOwnerSize(zone, record);
     const hash = batchHash[record - from]!;
-    const slot = slotOf(octets, d, hash, octets, at, size);
+    const slot = findSlot(octets, draft, hash, octets, at, size);
     if (slots[slot] === 0) {
-      d.ownerAt[d.ownerCount] = at;
-      d.ownerSize[d.ownerCount] = size;
-      d.ownerHash[d.ownerCount] = hash;
-      d.ownerCount += 1;
-      slots[slot] = d.ownerCount;
+      draft.ownerAt[draft.ownerCount] = at;
+      draft.ownerSize[draft.ownerCount] = size;
+      draft.ownerHash[draft.ownerCount] = hash;
+      draft.ownerCount += 1;
+      slots[slot] = draft.ownerCount;
       slots[slot + 1] = hash;
     }
     ownerOf[record] = slots[slot]! - 1;
@@ -233,7 +252,7 @@ function groupRecords(
   return { start, order: order.subarray(0, kept), duplicates };
 }
 
-/** Up to here sorting in place is quicker than making an array. */
+/** Up to this many records, insertion sort in place is faster than building an array. */
 const INSERTION_MAX = 16;
 
 function sortRecords(zone: ZoneValue, order: Uint32Array, from: number, to: number): void {
@@ -281,9 +300,11 @@ function compareRecords(zone: ZoneValue, a: number, b: number): number {
 /** Canonical order of the RDATA of two records of one type (RFC 4034 §6.3). */
 function compareRdata(zone: ZoneValue, a: number, b: number): number {
   const type = recordType(zone, a);
-  // Each name of a signed zone has such a pair, and their canonical form would be two copies.
+  // Each name of a signed zone has several RRSIGs. Comparing the covered type first avoids two
+  // canonical copies.
   const byCovered = type === Type.RRSIG ? coveredType(zone, a) - coveredType(zone, b) : 0;
   if (byCovered !== 0) return byCovered;
+
   if (lowersNames(type)) {
     const x = canonicalRdata(type, recordRdata(zone, a));
     const y = canonicalRdata(type, recordRdata(zone, b));
@@ -307,8 +328,8 @@ function sameRecord(zone: ZoneValue, a: number, b: number): boolean {
 }
 
 /**
- * Where the RRset that begins at `order[from]` ends. RRSIGs of one owner are as many RRsets as types
- * that they cover: each has the TTL of what it covers (RFC 4034 §3).
+ * Returns the end of the RRset that begins at `order[from]`. The RRSIGs of an owner form one RRset
+ * for each covered type, since each has the TTL of the RRset that it covers (RFC 4034 §3).
  */
 export function rrsetEnd(zone: ZoneValue, index: ZoneIndex, owner: number, from: number): number {
   const end = index.start[owner + 1]!;
@@ -339,16 +360,21 @@ export function findRRset(zone: ZoneValue, index: ZoneIndex, owner: number, type
   return -1;
 }
 
-/** The types of the records of a name in lower case. */
+/** Lists the record types at a name, which must be in lower case. */
 export function typesAt(
   { value, index }: { readonly value: ZoneValue; readonly index: ZoneIndex },
   name: Uint8Array,
 ): number[] {
   const [owner, types] = [index.find(name, 0, name.length), [] as number[]];
   if (owner < 0) return types;
+
   const end = index.start[owner + 1]!;
-  for (let at = index.start[owner]!; at < end; at = rrsetEnd(value, index, owner, at))
-    types.push(recordType(value, index.order[at]!));
+  for (
+    let position = index.start[owner]!;
+    position < end;
+    position = rrsetEnd(value, index, owner, position)
+  )
+    types.push(recordType(value, index.order[position]!));
   return types;
 }
 
@@ -380,7 +406,7 @@ export function* rrsetsOf(zone: ZoneValue, index: ZoneIndex): Generator<RRset> {
   }
 }
 
-/** A zone with some of its records, and their index. */
+/** Returns a zone with only the records that pass `isKept`, and its index. */
 export function withRecords(
   zone: ZoneValue,
   isKept: (record: number) => boolean,
@@ -395,6 +421,7 @@ export function withRecords(
     records.set(record, count * RECORD_WORDS);
     count += 1;
   }
-  const rest: ZoneValue = { ...zone, records, recordCount: count };
-  return { zone: rest, index: indexZone(rest, make) };
+
+  const filtered: ZoneValue = { ...zone, records, recordCount: count };
+  return { zone: filtered, index: indexZone(filtered, make) };
 }

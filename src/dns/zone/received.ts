@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Collects the records of a transfer as a zone value while line-writer.ts writes their text, so that
- * nobody has to scan that text for the first compilation.
+ * Collects the records of an incoming transfer as a zone value (value.ts) while line-writer.ts
+ * writes their text. So the first compilation need not scan that text.
  *
  * Invariants
  *   R1  A value has the records and lines that the scanner reads from the text, and the scanner has no
@@ -27,7 +27,10 @@ import {
 export interface ReceivedValue {
   /** In shared memory. */
   readonly zone: ZoneValue;
-  /** Some records, and where their lines begin. They cross threads much faster than checkpoints. */
+  /**
+   * Some records, with the text offsets of their lines. `checkpointsOf` turns them into
+   * checkpoints, which would be much slower to send between threads.
+   */
   readonly marks: readonly { readonly record: number; readonly at: number }[];
 }
 
@@ -43,9 +46,15 @@ export interface Collector {
   nextMarkAt: number;
 }
 
-/** Octets from which memory is shared. The engine does not count that, so small zones must leave none. */
+/**
+ * Buffers of at least this size are shared memory. The garbage collector does not count that, so
+ * small zones must not use it.
+ */
 const SHARED_SIZE_MIN = 1024 * 1024;
-/** Pages that are not written cost nothing, but each copy does. */
+/**
+ * The growth factor of the buffers. It is large, because unwritten pages cost nothing but each copy
+ * does.
+ */
 const GROWTH = 4;
 
 /** `apex` is in lower case. */
@@ -59,79 +68,90 @@ export function createCollector(apex: Uint8Array): Collector {
  * outside of the zone (R1).
  */
 export function collect(
-  c: Collector,
+  collector: Collector,
   { owner, type, ttl, rdata }: Omit<RRset, "rdatas"> & { readonly rdata: Uint8Array },
   textAt: number,
 ): boolean {
-  if (!isSubdomainAt(owner, 0, owner.length, c.apex)) return false;
-  makeRoom(c, owner.length + rdata.length);
-  const { records, recordCount } = c;
-  markRecord(c, textAt);
+  if (!isSubdomainAt(owner, 0, owner.length, collector.apex)) return false;
+
+  makeRoom(collector, owner.length + rdata.length);
+  const { records, recordCount } = collector;
+  markRecord(collector, textAt);
+
   const at = recordCount * RECORD_WORDS;
-  records[at + RECORD_OWNER] = putOwner(c, owner);
+  records[at + RECORD_OWNER] = putOwner(collector, owner);
   records[at + RECORD_SIZE_TYPE] = (owner.length << 16) | type;
   records[at + RECORD_TTL] = ttl;
-  records[at + RECORD_RDATA] = put(c, rdata);
+  records[at + RECORD_RDATA] = putOctets(collector, rdata);
   records[at + RECORD_FILE_RDATA_SIZE] = rdata.length;
   records[at + RECORD_LINE] = recordCount + 1;
-  c.recordCount += 1;
+  collector.recordCount += 1;
   return true;
 }
 
 /** Gives the next record, whose line begins at `textAt`, a mark if one is due. */
-export function markRecord(c: Collector, textAt: number): void {
-  if (textAt < c.nextMarkAt) return;
-  c.marks.push({ record: c.recordCount, at: textAt });
-  c.nextMarkAt = textAt + PIECE_SIZE;
+export function markRecord(collector: Collector, textAt: number): void {
+  if (textAt < collector.nextMarkAt) return;
+  collector.marks.push({ record: collector.recordCount, at: textAt });
+  collector.nextMarkAt = textAt + PIECE_SIZE;
 }
 
-/** Neighbours share their owner, as in a scanned zone. */
-function putOwner(c: Collector, owner: Uint8Array): number {
-  const { octets, records } = c;
-  const last = (c.recordCount - 1) * RECORD_WORDS;
-  if (last < 0 || records[last + RECORD_SIZE_TYPE]! >>> 16 !== owner.length) return put(c, owner);
-  const at = records[last + RECORD_OWNER]!;
-  for (let i = 0; i < owner.length; i += 1) if (octets[at + i] !== owner[i]) return put(c, owner);
+/** Returns the offset of the owner. Consecutive records share it, as in a scanned zone. */
+function putOwner(collector: Collector, owner: Uint8Array): number {
+  const { octets, records } = collector;
+  const previousRecordAt = (collector.recordCount - 1) * RECORD_WORDS;
+  if (previousRecordAt < 0 || records[previousRecordAt + RECORD_SIZE_TYPE]! >>> 16 !== owner.length)
+    return putOctets(collector, owner);
+
+  const at = records[previousRecordAt + RECORD_OWNER]!;
+  for (let i = 0; i < owner.length; i += 1)
+    if (octets[at + i] !== owner[i]) return putOctets(collector, owner);
   return at;
 }
 
-/** Returns the position. A loop, because `set` is slow for a few octets and for shared memory. */
-function put(c: Collector, part: Uint8Array): number {
-  const { octets, size } = c;
+/**
+ * Appends octets and returns their offset. It loops, because `set` is slow for a few octets and for
+ * shared memory.
+ */
+function putOctets(collector: Collector, part: Uint8Array): number {
+  const { octets, size } = collector;
   for (let i = 0; i < part.length; i += 1) octets[size + i] = part[i]!;
-  c.size = size + part.length;
+  collector.size = size + part.length;
   return size;
 }
 
-/** For one more record of so many octets. */
-function makeRoom(c: Collector, size: number): void {
-  if (c.size + size > c.octets.length) {
-    const next = new Uint8Array(bufferOf(GROWTH * (c.size + size)));
-    next.set(c.octets);
-    c.octets = next;
+/** Grows the buffers for one more record of `size` octets. */
+function makeRoom(collector: Collector, size: number): void {
+  if (collector.size + size > collector.octets.length) {
+    const next = new Uint8Array(allocateBuffer(GROWTH * (collector.size + size)));
+    next.set(collector.octets);
+    collector.octets = next;
   }
-  if (c.recordCount * RECORD_WORDS === c.records.length) {
-    const next = new Uint32Array(bufferOf(GROWTH * c.records.byteLength));
-    next.set(c.records);
-    c.records = next;
+  if (collector.recordCount * RECORD_WORDS === collector.records.length) {
+    const next = new Uint32Array(allocateBuffer(GROWTH * collector.records.byteLength));
+    next.set(collector.records);
+    collector.records = next;
   }
 }
 
-function bufferOf(size: number): ArrayBufferLike {
+function allocateBuffer(size: number): ArrayBufferLike {
   return size < SHARED_SIZE_MIN ? new ArrayBuffer(size) : new SharedArrayBuffer(size);
 }
 
-/** `file` is the name of the text in findings. */
-export function collectedValue(c: Collector, file: string): ReceivedValue {
-  const { apex, recordCount, marks } = c;
-  const octets = c.octets.subarray(0, c.size);
-  const records = c.records.subarray(0, recordCount * RECORD_WORDS);
+/**
+ * Returns the collected zone in shared memory. `file` is the name that findings use for its text.
+ */
+export function collectedValue(collector: Collector, file: string): ReceivedValue {
+  const { apex, recordCount, marks } = collector;
+  const octets = collector.octets.subarray(0, collector.size);
+  const records = collector.records.subarray(0, recordCount * RECORD_WORDS);
   const zone = { apex, octets, records, recordCount, files: [file] };
+
   const isShared = [octets, records].every(({ buffer }) => buffer instanceof SharedArrayBuffer);
   return { zone: isShared ? zone : packZone(zone), marks };
 }
 
-/** What the scanner knows at each mark, for later edits of the text. */
+/** Derives the scanner's state at each mark, for later edits of the text. */
 export function checkpointsOf({ zone, marks }: ReceivedValue): readonly Checkpoint[] {
   return marks.map(({ record, at }) => ({
     at,

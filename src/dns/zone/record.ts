@@ -6,8 +6,9 @@
  * objects are made only to describe a fault. TTL and class may be in either order before the type,
  * and missing values are taken from the lines before.
  *
- * RFC 1035 §5.1 the format of entries; RFC 2308 §4 a missing TTL: it is that of $TTL, else the last
- * written one (RFC 1035), else, at an SOA, its MINIMUM, which BIND then keeps as the default.
+ * RFC 1035 §5.1 defines the format. A missing TTL is that of $TTL (RFC 2308 §4), or else the last
+ * written one (RFC 1035). An SOA without either uses its MINIMUM, which then stays the default, as
+ * in BIND.
  */
 
 import { tokenText, tokenTtl } from "../protocol/fields.ts";
@@ -44,18 +45,18 @@ import {
   RECORD_WORDS,
 } from "./value.ts";
 
-/** Reads the record of the entry in `t` at line `line`. False if there was an error. */
-export function scanRecord(s: ScanState, t: Tokeniser, line: number): boolean {
-  const list = t.list;
+/** Reads the record whose tokens the tokeniser holds, at line `line`. Returns false on error. */
+export function scanRecord(state: ScanState, tokeniser: Tokeniser, line: number): boolean {
+  const list = tokeniser.list;
   let index = 0;
-  if (!t.blank) {
-    if (!readOwner(s, t)) return s.ownerAt === OWNER_OUTSIDE;
+  if (!tokeniser.blank) {
+    if (!readOwner(state, tokeniser)) return state.ownerAt === OWNER_OUTSIDE;
     index = 1;
-  } else if (s.ownerAt < 0) {
-    if (s.ownerAt === OWNER_NONE)
+  } else if (state.ownerAt < 0) {
+    if (state.ownerAt === OWNER_NONE)
       addFault(
-        s,
-        t,
+        state,
+        tokeniser,
         "ZONE_OWNER",
         0,
         "the line begins with white space, but there is no previous record to take the owner from",
@@ -63,20 +64,21 @@ export function scanRecord(s: ScanState, t: Tokeniser, line: number): boolean {
     return false;
   }
 
+  // Read the optional TTL and class, and the type.
   let ttl = -1;
   let classSeen = false;
   let type = -1;
   for (; type < 0; index += 1) {
     if (index >= list.count) {
-      addFault(s, t, "ZONE_TYPE", index, "the type is missing");
+      addFault(state, tokeniser, "ZONE_TYPE", index, "the type is missing");
       return false;
     }
     const start = list.start[index]!;
-    const first = list.octets[start]! - 0x30;
-    if (first >= 0 && first <= 9 && ttl < 0) {
+    const firstDigit = list.octets[start]! - 0x30;
+    if (firstDigit >= 0 && firstDigit <= 9 && ttl < 0) {
       ttl = tokenTtl(list, index);
       if (ttl >= 0) continue;
-      addFault(s, t, "ZONE_TTL", index, `${tokenText(list, index)} is not a TTL`);
+      addFault(state, tokeniser, "ZONE_TTL", index, `${tokenText(list, index)} is not a TTL`);
       return false;
     }
     const code = mnemonicCode(list.octets, start, list.end[index]!);
@@ -84,8 +86,8 @@ export function scanRecord(s: ScanState, t: Tokeniser, line: number): boolean {
       classSeen = true;
       if (code === (CLASS_FLAG | 1)) continue;
       addFault(
-        s,
-        t,
+        state,
+        tokeniser,
         "ZONE_CLASS",
         index,
         `the class is ${tokenText(list, index)}, but only IN is supported`,
@@ -93,91 +95,124 @@ export function scanRecord(s: ScanState, t: Tokeniser, line: number): boolean {
       return false;
     }
     if (code < 0 || code >= CLASS_FLAG) {
-      addFault(s, t, "ZONE_TYPE", index, `${tokenText(list, index)} is not a type`);
+      addFault(state, tokeniser, "ZONE_TYPE", index, `${tokenText(list, index)} is not a type`);
       return false;
     }
     type = code;
   }
   if (isMetaType(type)) {
     addFault(
-      s,
-      t,
+      state,
+      tokeniser,
       "ZONE_META_TYPE",
       index - 1,
       `${typeText(type)} is a query or meta type, which a zone cannot contain`,
     );
     return false;
   }
-  const size = writeRdata(type, list, index, s.sink);
+
+  const size = writeRdata(type, list, index, state.sink);
   if (size < 0) {
-    addFault(s, t, "ZONE_RDATA", s.sink.errorToken, `${typeText(type)}: ${s.sink.error}`);
+    addFault(
+      state,
+      tokeniser,
+      "ZONE_RDATA",
+      state.sink.errorToken,
+      `${typeText(type)}: ${state.sink.error}`,
+    );
     return false;
   }
   if ((type === Type.TXT || type === Type.CAA) && hasLetters(list, index)) {
-    checkLetters(s, t, index);
+    checkLetters(state, tokeniser, index);
   }
-  ttl = ttlOf(s, t, ttl, type, size);
+
+  ttl = resolveTtl(state, tokeniser, ttl, type, size);
   if (ttl < 0) {
-    addFault(s, t, "ZONE_NO_TTL", index - 1, "neither this record nor one before it has a TTL");
+    addFault(
+      state,
+      tokeniser,
+      "ZONE_NO_TTL",
+      index - 1,
+      "neither this record nor one before it has a TTL",
+    );
     return false;
   }
-  if (isGeneric(list, index) && !keepsGeneric(s, t, index, type, size)) return true;
-  return appendRecord(s, t, type, ttl, size, line);
+  if (isGeneric(list, index) && !keepsGeneric(state, tokeniser, index, type, size)) return true;
+  return appendRecord(state, tokeniser, type, ttl, size, line);
 }
 
 /**
- * Whether the record whose RDATA was just written as `\# size hex` is kept. Octets that do not fit the
- * type are what a transfer leaves of a record that only its author understands: no reason to refuse a
- * zone that other servers have.
+ * Decides whether to keep a record whose RDATA was just read in the generic form `\# size hex`.
+ * RDATA that is invalid for its type does not fail the zone, since it may come from a transfer that
+ * other servers accept. It is served as opaque data if possible, and else dropped.
  */
 function keepsGeneric(
-  s: ScanState,
-  t: Tokeniser,
+  state: ScanState,
+  tokeniser: Tokeniser,
   index: number,
   type: number,
   size: number,
 ): boolean {
-  const { sink } = s;
+  const { sink } = state;
   const rdata = sink.octets.subarray(sink.start, sink.start + size);
   if (validRdata(type, rdata)) return true;
-  const what = `${nameToText(sink.octets, s.ownerAt)} ${typeText(type)}`;
+
+  const subject = `${nameToText(sink.octets, state.ownerAt)} ${typeText(type)}`;
   if (servesAsOpaque(type, rdata)) {
-    addFault(s, t, "ZONE_RDATA_ODD", index, `${what} has data that is not valid for its type`);
+    addFault(
+      state,
+      tokeniser,
+      "ZONE_RDATA_ODD",
+      index,
+      `${subject} has data that is not valid for its type`,
+    );
     return true;
   }
-  addFault(s, t, "ZONE_RDATA_LEFT", index, `${what} has data that is not valid for its type`);
+  addFault(
+    state,
+    tokeniser,
+    "ZONE_RDATA_LEFT",
+    index,
+    `${subject} has data that is not valid for its type`,
+  );
   sink.at = sink.start;
   return false;
 }
 
 /**
- * Reads token 0 as the owner into the pool, unless it is the owner before. False if its records are
- * not wanted.
+ * Reads token 0 as the owner, and stores it in the pool unless it equals the previous owner.
+ * Returns false if it is invalid or outside the zone.
  */
-function readOwner(s: ScanState, t: Tokeniser): boolean {
-  const { list } = t;
-  const { sink } = s;
+function readOwner(state: ScanState, tokeniser: Tokeniser): boolean {
+  const { list } = tokeniser;
+  const { sink } = state;
   reserve(sink, 512);
   const start = list.start[0]!;
   const end = list.end[0]!;
   const size = writeName(list.octets, start, end, sink.origin, sink.octets, sink.at);
   if (size < 0) {
-    s.ownerAt = OWNER_REFUSED;
-    addFault(s, t, "ZONE_OWNER", 0, nameErrorText(size));
+    state.ownerAt = OWNER_REFUSED;
+    addFault(state, tokeniser, "ZONE_OWNER", 0, nameErrorText(size));
     return false;
   }
+
   lowerInPlace(sink.octets, sink.at, size);
-  const relative = s.originInside && list.octets[end - 1] !== 0x2e;
-  if (!relative && !isSubdomainAt(sink.octets, sink.at, size, s.apex)) {
-    s.ownerAt = OWNER_OUTSIDE;
-    addFault(s, t, "ZONE_OUTSIDE", 0, `${tokenText(list, 0)} is outside the zone`);
+  const isRelativeInZone = state.originInside && list.octets[end - 1] !== 0x2e;
+  if (!isRelativeInZone && !isSubdomainAt(sink.octets, sink.at, size, state.apex)) {
+    state.ownerAt = OWNER_OUTSIDE;
+    addFault(state, tokeniser, "ZONE_OUTSIDE", 0, `${tokenText(list, 0)} is outside the zone`);
     return false;
   }
-  if (s.ownerAt >= 0 && s.ownerSize === size && sameOctets(sink.octets, s.ownerAt, sink.at, size)) {
+
+  if (
+    state.ownerAt >= 0 &&
+    state.ownerSize === size &&
+    sameOctets(sink.octets, state.ownerAt, sink.at, size)
+  ) {
     return true;
   }
-  s.ownerAt = sink.at;
-  s.ownerSize = size;
+  state.ownerAt = sink.at;
+  state.ownerSize = size;
   sink.at += size;
   return true;
 }
@@ -187,65 +222,81 @@ function sameOctets(octets: Uint8Array, a: number, b: number, size: number): boo
   return true;
 }
 
-/** The TTL in force; `written` is the one at the record, or -1. -1 if there is none at all. */
-function ttlOf(
-  s: ScanState,
-  t: Tokeniser,
+/** Returns the record's TTL, or -1 if there is none. `written` is the TTL on its line, or -1. */
+function resolveTtl(
+  state: ScanState,
+  tokeniser: Tokeniser,
   written: number,
   type: number,
   rdataSize: number,
 ): number {
   if (written >= 0) {
-    s.ttlLast = written;
+    state.ttlLast = written;
     return written;
   }
-  if (s.ttlDefault >= 0) return s.ttlDefault;
-  if (s.ttlLast >= 0) {
-    warnOfGuessedTtl(s, t, `the record gets the TTL of the previous record, ${s.ttlLast} seconds`);
-    return s.ttlLast;
+  if (state.ttlDefault >= 0) return state.ttlDefault;
+  if (state.ttlLast >= 0) {
+    warnOfGuessedTtl(
+      state,
+      tokeniser,
+      `the record gets the TTL of the previous record, ${state.ttlLast} seconds`,
+    );
+    return state.ttlLast;
   }
+
   if (type !== Type.SOA) return -1;
-  s.ttlDefault = get32(s.sink.octets, s.sink.start + rdataSize - 4);
+  state.ttlDefault = get32(state.sink.octets, state.sink.start + rdataSize - 4);
   warnOfGuessedTtl(
-    s,
-    t,
-    `records without a TTL get ${s.ttlDefault} seconds, the minimum of this SOA`,
+    state,
+    tokeniser,
+    `records without a TTL get ${state.ttlDefault} seconds, the minimum of this SOA`,
   );
-  return s.ttlDefault;
+  return state.ttlDefault;
 }
 
-/** Once for a zone: one line mends all. */
-function warnOfGuessedTtl(s: ScanState, t: Tokeniser, consequence: string): void {
-  if (s.ttlWarned) return;
-  s.ttlWarned = true;
-  addFault(s, t, "ZONE_TTL_UNSET", 0, `there is no $TTL before this line, so ${consequence}`);
+/** Warns only once for a zone, since one $TTL line fixes all such records. */
+function warnOfGuessedTtl(state: ScanState, tokeniser: Tokeniser, consequence: string): void {
+  if (state.ttlWarned) return;
+  state.ttlWarned = true;
+  addFault(
+    state,
+    tokeniser,
+    "ZONE_TTL_UNSET",
+    0,
+    `there is no $TTL before this line, so ${consequence}`,
+  );
 }
 
 function appendRecord(
-  s: ScanState,
-  t: Tokeniser,
+  state: ScanState,
+  tokeniser: Tokeniser,
   type: number,
   ttl: number,
   size: number,
   line: number,
 ): boolean {
-  if (s.recordCount >= s.recordsMax || (sizeWith(s, 1) > s.sizeAllowed && !mayGrow(s))) {
-    stopTooLarge(s, t);
+  if (
+    state.recordCount >= state.recordsMax ||
+    (sizeWith(state, 1) > state.sizeAllowed && !mayGrow(state))
+  ) {
+    stopTooLarge(state, tokeniser);
     return false;
   }
-  const at = s.recordCount * RECORD_WORDS;
-  if (at + RECORD_WORDS > s.records.length) {
-    const next = new Uint32Array(s.records.length * 2);
-    next.set(s.records);
-    s.records = next;
+
+  const at = state.recordCount * RECORD_WORDS;
+  if (at + RECORD_WORDS > state.records.length) {
+    const next = new Uint32Array(state.records.length * 2);
+    next.set(state.records);
+    state.records = next;
   }
-  const { records } = s;
-  records[at + RECORD_OWNER] = s.ownerAt;
-  records[at + RECORD_SIZE_TYPE] = (s.ownerSize << 16) | type;
+
+  const { records } = state;
+  records[at + RECORD_OWNER] = state.ownerAt;
+  records[at + RECORD_SIZE_TYPE] = (state.ownerSize << 16) | type;
   records[at + RECORD_TTL] = ttl;
-  records[at + RECORD_RDATA] = s.sink.start;
-  records[at + RECORD_FILE_RDATA_SIZE] = (s.file << 16) | size;
+  records[at + RECORD_RDATA] = state.sink.start;
+  records[at + RECORD_FILE_RDATA_SIZE] = (state.file << 16) | size;
   records[at + RECORD_LINE] = line;
-  s.recordCount += 1;
+  state.recordCount += 1;
   return true;
 }

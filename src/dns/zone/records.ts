@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the records of a zone value, and builds one without text.
+ * Accessors for the records of a parsed zone (value.ts), and the `RRset` type with its order and
+ * keys.
  *
- * The accessors keep the word arithmetic of `value.ts` in one place; they make no objects, except
- * those that hand out a view. The builder is for zones that arrive as records: transfers, tests.
+ * The accessors keep the word arithmetic of `value.ts` in one place. They allocate nothing, except
+ * those that return a view. `zoneOfRRsets` builds a zone that arrives as records and not as text,
+ * as in transfers and tests.
  */
 
 import { Type } from "../protocol/iana.ts";
@@ -64,12 +66,12 @@ export function recordRdata(zone: ZoneValue, record: number): Uint8Array {
   return zone.octets.subarray(at, at + recordRdataSize(zone, record));
 }
 
-/** The file that the record stands in. */
+/** The file that contains the record. */
 export function recordFile(zone: ZoneValue, record: number): string {
   return zone.files[zone.records[record * RECORD_WORDS + RECORD_FILE_RDATA_SIZE]! >>> 16] ?? "";
 }
 
-/** Its line there, from 1. */
+/** The record's line in its file, counted from 1. */
 export function recordLine(zone: ZoneValue, record: number): number {
   return zone.records[record * RECORD_WORDS + RECORD_LINE]!;
 }
@@ -91,7 +93,7 @@ export interface RRset {
   readonly isOpaque?: true;
 }
 
-/** The type that a set of signatures covers; of any other RRset its own. */
+/** Returns the covered type of an RRSIG set, and the type itself of any other RRset. */
 export function coveredBy({ type, rdatas }: RRset): number {
   return type === Type.RRSIG ? get16(rdatas[0]!, 0) : type;
 }
@@ -105,14 +107,14 @@ export function compareRRsets(a: RRset, b: RRset): number {
   );
 }
 
-/** Distinguishes RRsets of one zone, but not the signatures of one owner. */
+/** A map key for an RRset within a zone. All RRSIGs of one owner have the same key. */
 export function rrsetKey({ owner, type }: Pick<RRset, "owner" | "type">): string {
   return `${type} ${String.fromCharCode(...owner)}`;
 }
 
 /**
- * Tells RRsets of one zone apart, signatures by what they cover: each set of them has a TTL of its own
- * (RFC 4034 §3). `covered` is for those whose records are not there to be asked.
+ * Like `rrsetKey`, but RRSIGs get a key for each covered type, since each such set has its own TTL
+ * (RFC 4034 §3). Pass `covered` if the RRset has no RDATA to read it from.
  */
 export function signedKey(
   rrset: Pick<RRset, "owner" | "type"> & { readonly rdatas?: readonly Uint8Array[] },
@@ -125,10 +127,10 @@ export function signedKey(
 export function equalRecords(a: RRset, b: RRset): boolean {
   if (a.rdatas.length !== b.rdatas.length) return false;
   const { type } = a;
-  return a.rdatas.every((rdata) => b.rdatas.some((one) => equalRdata(type, one, rdata)));
+  return a.rdatas.every((rdata) => b.rdatas.some((other) => equalRdata(type, other, rdata)));
 }
 
-/** A zone value from RRsets; `file` is what faults will call their source. */
+/** Builds a zone value from RRsets. `file` is the name that faults use for their source. */
 export function zoneOfRRsets(apex: Uint8Array, rrsets: Iterable<RRset>, file = ""): ZoneValue {
   const sink = createSink(apex);
   const words: number[] = [];
@@ -138,19 +140,21 @@ export function zoneOfRRsets(apex: Uint8Array, rrsets: Iterable<RRset>, file = "
     sink.at += octets.length;
     return sink.at - octets.length;
   };
-  let last: Uint8Array | null = null;
+
+  let previousOwner: Uint8Array | null = null;
   let ownerAt = 0;
   for (const { owner, type, ttl, rdatas } of rrsets) {
-    if (owner !== last) {
+    if (owner !== previousOwner) {
       ownerAt = put(owner);
       lowerInPlace(sink.octets, ownerAt, owner.length);
-      last = owner;
+      previousOwner = owner;
     }
     for (const rdata of rdatas) {
       const sizeType = ((owner.length << 16) | type) >>> 0;
       words.push(ownerAt, sizeType, ttl, put(rdata), rdata.length, 0);
     }
   }
+
   return {
     apex: lowerName(apex),
     octets: sink.octets.slice(0, sink.at),
@@ -160,7 +164,10 @@ export function zoneOfRRsets(apex: Uint8Array, rrsets: Iterable<RRset>, file = "
   };
 }
 
-/** An exact-size copy in SharedArrayBuffers, which crosses threads without another. */
+/**
+ * Copies a zone into SharedArrayBuffers of the exact size, which other threads can read without
+ * another copy.
+ */
 export function packZone(zone: ZoneValue): ZoneValue {
   const octets = new Uint8Array(new SharedArrayBuffer(zone.octets.length));
   octets.set(zone.octets);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The scanner of master files: octets in, a zone value and faults out.
+ * The zone file parser: turns octets into a zone value (value.ts) and a list of faults. An "entry"
+ * is one record or directive, which parentheses may spread over several lines.
  *
  * It reads the text in pieces, because a zone of ten million records should not be in memory both
  * as text and as a value. It does no I/O: the caller provides the files of $INCLUDE. Each piece is
@@ -47,8 +48,8 @@ import { RECORD_WORDS, type ZoneValue } from "./value.ts";
 export type { IncludedFile, ScanContext, ScanOptions } from "./state.ts";
 
 /**
- * Octets of an entry, with the comments in it. The data of a record takes at most 256 KiB of text. A
- * file without line ends is one entry, which would be held beside the text as a whole.
+ * The size limit of an entry with its comments. The data of a record takes at most 256 KiB of text.
+ * Without a limit, a file without line ends would be buffered whole as one entry.
  */
 const ENTRY_SIZE_MAX = 16 * 1024 * 1024;
 
@@ -65,151 +66,163 @@ export interface Scanner {
   end(): ScanResult;
   /** What the entry after the last complete one inherits. */
   context(): ScanContext;
-  /** Octets of the text in front of that entry. */
+  /** The offset of that entry in the text. */
   position(): number;
-  /** Its line. */
+  /** The line number of that entry. */
   line(): number;
 }
 
 export function createScanner(options: ScanOptions): Scanner {
-  const s = createState(options, lowerName(options.apex));
-  const t = createTokeniser();
-  t.line = options.firstLine ?? 1;
-  t.startLine = t.line;
-  let hold = new Uint8Array(0);
-  let held = 0;
-  let pushed = 0;
+  const state = createState(options, lowerName(options.apex));
+  const tokeniser = createTokeniser();
+  tokeniser.line = options.firstLine ?? 1;
+  tokeniser.startLine = tokeniser.line;
+  // The text of an entry that is still incomplete at the end of a piece.
+  let pending = new Uint8Array(0);
+  let pendingSize = 0;
+  let pushedSize = 0;
   // A context means that this text is the middle of a file, where no byte order mark can be.
   let atStart = options.context === undefined;
 
   const append = (chunk: Uint8Array): void => {
-    if (held + chunk.length > hold.length) {
-      const next = new Uint8Array(Math.max(held + chunk.length, hold.length * 2, 4096));
-      next.set(hold.subarray(0, held));
-      hold = next;
+    if (pendingSize + chunk.length > pending.length) {
+      const next = new Uint8Array(Math.max(pendingSize + chunk.length, pending.length * 2, 4096));
+      next.set(pending.subarray(0, pendingSize));
+      pending = next;
     }
-    hold.set(chunk, held);
-    held += chunk.length;
+    pending.set(chunk, pendingSize);
+    pendingSize += chunk.length;
   };
 
   const scan = (octets: Uint8Array, end: number, final: boolean): void => {
     if (atStart) {
       if (end < 3 && !final) return;
-      skipMark(t, octets, end);
+      skipByteOrderMark(tokeniser, octets, end);
       atStart = false;
     }
-    scanEntries(s, t, octets, end, final);
+    scanEntries(state, tokeniser, octets, end, final);
   };
 
   return {
     push(chunk) {
-      if (s.stopped) return;
-      pushed += chunk.length;
-      const direct = held === 0 && (!atStart || chunk.length >= 3);
-      if (!direct) append(chunk);
-      const octets = direct ? chunk : hold;
-      const end = direct ? chunk.length : held;
+      if (state.stopped) return;
+
+      pushedSize += chunk.length;
+      const scansInPlace = pendingSize === 0 && (!atStart || chunk.length >= 3);
+      if (!scansInPlace) append(chunk);
+      const octets = scansInPlace ? chunk : pending;
+      const end = scansInPlace ? chunk.length : pendingSize;
       scan(octets, end, false);
-      const from = t.start;
-      if (direct) {
+
+      // Keep the incomplete last entry for the next piece.
+      const from = tokeniser.start;
+      if (scansInPlace) {
         append(chunk.subarray(from));
       } else if (from > 0) {
-        hold.copyWithin(0, from, held);
-        held -= from;
+        pending.copyWithin(0, from, pendingSize);
+        pendingSize -= from;
       }
-      if (from > 0) shiftTokens(t, -from);
+      if (from > 0) shiftTokens(tokeniser, -from);
     },
     end() {
-      if (!s.stopped) scan(hold, held, true);
-      return { value: zoneValueOf(s), faults: s.faults };
+      if (!state.stopped) scan(pending, pendingSize, true);
+      return { value: buildZoneValue(state), faults: state.faults };
     },
-    context: () => contextOf(s),
-    position: () => pushed - held,
-    line: () => t.line,
+    context: () => contextOf(state),
+    position: () => pushedSize - pendingSize,
+    line: () => tokeniser.line,
   };
 }
 
-/** Scans a text that is there as a whole. */
+/** Scans a text that is completely in memory. */
 export function scanZone(text: Uint8Array, options: ScanOptions): ScanResult {
-  const s = createState({ sizeHint: text.length, ...options }, lowerName(options.apex));
-  const t = createTokeniser();
-  t.line = options.firstLine ?? 1;
-  if (options.context === undefined) skipMark(t, text, text.length);
-  scanEntries(s, t, text, text.length, true);
-  return { value: zoneValueOf(s), faults: s.faults };
+  const state = createState({ sizeHint: text.length, ...options }, lowerName(options.apex));
+  const tokeniser = createTokeniser();
+  tokeniser.line = options.firstLine ?? 1;
+  if (options.context === undefined) skipByteOrderMark(tokeniser, text, text.length);
+  scanEntries(state, tokeniser, text, text.length, true);
+  return { value: buildZoneValue(state), faults: state.faults };
 }
 
-/** Passes over a UTF-8 byte order mark. */
-function skipMark(t: Tokeniser, octets: Uint8Array, end: number): void {
+/** Skips a UTF-8 byte order mark. */
+function skipByteOrderMark(tokeniser: Tokeniser, octets: Uint8Array, end: number): void {
   if (end < 3 || octets[0] !== 0xef || octets[1] !== 0xbb || octets[2] !== 0xbf) return;
-  t.at = 3;
-  t.start = 3;
+  tokeniser.at = 3;
+  tokeniser.start = 3;
 }
 
 function scanEntries(
-  s: ScanState,
-  t: Tokeniser,
+  state: ScanState,
+  tokeniser: Tokeniser,
   octets: Uint8Array,
   end: number,
   final: boolean,
 ): void {
-  while (!s.stopped) {
-    const got = nextEntry(t, octets, end, final);
-    if ((got === Entry.MORE ? end : t.at) - t.start > ENTRY_SIZE_MAX) {
-      addFaultAt(s, "ZONE_TOKENS", t.startLine, 1, TOO_LONG);
-      s.stopped = true;
+  while (!state.stopped) {
+    const status = nextEntry(tokeniser, octets, end, final);
+    if ((status === Entry.MORE ? end : tokeniser.at) - tokeniser.start > ENTRY_SIZE_MAX) {
+      addFaultAt(state, "ZONE_TOKENS", tokeniser.startLine, 1, TOO_LONG);
+      state.stopped = true;
       return;
     }
-    if (got === Entry.MORE || got === Entry.END) return;
-    if (got !== Entry.READY) brokenEntry(s, t, got);
-    else if (t.list.count > 0) scanEntry(s, t);
-    startNextEntry(t);
+    if (status === Entry.MORE || status === Entry.END) return;
+
+    if (status !== Entry.READY) reportBrokenEntry(state, tokeniser, status);
+    else if (tokeniser.list.count > 0) scanEntry(state, tokeniser);
+    startNextEntry(tokeniser);
     // A file of another kind has an error in each of its lines.
-    if (s.errorCount >= FAULTS_MAX) s.stopped = true;
+    if (state.errorCount >= FAULTS_MAX) state.stopped = true;
   }
 }
 
-function scanEntry(s: ScanState, t: Tokeniser): void {
-  const { list } = t;
-  const dollar = list.octets[list.start[0]!] === 0x24;
-  if (dollar && !t.blank && (list.flags[0]! & TOKEN_QUOTED) === 0) directive(s, t, scanFile);
-  else scanRecord(s, t, t.startLine);
+function scanEntry(state: ScanState, tokeniser: Tokeniser): void {
+  const { list } = tokeniser;
+  const startsWithDollar = list.octets[list.start[0]!] === 0x24;
+  if (startsWithDollar && !tokeniser.blank && (list.flags[0]! & TOKEN_QUOTED) === 0)
+    directive(state, tokeniser, scanFile);
+  else scanRecord(state, tokeniser, tokeniser.startLine);
 }
 
 /** Scans an included file as a whole, with a tokeniser of its own. */
-function scanFile(s: ScanState, octets: Uint8Array): void {
-  const t = createTokeniser();
-  skipMark(t, octets, octets.length);
-  scanEntries(s, t, octets, octets.length, true);
+function scanFile(state: ScanState, octets: Uint8Array): void {
+  const tokeniser = createTokeniser();
+  skipByteOrderMark(tokeniser, octets, octets.length);
+  scanEntries(state, tokeniser, octets, octets.length, true);
 }
 
 const TOO_LONG = "the entry that begins here is too long";
 
-function brokenEntry(s: ScanState, t: Tokeniser, got: Entry): void {
-  const { line, column } = placeInEntry(t, t.errorAt);
-  const cause = causeOf(t.list);
-  switch (got) {
+function reportBrokenEntry(state: ScanState, tokeniser: Tokeniser, status: Entry): void {
+  const { line, column } = placeInEntry(tokeniser, tokeniser.errorAt);
+  const cause = causeOf(tokeniser.list);
+  switch (status) {
     case Entry.UNBALANCED_CLOSE:
-      addFaultAt(s, "ZONE_PARENTHESES", line, column, `this ) has no matching (${cause}`);
+      addFaultAt(state, "ZONE_PARENTHESES", line, column, `this ) has no matching (${cause}`);
       return;
     case Entry.UNCLOSED_PAREN:
-      addFaultAt(s, "ZONE_PARENTHESES", line, column, `this ( is not closed${cause}`);
+      addFaultAt(state, "ZONE_PARENTHESES", line, column, `this ( is not closed${cause}`);
       return;
     case Entry.UNCLOSED_QUOTE:
-      addFaultAt(s, "ZONE_QUOTE", line, column, `the string is not closed on this line${cause}`);
+      addFaultAt(
+        state,
+        "ZONE_QUOTE",
+        line,
+        column,
+        `the string is not closed on this line${cause}`,
+      );
       return;
     default:
-      addFaultAt(s, "ZONE_TOKENS", line, column, TOO_LONG);
+      addFaultAt(state, "ZONE_TOKENS", line, column, TOO_LONG);
       return;
   }
 }
 
-function zoneValueOf(s: ScanState): ZoneValue {
+function buildZoneValue(state: ScanState): ZoneValue {
   return {
-    apex: s.apex,
-    octets: takeOctets(s),
-    records: s.records.subarray(0, s.recordCount * RECORD_WORDS),
-    recordCount: s.recordCount,
-    files: s.files,
+    apex: state.apex,
+    octets: takeOctets(state),
+    records: state.records.subarray(0, state.recordCount * RECORD_WORDS),
+    recordCount: state.recordCount,
+    files: state.files,
   };
 }

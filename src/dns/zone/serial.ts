@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Serial numbers of SOA: a circle of 32 bits, of which one half is newer and the other half older.
+ * SOA serial number arithmetic (RFC 1982): serials wrap around at 32 bits, and the next half of the
+ * circle is newer.
  *
  * RFC 1982 does not define the order of two serials that are exactly half the circle apart. Here
  * neither is newer then, so that neither side of a transfer acts on it.
@@ -21,7 +22,7 @@ export function serialAdd(serial: number, step: number): number {
   return (serial + step) >>> 0;
 }
 
-/** The serial in the RDATA of an SOA: the first of its five last words. */
+/** Reads the serial from SOA RDATA. It is the first of the five 32-bit numbers at the end. */
 export function soaSerial(rdata: Uint8Array): number {
   return get32(rdata, rdata.length - 20);
 }

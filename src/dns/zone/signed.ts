@@ -24,7 +24,9 @@ import type { ZoneValue } from "./value.ts";
 /** NSEC3 by SHA-1, the only algorithm there is. */
 const ALGORITHM_SHA1 = 1;
 
-/** How a zone proves absence. */
+/**
+ * How a zone proves that a name or type does not exist: by NSEC, or by NSEC3 with these parameters.
+ */
 export interface DenialForm {
   readonly kind: "nsec" | "nsec3";
   readonly iterations: number;
@@ -32,8 +34,9 @@ export interface DenialForm {
 }
 
 /**
- * Of the signatures of one owner, order[at, end), the run [from, to) that covers `type`. RRSIGs are
- * sorted by what they cover, since RDATA begins with it; `at` is where the run before ended.
+ * Finds the range `[from, to)` of the RRSIGs that cover `type`, within one owner's records
+ * `order[at, end)`. `at` must be at an RRSIG, or where the previous range ended. RRSIGs are sorted
+ * by covered type, since their RDATA begins with it.
  */
 export function signaturesFrom(
   zone: ZoneValue,
@@ -42,12 +45,14 @@ export function signaturesFrom(
   end: number,
   type: number,
 ): readonly [from: number, to: number] {
-  const covers = (i: number, below: number): boolean =>
-    i < end && recordType(zone, order[i]!) === Type.RRSIG && coveredType(zone, order[i]!) < below;
+  const coversTypeBelow = (i: number, typeLimit: number): boolean =>
+    i < end &&
+    recordType(zone, order[i]!) === Type.RRSIG &&
+    coveredType(zone, order[i]!) < typeLimit;
   let from = at;
-  while (covers(from, type)) from += 1;
+  while (coversTypeBelow(from, type)) from += 1;
   let to = from;
-  while (covers(to, type + 1)) to += 1;
+  while (coversTypeBelow(to, type + 1)) to += 1;
   return [from, to];
 }
 
@@ -64,8 +69,8 @@ export function signaturesOf(
 }
 
 /**
- * Whether the zone is signed: whether its SOA is. Kernels go by the same, and leave out what else there
- * is of signatures and proofs.
+ * Whether the zone counts as signed, which it does if its SOA is. The kernels use the same rule,
+ * and otherwise leave signatures and proofs out of answers.
  */
 export function isSigned(zone: ZoneValue, index: ZoneIndex): boolean {
   const apex = index.find(zone.apex, 0, zone.apex.length);
@@ -74,17 +79,19 @@ export function isSigned(zone: ZoneValue, index: ZoneIndex): boolean {
 }
 
 /**
- * How the zone proves absence; null if it does not. An NSEC3PARAM says that its chain is whole, so it
- * goes before an NSEC that may be on its way in or out (RFC 5155 §10.4, §10.5).
+ * Finds the zone's form of denial; null if it has none. An NSEC3PARAM means that its chain is
+ * complete, so it takes precedence over an NSEC chain that is being built or removed (RFC 5155
+ * §10.4, §10.5).
  */
 export function denialForm(zone: ZoneValue, index: ZoneIndex): DenialForm | null {
   const apex = index.find(zone.apex, 0, zone.apex.length);
   if (apex < 0) return null;
+
   const param = findRRset(zone, index, apex, Type.NSEC3PARAM);
   const end = param < 0 ? -1 : rrsetEnd(zone, index, apex, param);
   for (let i = param; i < end; i += 1) {
     const rdata = recordRdata(zone, index.order[i]!);
-    // RFC 5155 §4.1.2: with any flag set it is no statement about the zone.
+    // An NSEC3PARAM with any flag set must be ignored (RFC 5155 §4.1.2).
     if (rdata[0] !== ALGORITHM_SHA1 || rdata[1] !== 0) continue;
     return {
       kind: "nsec3",
@@ -92,11 +99,15 @@ export function denialForm(zone: ZoneValue, index: ZoneIndex): DenialForm | null
       salt: rdata.slice(5, 5 + rdata[4]!),
     };
   }
+
   if (findRRset(zone, index, apex, Type.NSEC) < 0) return null;
   return { kind: "nsec", iterations: 0, salt: new Uint8Array(0) };
 }
 
-/** A zone without its NSEC3 records and their signatures; they are no data of their owners. */
+/**
+ * Returns the zone without its NSEC3 records and their signatures, whose owners are not names of
+ * the zone.
+ */
 export function withoutNsec3(
   zone: ZoneValue,
   make?: MakeBuffer,
@@ -104,13 +115,13 @@ export function withoutNsec3(
   return withRecords(zone, (record) => !isNsec3Data(zone, record), make);
 }
 
-/** Is it an NSEC3, or the signature of one? */
+/** Whether the record is an NSEC3, or the signature of one. */
 function isNsec3Data(zone: ZoneValue, record: number): boolean {
   const type = recordType(zone, record);
   return type === Type.NSEC3 || (type === Type.RRSIG && coveredType(zone, record) === Type.NSEC3);
 }
 
-/** Do the parameters of an NSEC3 name this chain? */
+/** Whether NSEC3 RDATA has the algorithm, iterations and salt of this chain. */
 export function isOfChain(rdata: Uint8Array, { iterations, salt }: DenialForm): boolean {
   if (rdata[0] !== ALGORITHM_SHA1 || get16(rdata, 2) !== iterations) return false;
   if (rdata[4] !== salt.length) return false;

@@ -22,8 +22,8 @@ export const FILES_MAX = 4096;
 /** Records of one zone: six words each, 1.5 GiB at most. */
 export const RECORDS_MAX = 64 * 1024 * 1024;
 /**
- * Steps of one $GENERATE: an IPv4 /16. A slip of one digit in a range would otherwise keep a thread
- * busy for minutes, and who means more writes more lines.
+ * The limit on the steps of one $GENERATE: an IPv4 /16. One wrong digit in a range would otherwise
+ * keep a thread busy for minutes. Larger ranges can be split into several lines.
  */
 export const GENERATE_STEPS_MAX = 65_536;
 /** Octets of names and RDATA: offsets are 32 bits, and one record more has to fit. */
@@ -42,7 +42,9 @@ export interface ScanContext {
   readonly class: number;
 }
 
-/** A file that $INCLUDE asked for; `name` is what faults call it and what is asked from next. */
+/**
+ * A file opened for $INCLUDE. `name` appears in faults, and is the `fromFile` of nested includes.
+ */
 export interface IncludedFile {
   readonly name: string;
   readonly octets: Uint8Array;
@@ -51,7 +53,7 @@ export interface IncludedFile {
 export interface ScanOptions {
   /** The zone's name, absolute, in wire form. Becomes the first origin. */
   readonly apex: Uint8Array;
-  /** What faults call the zone file. */
+  /** The name of the zone file in faults. */
   readonly file: string;
   /** Reads the file that $INCLUDE names in `fromFile`. Without it $INCLUDE is a fault. */
   readonly open?: (path: string, fromFile: string) => IncludedFile | Uint8Array | Fault;
@@ -67,7 +69,7 @@ export interface ScanOptions {
   readonly sizeMax?: number;
   /** Called whenever the records have grown by some mebibytes. It may throw to end the scan. */
   readonly onGrowth?: (scanned: { readonly records: number; readonly octets: number }) => void;
-  /** Memory to begin with instead of own one, of zeros. What does not fit moves to own memory. */
+  /** Zeroed memory to write to. If it is too small, the scanner moves to memory of its own. */
   readonly memory?: ScanMemory;
 }
 
@@ -89,12 +91,14 @@ export interface ScanState extends FaultList {
   readonly apex: Uint8Array;
   /** The pool; its `origin` is the origin in force. */
   readonly sink: Sink;
-  /** The origin is at or below the apex, so that relative owners need no look. */
+  /** The origin is at or below the apex, so relative owners need no check. */
   originInside: boolean;
+  /** As in `ScanContext`, but -1 if not set. */
   ttlDefault: number;
   ttlLast: number;
   /** A guessed TTL was already reported. */
   ttlWarned: boolean;
+  /** The offset of the current owner in the pool, or one of the negative OWNER_ values. */
   ownerAt: number;
   ownerSize: number;
   class: number;
@@ -105,7 +109,7 @@ export interface ScanState extends FaultList {
   /** Up to this size, records are added without a call of `mayGrow`. */
   sizeAllowed: number;
   readonly files: string[];
-  /** Index in `files` of the file at hand. */
+  /** The index of the current file in `files`. */
   file: number;
   /** $INCLUDE depth. */
   depth: number;
@@ -114,8 +118,9 @@ export interface ScanState extends FaultList {
 }
 
 /**
- * Octets to scan a small text into. Room for the longest RDATA is needed behind every record, and
- * making that for each of thousands of small zones took longer than reading them.
+ * The size of a buffer that the scans of small texts share. A scan needs room for the longest RDATA
+ * after every record, and allocating that for each of thousands of small zones takes longer than
+ * reading them.
  */
 const SPARE_SIZE = 256 * 1024;
 let spare: Uint8Array | null = null;
@@ -127,7 +132,10 @@ function borrowOctets(hint: number): Uint8Array {
   return octets;
 }
 
-/** The octets that were scanned. Those of a small zone are a copy, and the room is free again. */
+/**
+ * Returns the scanned octets. Those of a small zone are copied, so that the shared buffer is free
+ * again.
+ */
 export function takeOctets({ sink, options }: ScanState): Uint8Array {
   const octets = sink.octets.subarray(0, sink.at);
   if (options.memory !== undefined || sink.octets.length !== SPARE_SIZE) return octets;
@@ -142,6 +150,7 @@ export function createState(options: ScanOptions, apex: Uint8Array): ScanState {
   const origin = context?.origin ?? options.apex;
   const sink = createSink(origin, 0);
   sink.octets = memory?.octets ?? borrowOctets(hint);
+
   const state: ScanState = {
     options,
     apex,
@@ -164,6 +173,7 @@ export function createState(options: ScanOptions, apex: Uint8Array): ScanState {
     depth: 0,
     stopped: false,
   };
+
   if (context?.owner) {
     sink.octets.set(context.owner, 0);
     sink.at = context.owner.length;
@@ -173,77 +183,86 @@ export function createState(options: ScanOptions, apex: Uint8Array): ScanState {
   return state;
 }
 
-/** Octets that the zone takes so far, with `more` records that have at least a name's end each. */
-export function sizeWith(s: ScanState, more: number): number {
-  return s.sink.at + (s.recordCount + more) * RECORD_WORDS * 4 + more;
+/**
+ * Estimates the zone's size in octets after `more` further records, each with at least one octet in
+ * the pool.
+ */
+export function sizeWith(state: ScanState, more: number): number {
+  return state.sink.at + (state.recordCount + more) * RECORD_WORDS * 4 + more;
 }
 
 /** Octets between two calls of `onGrowth`. */
 const GROWTH_STEP = 2 * 1024 * 1024;
 
 /** Whether there is room for one more record. */
-export function mayGrow(s: ScanState): boolean {
-  const size = sizeWith(s, 1);
-  if (size > s.sizeMax) return false;
+export function mayGrow(state: ScanState): boolean {
+  const size = sizeWith(state, 1);
+  if (size > state.sizeMax) return false;
 
-  if (size > GROWTH_STEP) s.options.onGrowth?.({ records: s.recordCount, octets: s.sink.at });
-  s.sizeAllowed = Math.min(s.sizeMax, size + GROWTH_STEP);
+  if (size > GROWTH_STEP)
+    state.options.onGrowth?.({ records: state.recordCount, octets: state.sink.at });
+  state.sizeAllowed = Math.min(state.sizeMax, size + GROWTH_STEP);
   return true;
 }
 
 /** Reports that the zone is too large, and reads no more of it. */
-export function stopTooLarge(s: ScanState, t: Tokeniser): void {
-  const mib = Math.floor(s.sizeMax / 2 ** 20);
+export function stopTooLarge(state: ScanState, tokeniser: Tokeniser): void {
+  const mib = Math.floor(state.sizeMax / 2 ** 20);
   const detail =
-    s.recordCount >= s.recordsMax
-      ? `the zone has more than ${s.recordCount} records`
+    state.recordCount >= state.recordsMax
+      ? `the zone has more than ${state.recordCount} records`
       : `its records need more than the ${mib} MiB that one zone may use: raise node.limits.tableMiB`;
-  addFault(s, t, "ZONE_TOO_LARGE", 0, detail);
-  s.stopped = true;
+  addFault(state, tokeniser, "ZONE_TOO_LARGE", 0, detail);
+  state.stopped = true;
 }
 
 /** What the next line would inherit. */
-export function contextOf(s: ScanState): ScanContext {
+export function contextOf(state: ScanState): ScanContext {
   return {
-    origin: s.sink.origin,
-    ttlDefault: s.ttlDefault < 0 ? null : s.ttlDefault,
-    ttlLast: s.ttlLast < 0 ? null : s.ttlLast,
-    owner: s.ownerAt < 0 ? null : s.sink.octets.slice(s.ownerAt, s.ownerAt + s.ownerSize),
-    class: s.class,
+    origin: state.sink.origin,
+    ttlDefault: state.ttlDefault < 0 ? null : state.ttlDefault,
+    ttlLast: state.ttlLast < 0 ? null : state.ttlLast,
+    owner:
+      state.ownerAt < 0
+        ? null
+        : state.sink.octets.slice(state.ownerAt, state.ownerAt + state.ownerSize),
+    class: state.class,
   };
 }
 
-/** Changes the origin. */
-export function setOrigin(s: ScanState, origin: Uint8Array): void {
-  s.sink.origin = origin;
-  s.originInside = isSubdomain(origin, s.apex);
+export function setOrigin(state: ScanState, origin: Uint8Array): void {
+  state.sink.origin = origin;
+  state.originInside = isSubdomain(origin, state.apex);
 }
 
-/** Adds a fault at a place of the file at hand, if there is room for it. */
+/** Adds a fault at a position in the current file, if the list has room. */
 export function addFaultAt(
-  s: ScanState,
+  state: ScanState,
   key: FaultKey,
   line: number,
   column: number,
   detail: string,
 ): void {
-  addToList(s, key, { file: s.files[s.file]!, line, column }, detail);
+  addToList(state, key, { file: state.files[state.file]!, line, column }, detail);
 }
 
-/** Adds a fault at token `index` of the entry at hand, or behind the last token. */
+/** Adds a fault at token `index` of the current entry, or after its last token. */
 export function addFault(
-  s: ScanState,
-  t: Tokeniser,
+  state: ScanState,
+  tokeniser: Tokeniser,
   key: FaultKey,
   index: number,
   detail: string,
 ): void {
-  if (!hasRoom(s, key)) return;
-  const { list } = t;
-  let at = t.start;
-  if (index < list.count) at = list.start[index]! - (list.flags[index]! & 1);
-  else if (list.count > 0) at = list.end[list.count - 1]!;
-  const { line, column } = placeInEntry(t, at);
+  if (!hasRoom(state, key)) return;
+
+  const { list } = tokeniser;
+  let offset = tokeniser.start;
+  // A quoted token (flag 1) begins one octet earlier, at its quote.
+  if (index < list.count) offset = list.start[index]! - (list.flags[index]! & 1);
+  else if (list.count > 0) offset = list.end[list.count - 1]!;
+
+  const { line, column } = placeInEntry(tokeniser, offset);
   const cause = faults[key].severity === "error" ? causeOf(list) : "";
-  addFaultAt(s, key, line, column, `${detail}${cause}`);
+  addFaultAt(state, key, line, column, `${detail}${cause}`);
 }

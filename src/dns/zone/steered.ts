@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The steered owners of a zone in flat memory, like its records (value.ts), and the lookup by name.
+ * An index of the steered owners of a zone: the names at which a policy, and not a record, answers
+ * some types. It is kept in typed arrays like the records (value.ts), with a hash table for lookup
+ * by name.
  *
- * Most owners are steered like many others, so each has only the number of its kind.
+ * A "row" is one policy with its types, and a "kind" is the list of rows of an owner. Many owners
+ * have the same kind, so each stores only an index into `kinds`.
  */
 import { mixHash, nameHash } from "../../base/common/hash.ts";
 import { compareOctets } from "../../base/common/octets.ts";
@@ -11,7 +14,7 @@ import { lowerName } from "../protocol/names.ts";
 import type { MakeBuffer } from "./owner-index.ts";
 import type { SteeredOwner } from "./value.ts";
 
-/** The rows of one owner. Without any it is not steered. */
+/** The policies and types of one owner. It is empty if the owner is not steered. */
 export type SteeredKind = readonly Omit<SteeredOwner, "owner">[];
 
 /** Plain data. Each owner is in it once. */
@@ -20,7 +23,7 @@ export interface SteeredIndex {
   /** Owner i has `octets[starts[i], starts[i + 1])`: lower-case wire form, absolute. */
   readonly octets: Uint8Array;
   readonly starts: Uint32Array;
-  /** `nameHash` of each. */
+  /** The `nameHash` of each owner. */
   readonly hashes: Int32Array;
   /** For each owner an index into `kinds`. */
   readonly kindOf: Uint32Array;
@@ -29,13 +32,16 @@ export interface SteeredIndex {
   readonly slots: Uint32Array;
 }
 
-/** A few owners may be given as rows. */
+/** An index, or a plain list where there are few owners. */
 export type Steered = SteeredIndex | readonly SteeredOwner[];
 
 /** Writes an owner into `octets` at `at`, and gives its size. */
 export type WriteOwner = (octets: Uint8Array, at: number) => number;
 
-/** `fill` adds `count` different owners, of `size` octets in all at most. */
+/**
+ * Builds an index. `fill` must add exactly `count` different owners, of at most `size` octets
+ * together.
+ */
 export function buildSteeredIndex(
   { count, size }: { readonly count: number; readonly size: number },
   fill: (add: (write: WriteOwner, kind: SteeredKind) => void) => void,
@@ -48,23 +54,25 @@ export function buildSteeredIndex(
   const kindOf = new Uint32Array(buffer, hashes.byteOffset + count * 4, count);
   const slots = new Uint32Array(buffer, kindOf.byteOffset + count * 4, slotCount);
   const octets = new Uint8Array(buffer, slots.byteOffset + slotCount * 4, size);
-  const numbers = new Map<SteeredKind, number>();
-  let next = 0;
+
+  const kindNumbers = new Map<SteeredKind, number>();
+  let nextOwner = 0;
   fill((write, kind) => {
-    const at = starts[next]!;
+    const at = starts[nextOwner]!;
     const ownerSize = write(octets, at);
-    if (!numbers.has(kind)) numbers.set(kind, numbers.size);
-    kindOf[next] = numbers.get(kind)!;
-    hashes[next] = nameHash(octets, at, ownerSize);
-    next += 1;
-    starts[next] = at + ownerSize;
+    if (!kindNumbers.has(kind)) kindNumbers.set(kind, kindNumbers.size);
+    kindOf[nextOwner] = kindNumbers.get(kind)!;
+    hashes[nextOwner] = nameHash(octets, at, ownerSize);
+    nextOwner += 1;
+    starts[nextOwner] = at + ownerSize;
   });
+
   for (let owner = 0; owner < count; owner += 1) {
     let slot = mixHash(hashes[owner]!) & (slotCount - 1);
     while (slots[slot] !== 0) slot = (slot + 1) & (slotCount - 1);
     slots[slot] = owner + 1;
   }
-  return { count, octets, starts, hashes, kindOf, kinds: [...numbers.keys()], slots };
+  return { count, octets, starts, hashes, kindOf, kinds: [...kindNumbers.keys()], slots };
 }
 
 const NOTHING_STEERED = buildSteeredIndex({ count: 0, size: 0 }, () => {});
@@ -77,49 +85,51 @@ export function indexSteered(steered: Steered): SteeredIndex {
   return buildSteeredIndex({ count: byOwner.size, size }, (add) => {
     for (const rows of byOwner.values()) {
       const kind = rows.map(({ owner: _owner, ...row }) => row);
-      add(copying(lowerName(rows[0]!.owner)), kind);
+      add(createNameWriter(lowerName(rows[0]!.owner)), kind);
     }
   });
 }
 
-/** The index with more rows. Their owners are in lower case. */
+/** Returns a new index with `rows` added. Their owners must be in lower case. */
 export function withSteered(
   index: SteeredIndex,
   rows: readonly SteeredOwner[],
   make?: MakeBuffer,
 ): SteeredIndex {
-  const more = indexSteered(rows);
+  const addedIndex = indexSteered(rows);
   const owners: [Uint8Array, SteeredKind][] = [];
-  for (const from of [index, more]) {
-    for (let owner = 0; owner < from.count; owner += 1) {
-      const name = steeredName(from, owner);
-      const [kind, added] = [from.kinds[from.kindOf[owner]!]!, kindAt(more, name)];
-      if (from === more) owners.push([name, [...kindAt(index, name), ...kind]]);
-      else if (added.length === 0) owners.push([name, kind]);
+  for (const source of [index, addedIndex]) {
+    for (let owner = 0; owner < source.count; owner += 1) {
+      const name = steeredName(source, owner);
+      const [kind, addedKind] = [source.kinds[source.kindOf[owner]!]!, kindAt(addedIndex, name)];
+      if (source === addedIndex) owners.push([name, [...kindAt(index, name), ...kind]]);
+      else if (addedKind.length === 0) owners.push([name, kind]);
     }
   }
-  const size = index.octets.length + more.octets.length;
+
+  const size = index.octets.length + addedIndex.octets.length;
   const fill: Parameters<typeof buildSteeredIndex>[1] = (add) => {
-    for (const [name, kind] of owners) add(copying(name), kind);
+    for (const [name, kind] of owners) add(createNameWriter(name), kind);
   };
   return buildSteeredIndex({ count: owners.length, size }, fill, make);
 }
 
-function copying(name: Uint8Array): WriteOwner {
+function createNameWriter(name: Uint8Array): WriteOwner {
   return (octets, at) => {
     octets.set(name, at);
     return name.length;
   };
 }
 
-/** A view. */
+/** Returns the name of an owner, as a view of the index. */
 export function steeredName({ octets, starts }: SteeredIndex, owner: number): Uint8Array {
   return octets.subarray(starts[owner], starts[owner + 1]);
 }
 
-/** Of a lower-case name. */
+/** Looks up the kind of a lower-case name. It is empty if the name is not steered. */
 export function kindAt(index: SteeredIndex, name: Uint8Array): SteeredKind {
   if (index.count === 0) return [];
+
   const { octets, starts, slots } = index;
   const mask = slots.length - 1;
   let slot = mixHash(nameHash(name, 0, name.length)) & mask;
@@ -132,7 +142,7 @@ export function kindAt(index: SteeredIndex, name: Uint8Array): SteeredKind {
   return [];
 }
 
-/** Each once. */
+/** Lists the types of a kind, without duplicates. */
 export function typesOfKind(kind: SteeredKind): readonly number[] {
   return kind.length === 1 ? kind[0]!.types : [...new Set(kind.flatMap(({ types }) => types))];
 }

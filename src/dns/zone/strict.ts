@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The findings for which a server refuses a zone with `strict: true`.
+ * Decides which findings make a server refuse a zone. Errors always do. With `strict: true` most
+ * warnings do too.
  *
- * A zone that a released version has served must not stop answering after an upgrade. So a warning
- * about something that was served silently belongs on the list below. `azimuth check` spares none.
+ * A zone that a released version has served must not stop answering after an upgrade. So a new
+ * warning about something that was served silently belongs in `EXEMPT_WARNINGS`. `azimuth check`
+ * does not use that list.
  */
 import { type Fault, severityOf } from "../../base/common/faults.ts";
 
-const SPARED: ReadonlySet<Fault["key"]> = new Set([
+const EXEMPT_WARNINGS: ReadonlySet<Fault["key"]> = new Set([
   "ZONE_ALIAS_NUMBER",
   "ZONE_ALIAS_OPAQUE",
   "ZONE_DOT_MISSING",
@@ -21,11 +23,14 @@ const SPARED: ReadonlySet<Fault["key"]> = new Set([
   "ZONE_WARNINGS_MANY",
 ]);
 
-/** A finding about the merge of an export with the changes by API is no fault of the zone. */
+/**
+ * Whether a finding fails a strict check. Those about merging an export with changes by API do not,
+ * since the zone is not at fault.
+ */
 export const failsStrictCheck = ({ key }: Fault): boolean => !key.startsWith("ZONE_EXPORT_");
 
 export const refusesStrict = (fault: Fault): boolean =>
-  failsStrictCheck(fault) && !SPARED.has(fault.key);
+  failsStrictCheck(fault) && !EXEMPT_WARNINGS.has(fault.key);
 
 export const refusesZone = (fault: Fault, isStrict = false): boolean =>
   severityOf(fault) === "error" || (isStrict && refusesStrict(fault));

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A zone value: all records of a zone in two flat memories.
+ * The layout of a parsed zone (a "zone value"): all its records in two typed arrays.
  *
- * Why flat and not an object per record: a million objects cost a second to make and 200 MB to
- * keep, and they cannot pass between threads without a copy. Here a record is RECORD_WORDS words
- * that point into one pool of octets; both lie in (Shared)ArrayBuffers and cross threads for free.
+ * There is no object per record, because a million objects cost a second to make and 200 MB to
+ * keep, and cannot pass between threads without a copy. A record is RECORD_WORDS 32-bit words that
+ * point into one pool of octets. Both arrays can be in SharedArrayBuffers, which threads share for
+ * free.
  *
  * Invariants
  *   V1  Owners are uncompressed wire form, lower case, absolute, at or below `apex`.
@@ -40,7 +41,7 @@ export interface ZoneValue {
   readonly files: readonly string[];
 }
 
-/** Where an owner and type take their answer from a steering policy instead of from records. */
+/** An owner at which a steering policy, and not a record, answers some types. */
 export interface SteeredOwner {
   /** Lower-case wire form, absolute. */
   readonly owner: Uint8Array;
@@ -48,6 +49,9 @@ export interface SteeredOwner {
   readonly types: readonly number[];
   /** Id of the policy. */
   readonly policy: string;
-  /** It gives way to records that do not fit it (src/reconciler/compile/left-out.ts). */
+  /**
+   * It comes from the API, and is left out if records conflict with it
+   * (src/reconciler/compile/left-out.ts).
+   */
   readonly isFromApi?: true;
 }

@@ -4,7 +4,10 @@ import type { Volume } from "../../base/common/volume.ts";
 import type { RRset } from "./records.ts";
 import { RECORD_FILE_RDATA_SIZE, RECORD_SIZE_TYPE, RECORD_WORDS, type ZoneValue } from "./value.ts";
 
-/** An RRset without data counts as one record, since its deletion is work too. */
+/**
+ * Counts the records and octets of RRsets. An empty RRset counts as one record, since its deletion
+ * is work too.
+ */
 export function measureVolume(sets: Iterable<Pick<RRset, "owner" | "rdatas">>): Volume {
   let [records, octets] = [0, 0];
   for (const { owner, rdatas } of sets) {
@@ -15,11 +18,14 @@ export function measureVolume(sets: Iterable<Pick<RRset, "owner" | "rdatas">>): 
   return { records, octets };
 }
 
-/** A scanned zone. The length of its buffer would not do, since a scan in chunks leaves gaps there. */
+/**
+ * Measures a scanned zone. It sums the records, because a scan in chunks leaves gaps in the buffer.
+ */
 export function measureScanned({ records, recordCount }: ZoneValue): Volume {
   let octets = 0;
-  for (let at = 0; at < recordCount * RECORD_WORDS; at += RECORD_WORDS)
+  for (let word = 0; word < recordCount * RECORD_WORDS; word += RECORD_WORDS)
     octets +=
-      (records[at + RECORD_SIZE_TYPE]! >>> 16) + (records[at + RECORD_FILE_RDATA_SIZE]! & 0xffff);
+      (records[word + RECORD_SIZE_TYPE]! >>> 16) +
+      (records[word + RECORD_FILE_RDATA_SIZE]! & 0xffff);
   return { records: recordCount, octets };
 }

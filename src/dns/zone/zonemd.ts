@@ -21,9 +21,9 @@ import type { ZoneValue } from "./value.ts";
 
 export const SCHEME_SIMPLE = 1;
 export const ALGORITHM_SHA384 = 1;
-/** By their numbers (RFC 8976 §5.3). */
+/** The hash functions by algorithm number (RFC 8976 §5.3). */
 const HASH_NAMES: Readonly<Record<number, HashName>> = { 1: "sha384", 2: "sha512" };
-/** Serial, scheme and algorithm. */
+/** The size of serial, scheme and algorithm, which precede the digest. */
 export const ZONEMD_HEAD_SIZE = 6;
 /** Octets that are hashed at a time. */
 const CHUNK_SIZE = 64 * 1024;
@@ -46,15 +46,17 @@ export function verifyZonemd(zone: ZoneValue, createHash: CreateHash): string | 
   };
 
   let serial = -1;
-  const found: Uint8Array[] = [];
+  const zonemds: Uint8Array[] = [];
   listRecords((owner, type, _ttl, rdata) => {
     if ((type !== Type.SOA && type !== Type.ZONEMD) || !equalName(owner, zone.apex)) return;
     if (type === Type.SOA) serial = soaSerial(rdata);
-    else if (!found.some((other) => sameOctets(other, rdata))) found.push(rdata);
+    else if (!zonemds.some((other) => sameOctets(other, rdata))) zonemds.push(rdata);
   });
-  if (found.length === 0) return "the zone has no ZONEMD";
+  if (zonemds.length === 0) return "the zone has no ZONEMD";
 
-  const supported = found.filter((rdata) => rdata[4] === SCHEME_SIMPLE && rdata[5]! in HASH_NAMES);
+  const supported = zonemds.filter(
+    (rdata) => rdata[4] === SCHEME_SIMPLE && rdata[5]! in HASH_NAMES,
+  );
   if (supported.length === 0) return "no ZONEMD has the scheme SIMPLE with SHA-384 or SHA-512";
   if (new Set(supported.map((rdata) => rdata[5])).size < supported.length)
     return "two ZONEMD records have the same scheme and algorithm";
@@ -70,7 +72,10 @@ export function verifyZonemd(zone: ZoneValue, createHash: CreateHash): string | 
   return current.some(matches) ? null : `the records of serial ${serial} do not match the ZONEMD`;
 }
 
-/** `listRecords` may give the records in any order, some twice, and with the ZONEMD. */
+/**
+ * Computes the digest. `listRecords` may give the records in any order, with duplicates, and with
+ * the ZONEMD itself.
+ */
 export function digestZone(
   apex: Uint8Array,
   listRecords: (add: AddRecord) => void,
@@ -88,8 +93,8 @@ export function digestZone(
     chunk.at = 0;
   };
   chunk.at = 0;
-  for (const [place, i] of order.entries()) {
-    if (place > 0 && compare(order[place - 1]!, i) === 0) continue;
+  for (const [position, i] of order.entries()) {
+    if (position > 0 && compare(order[position - 1]!, i) === 0) continue;
 
     const row = i * ROW_SIZE;
     const [typeAt, ownerAt, ttl] = [rows[row + 1]!, rows[row + 2]!, rows[row + 3]!];
@@ -129,7 +134,7 @@ function collectRecords(apex: Uint8Array, listRecords: (add: AddRecord) => void)
   return { keys: keys.octets, owners: owners.octets, rows, count };
 }
 
-/** Of the labels from `at` on, the last one first. */
+/** Appends the sort key of the labels from `at` on, last label first. */
 function appendNameKey(sink: Sink, name: Uint8Array, at: number): void {
   if (name[at] === 0) return;
   const end = at + 1 + name[at]!;
@@ -144,7 +149,7 @@ function appendNameKey(sink: Sink, name: Uint8Array, at: number): void {
   sink.octets[sink.at++] = 0;
 }
 
-/** Of a number only the low octet counts. */
+/** Appends octets. Of a larger number only the low octet is written. */
 function append(sink: Sink, octets: ArrayLike<number>): void {
   reserve(sink, octets.length);
   sink.octets.set(octets, sink.at);
