@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The first steps of every worker: map the shared memory, create its kernel, mark itself as running
- * in the control block.
+ * Start-up helpers for the UDP and stream threads, which answer queries and are called "readers" of
+ * the table. They map the shared memory, create the kernel that answers, and show the thread's
+ * state to the supervisor through the shared control block.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { parentPort, workerData } from "node:worker_threads";
@@ -38,24 +39,25 @@ export interface Reader {
   readonly data: ReaderData;
   readonly memory: Memory;
   readonly answerer: Answerer;
-  /** The native kernel, also where `answerer` takes samples and hides it. */
+  /** The native kernel, if any. It is available here even if `answerer` is wrapped for sampling. */
   readonly kernel: Answerer["native"];
   readonly counters: Float64Array;
 }
 
 /**
- * Maps everything a data-plane thread needs. Call once, at its start. A thread that was started
- * without data waits for a message that brings it, and reads the saved table meanwhile if it is told
- * to: it has nothing else to do yet, and every further thread would delay the first answer.
- * `settingsFor` gives the settings of its kernel, if they are others than those of the node.
+ * Maps the shared memory and creates the answerer. Call it once, at the start of the thread. A
+ * thread that was started without data waits for a message that brings it. Meanwhile it reads the
+ * saved table on request, because it is idle and another thread for that would delay the first
+ * answer. `settingsFor` can replace the node's settings for this kernel.
  */
 export async function bootReader(
   settingsFor: (memory: Memory) => Int32Array = ({ settings }) => settings,
 ): Promise<Reader> {
-  const data = (workerData as ReaderData | null) ?? (await dataToCome());
+  const data = (workerData as ReaderData | null) ?? (await waitForData());
   const memory = mapMemory(data.memory);
   const counters = counterBlock(data.memory, data.reader);
-  const plain = createAnswerer(
+
+  const baseAnswerer = createAnswerer(
     data.dataPlane.kernel,
     {
       table: memory.table,
@@ -68,35 +70,41 @@ export async function bootReader(
     },
     { udpSizeMax: data.udpSizeMax, worker: data.reader },
   );
-  const answerer = await tapped(plain, data, counters);
-  return { data, memory, answerer, kernel: plain.native, counters };
+
+  const answerer = await addSampling(baseAnswerer, data, counters);
+  return { data, memory, answerer, kernel: baseAnswerer.native, counters };
 }
 
-/** What samples need is loaded only where they are wanted. */
-async function tapped(
+/**
+ * Wraps the answerer to sample queries for OpenTelemetry and dnstap. Their code is loaded only if
+ * they are configured.
+ */
+async function addSampling(
   answerer: TimedAnswerer,
   { dnstap = null, otlp = null }: ReaderData,
   counters: Float64Array,
 ): Promise<Answerer> {
-  let outer: Answerer = answerer;
+  let wrapped: Answerer = answerer;
+
   if (otlp !== null && otlp.every > 0) {
     const { timeAnswerer } = await import("../src/runtime/dataplane/timed-tap.ts");
     const { sendQuerySpans } = await import("../src/runtime/dataplane/query-span.ts");
-    outer = timeAnswerer(answerer, otlp.every, sendQuerySpans(otlp));
+    wrapped = timeAnswerer(answerer, otlp.every, sendQuerySpans(otlp));
   }
   if (dnstap !== null) {
     const { sendDnstap, tapAnswerer } = await import("../src/runtime/dataplane/tap.ts");
-    outer = tapAnswerer(outer, dnstap.every, sendDnstap(dnstap, counters));
+    wrapped = tapAnswerer(wrapped, dnstap.every, sendDnstap(dnstap, counters));
   }
-  return outer;
+
+  return wrapped;
 }
 
-function dataToCome(): Promise<ReaderData> {
+function waitForData(): Promise<ReaderData> {
   const port = parentPort!;
   return new Promise((resolve, reject) => {
     const onMessage = (message: ReaderData | ReadOrder): void => {
       if ("folder" in message) {
-        readSaved(message).then((reply) => port.postMessage(reply), reject);
+        readSavedTable(message).then((reply) => port.postMessage(reply), reject);
         return;
       }
       port.off("message", onMessage);
@@ -106,64 +114,67 @@ function dataToCome(): Promise<ReaderData> {
   });
 }
 
-async function readSaved({ memory, folder }: ReadOrder): Promise<ReadReply> {
+async function readSavedTable({ memory, folder }: ReadOrder): Promise<ReadReply> {
   const { readTable } = await import("../src/runtime/dataplane/saved/read-table.ts");
   return { kind: "read", read: readTable(mapMemory(memory), folder) };
 }
 
-/** Between two polls of the table while another process answers. Milliseconds. */
+/** The interval at which the table is polled while another process still answers. */
 const RELIEF_POLL_MS = 5;
 
 /**
- * Has `open` bind the sockets and begin to receive, and notifies the main thread. Where another process
- * answers until there is a table, the main thread is notified first: it is to go on and make one.
+ * Calls `open` to bind the sockets, and reports to the main thread. If another process answers
+ * until there is a table, the thread first reports `earlyReady()`, so that the main thread goes on
+ * to make one, and binds only when the table exists.
  */
 export async function openSockets<T>(
   { data, memory }: Reader,
-  known: () => ReaderReady,
+  earlyReady: () => ReaderReady,
   open: () => Promise<{
     readonly opened: T;
     readonly ready: ReaderReady;
     readonly sockets: readonly OpenSocket[];
   }>,
 ): Promise<T> {
-  const isLate = data.isRelief === true && currentRoot(memory.control) === 0;
-  if (isLate) {
-    parentPort?.postMessage(known());
+  const waitsForTable = data.isRelief === true && currentRoot(memory.control) === 0;
+  if (waitsForTable) {
+    parentPort?.postMessage(earlyReady());
     while (currentRoot(memory.control) === 0) await pause(RELIEF_POLL_MS);
   }
+
   const { opened, ready, sockets } = await open();
-  if (!isLate) parentPort?.postMessage(ready);
+  if (!waitsForTable) parentPort?.postMessage(ready);
   parentPort?.postMessage({ kind: "sockets", sockets } satisfies ReaderSockets);
   return opened;
 }
 
-/** Adds what another process has counted in the place of this thread. */
+/** Adds the counters of the process that has answered in place of this thread. */
 export function addCounts({ counters }: Reader, words: Float64Array): void {
   for (const [i, value] of words.entries()) if (value !== 0) counters[i]! += value;
 }
 
-/** Has the main thread start the transfer thread, unless there is one. */
+/** Requests the transfer thread from the main thread, which starts it unless it runs. */
 export function askForTransfer(): void {
   parentPort?.postMessage({ kind: "slow" } satisfies SlowNeeded);
 }
 
 /** Writes this reader's state word. */
 export function setReaderState(reader: Reader, state: number): void {
-  const at = readerWord(reader.data.reader, READER_STATE);
-  Atomics.store(reader.memory.control, at, state);
+  const index = readerWord(reader.data.reader, READER_STATE);
+  Atomics.store(reader.memory.control, index, state);
 }
 
-/** Counts a turn of the loop: the supervisor sees that the thread lives. */
+/** Counts a turn of the loop, which shows the supervisor that the thread is alive. */
 export function countTurn(reader: Reader): void {
-  const at = readerWord(reader.data.reader, READER_TURNS);
-  reader.memory.control[at] = (reader.memory.control[at]! + 1) | 0;
+  const index = readerWord(reader.data.reader, READER_TURNS);
+  reader.memory.control[index] = (reader.memory.control[index]! + 1) | 0;
 }
 
 export function stopAsked(reader: Reader): boolean {
   return Atomics.load(reader.memory.control, CONTROL_BLOCK_STOP >> 2) !== 0;
 }
 
+/** Returns the index of a reader's field among the 32-bit words of the control block. */
 export function readerWord(reader: number, field: number): number {
   return (CONTROL_BLOCK_SIZE + reader * READER_SIZE + field) >> 2;
 }

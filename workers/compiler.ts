@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A thread of the compiler pool: it receives CPU-bound jobs and returns plain data. Large buffers
- * are transferred, not copied.
+ * The entry of a thread in the compiler pool (src/reconciler/compile/pool.ts). Each export is a
+ * CPU-bound job that the pool calls by name, and that returns plain data. Large buffers are
+ * transferred, not copied.
  *
  * The garbage of a large job is freed at once (garbage.ts): a zone of a million records leaves 400
  * MiB, more than the table takes.
@@ -46,57 +47,69 @@ import { withSteered } from "../src/reconciler/compile/zone-source.ts";
 import { guardThread } from "../src/runtime/telemetry/guard.ts";
 import { currentRoot } from "../src/serving/table/publish.ts";
 
-// Imported by a test it is no thread.
+// A test may import this file on the main thread.
 const data = isMainThread ? null : (workerData as CompilerData);
 if (!isMainThread) guardThread("zones");
 giveWayToReaders();
 
-/** Yields to the threads that answer, as soon as there is something to answer from. */
+/**
+ * Lowers the priority in favour of the threads that answer queries, as soon as they have a table.
+ */
 function giveWayToReaders(): void {
   if (data === null) return;
   const { control } = data;
   if (control === null || currentRoot(new Int32Array(control)) !== 0) giveWay(NICE_COMPILE);
 }
 
-/** A thread may be started long after the server, when an update has put another program in its place. */
-const isOther = data !== null && data.fingerprint !== FINGERPRINT;
-const OTHER = "the program was updated: restart the server";
+/**
+ * A thread may start long after the server, when an update has replaced the program files. Its
+ * memory layout may then differ.
+ */
+const isOtherProgram = data !== null && data.fingerprint !== FINGERPRINT;
+const PROGRAM_UPDATED = "the program was updated: restart the server";
 
-/** What a thread of another program says of a zone, which is served as before. */
-function refuse({ apex, file }: ZoneJob): ZoneResult {
-  const faults = [fault("COMPILER_FAILED", { file, line: 0, column: 0 }, OTHER)];
+/**
+ * Returns the failure that a thread of another program version reports for a zone. The zone keeps
+ * its last version.
+ */
+function refuseZone({ apex, file }: ZoneJob): ZoneResult {
+  const faults = [fault("COMPILER_FAILED", { file, line: 0, column: 0 }, PROGRAM_UPDATED)];
   const files = [{ file, stamp: stampOf(file) }];
   return { apex, built: null, faults, files, recordCount: 0, source: null };
 }
 
-/** Marks `value` so that the pool moves `buffers` to the asker. */
-function moved<T>(value: T, buffers: readonly ArrayBufferLike[]): T {
+/** Marks `value` so that the pool transfers `buffers` to the caller instead of copying them. */
+function markTransferred<T>(value: T, buffers: readonly ArrayBufferLike[]): T {
   const unique = [...new Set(buffers)].filter((buffer) => buffer instanceof ArrayBuffer);
   return move({ [transferableSymbol]: unique, [valueSymbol]: value } as never) as T;
 }
 
-/** Octets of results from which on the garbage is worth the milliseconds that collecting takes. */
+/** After a result of this many octets, collecting the garbage is worth its milliseconds. */
 const COLLECT_SIZE_MIN = 8 * 1024 * 1024;
 
-/** Octets of a result that are moved; fewer are copied sooner than a buffer changes hands. */
+/** Smaller results are copied, which is faster than transferring their buffers. */
 const MOVE_SIZE_MIN = 16 * 1024;
-/** Results that are reported together, if none of them keeps others waiting. */
+/** The limit on the results in one message. A large result, or a slow zone, sends them earlier. */
 const REPORT_COUNT_MAX = 16;
 
-/** Small zones travel in batches: a job, and a message, cost more than a hundred records. */
+/**
+ * Compiles a batch of zones, and posts the results to `port`. Small zones come in batches, because
+ * a job and a message cost more than a hundred records.
+ */
 export function zones({ jobs, port, link }: ZoneBatch): void {
   port.postMessage([]);
-  let size = 0;
-  const done: ZoneResult[] = [];
+  let totalSize = 0;
+  const results: ZoneResult[] = [];
   const report = (): void => {
-    if (done.length > 0) port.postMessage(done, done.flatMap(buffersOf));
-    done.length = 0;
+    if (results.length > 0) port.postMessage(results, results.flatMap(listTransferBuffers));
+    results.length = 0;
   };
+
   try {
     while (jobs.length > 0) {
-      const one = compileNext(jobs, done, link, report);
-      size += one;
-      if (one >= MOVE_SIZE_MIN || done.length >= REPORT_COUNT_MAX) report();
+      const resultSize = compileNext(jobs, results, link, report);
+      totalSize += resultSize;
+      if (resultSize >= MOVE_SIZE_MIN || results.length >= REPORT_COUNT_MAX) report();
     }
   } catch (error) {
     // The zone may have been refused for a lack of memory, which is then needed at once.
@@ -104,130 +117,143 @@ export function zones({ jobs, port, link }: ZoneBatch): void {
     throw error;
   } finally {
     report();
-    if (link !== null) leave(link, dismiss);
+    if (link !== null) finishAndClose(link, dismiss);
     port.close();
     giveWayToReaders();
   }
-  if (size >= COLLECT_SIZE_MIN) collectGarbage();
+
+  if (totalSize >= COLLECT_SIZE_MIN) collectGarbage();
 }
 
-/** Many small zones, ready to be copied into the table. */
+/** Compiles many small zones into one buffer, ready to be copied into the table. */
 export function packed(job: PackJob): PackedZones {
-  const result = isOther ? packNothing(job.apexes.length) : packZones(job);
+  const result = isOtherProgram ? packNothing(job.apexes.length) : packZones(job);
   giveWayToReaders();
-  return moved(result, [result.octets.buffer]);
+  return markTransferred(result, [result.octets.buffer]);
 }
 
-/** Many changed rows of one zone. */
+/** Applies many changed rows of the store to one zone. */
 export function rows(job: RowsJob): RowEdit | null {
-  const edit = isOther ? null : editRowsVerified(job);
+  const edit = isOtherProgram ? null : editRowsVerified(job);
   if (!edit?.built) return edit;
+
   const { parts, at } = edit.built.shards;
   if (at.at(-1)! >= COLLECT_SIZE_MIN) collectGarbage();
-  return moved(
+  return markTransferred(
     edit,
     parts.map(({ buffer }) => buffer),
   );
 }
 
-/** The result lacks its source, which the asker has. */
+/** Signs a zone. The result omits its source, which the caller has. */
 export async function sign({ job, link, progress }: SignTask): Promise<SignAnswer> {
   try {
-    if (isOther) throw new Error(OTHER);
+    if (isOtherProgram) throw new Error(PROGRAM_UPDATED);
     const { runSignJob } = await import("../src/reconciler/compile/sign-job.ts");
     const { value, faults } = runSignJob(job, link, progress);
     if (value?.signing === undefined) return { zone: value, faults };
+
     const { signing, ...zone } = value;
     const { parts, at } = zone.shards;
     if (at.at(-1)! >= COLLECT_SIZE_MIN) collectGarbage();
-    const own = [...parts, ...zone.denial.segments.map(({ octets }) => octets)];
-    const buffers = own.filter((one) => one.length >= MOVE_SIZE_MIN).map(({ buffer }) => buffer);
-    return moved({ zone, faults, facts: signing.facts, made: signing.made ?? 0 }, buffers);
+
+    const arrays = [...parts, ...zone.denial.segments.map(({ octets }) => octets)];
+    const buffers = arrays
+      .filter((array) => array.length >= MOVE_SIZE_MIN)
+      .map(({ buffer }) => buffer);
+    return markTransferred(
+      { zone, faults, facts: signing.facts, made: signing.made ?? 0 },
+      buffers,
+    );
   } finally {
-    if (link !== null) leave(link, dismiss);
+    if (link !== null) finishAndClose(link, dismiss);
   }
 }
 
-/** Helps the thread at the other end of the line to sign one large zone. */
+/** Helps the thread at the other end of `link` to sign one large zone. */
 export async function signHelper(link: WorkLink): Promise<void> {
   const { doSignPart } = await import("../src/reconciler/compile/sign-job.ts");
-  leave(link, (own) => assist(own, doSignPart));
+  finishAndClose(link, (helperLink) => assist(helperLink, doSignPart));
   collectGarbage();
 }
 
-/** For the preview of a revision. */
+/** Reviews the zones of a revision for its preview. */
 export async function revisionZones(job: RevisionZonesJob): Promise<RevisionZones> {
-  if (isOther) throw new Error(OTHER);
+  if (isOtherProgram) throw new Error(PROGRAM_UPDATED);
   return (await import("../src/reconciler/compile/revision-zones.ts")).reviewRevisionZones(job);
 }
 
-/** For the changes that are made during a rollout. */
+/** Compares a staged zone, for the changes that are made during a rollout. */
 export async function stagedZone(job: StagedZoneJob): Promise<StagedZone> {
-  if (isOther) throw new Error(OTHER);
+  if (isOtherProgram) throw new Error(PROGRAM_UPDATED);
   return (await import("../src/reconciler/compile/staged-zone.ts")).compareStagedZone(job);
 }
 
 /** Reads the configuration of a revision that is not made yet. */
 export async function nextConfig(job: NextConfigJob): Promise<unknown> {
-  if (isOther) throw new Error(OTHER);
+  if (isOtherProgram) throw new Error(PROGRAM_UPDATED);
   return (await import("../src/reconciler/compile/revision-files.ts")).readNextConfig(job);
 }
 
 /** Compares two revisions of a cluster. */
 export async function revisions({ kind, stateFolder, job }: RevisionTask): Promise<unknown> {
-  if (isOther) throw new Error(OTHER);
+  if (isOtherProgram) throw new Error(PROGRAM_UPDATED);
   const { revisionJobs } = await import("../src/features/cluster/revision-jobs.ts");
   return revisionJobs[kind](stateFolder, job as never);
 }
 
-/** For an export by API. */
+/** Builds the reply to an export by API. */
 export async function exportReply(configFile: string): Promise<unknown> {
-  if (isOther) throw new Error(OTHER);
+  if (isOtherProgram) throw new Error(PROGRAM_UPDATED);
   return (await import("../src/features/export/job.ts")).buildExportReply(configFile);
 }
 
-/** For a server that joins a cluster. */
+/** Finds the rows that a server replaces when it joins a cluster. */
 export async function replacedRows(job: ReplacedRowsJob): Promise<ReplacedRows> {
-  if (isOther) throw new Error(OTHER);
+  if (isOtherProgram) throw new Error(PROGRAM_UPDATED);
   return (await import("../src/reconciler/compile/replaced-rows.ts")).findReplacedRows(job);
 }
 
-/** See src/reconciler/compile/pool.ts. */
+/**
+ * An empty job, with which src/reconciler/compile/pool.ts starts threads ahead of need and makes
+ * the pool apply its limits.
+ */
 export function nothing(): void {}
 
 /**
- * A call of its own, which takes the job off the list: when garbage is collected, nothing holds the
- * result or the records of a received zone any more.
+ * Compiles the first job and removes it from the list. This is a separate function so that no
+ * variable holds the result, or the records of a received zone, when garbage is collected.
  */
 function compileNext(
   jobs: ZoneJob[],
-  done: ZoneResult[],
+  results: ZoneResult[],
   link: WorkLink | null,
   onSlow: () => void,
 ): number {
   const job = jobs.shift()!;
-  const result = isOther ? refuse(job) : compileZone(job, link, onSlow);
-  done.push(withSteered(result, []));
+  const result = isOtherProgram ? refuseZone(job) : compileZone(job, link, onSlow);
+  results.push(withSteered(result, []));
   return workSize(result.built);
 }
 
-/** Helps the thread at the other end of the line with one large zone. */
+/** Helps the thread at the other end of `link` to compile one large zone. */
 export function helper(link: WorkLink): void {
-  leave(link, (own) => assist(own, doZonePart));
+  finishAndClose(link, (helperLink) => assist(helperLink, doZonePart));
   collectGarbage();
 }
 
-function leave(link: WorkLink, last: (link: WorkLink) => void): void {
-  last(link);
+function finishAndClose(link: WorkLink, finish: (link: WorkLink) => void): void {
+  finish(link);
   link.port.close();
 }
 
-/** What is moved and not copied, each buffer once. */
-function buffersOf({ built, source }: ZoneResult): ArrayBuffer[] {
+/** Lists the buffers of a result to transfer, each once. A small result is copied. */
+function listTransferBuffers({ built, source }: ZoneResult): ArrayBuffer[] {
   if (built === null) return [];
   const { parts, at, digests } = built.shards;
   if (at.at(-1)! < MOVE_SIZE_MIN && source === null && built.denial.segments.length === 0)
     return [];
+
   const buffers: ArrayBufferLike[] = [at.buffer, digests.buffer];
   for (const part of parts) buffers.push(part.buffer);
   for (const segment of built.denial.segments) buffers.push(segment.octets.buffer);
@@ -235,9 +261,10 @@ function buffersOf({ built, source }: ZoneResult): ArrayBuffer[] {
   return [...new Set(buffers)].filter((buffer) => buffer instanceof ArrayBuffer);
 }
 
+/** Compiles a map. */
 export function map(job: MapJob): MapResult {
-  if (isOther) throw new Error(OTHER);
+  if (isOtherProgram) throw new Error(PROGRAM_UPDATED);
   const result = compileMap({ ...job, keeps: true });
   if ((result.built?.octets.length ?? 0) >= COLLECT_SIZE_MIN) collectGarbage();
-  return moved(result, result.built === null ? [] : [result.built.octets.buffer]);
+  return markTransferred(result, result.built === null ? [] : [result.built.octets.buffer]);
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Thread impact: predicts what a change does to the present traffic, reports the result, and ends. It keeps
- * its priority, since an operator waits for it before a drain, often while the server is busy.
+ * The impact thread: predicts what a change does to the present traffic, posts the result, and
+ * ends. It keeps its priority, since an operator waits for it before a drain, often while the
+ * server is busy.
  */
 import { parentPort, workerData } from "node:worker_threads";
 import type { ImpactJob } from "../src/reconciler/impact/job.ts";

@@ -2,6 +2,7 @@
 /** The process that starts the commands of probes. The prober starts it, and it ends with the prober. */
 import { killGroup, launch, type Notice, type Order } from "../src/features/verdicts/launcher.ts";
 
+/** The process group of each running command, by order id. They are killed at exit. */
 const groups = new Map<number, number>();
 
 const send = (notice: Notice): void => void process.send!(notice, undefined, undefined, () => {});
@@ -18,5 +19,5 @@ process.on("message", async (order: Order) => {
 
 process.on("exit", () => groups.forEach(killGroup));
 for (const event of ["disconnect", "SIGTERM", "SIGINT"]) process.on(event, () => process.exit());
-// A reload may be sent to the whole process group of the server.
+// Ignore SIGHUP, since a reload may be sent to the whole process group of the server.
 process.on("SIGHUP", () => {});

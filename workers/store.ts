@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Thread store: writes the file of the store for the cluster thread (src/cluster/store/writes.ts). */
+/**
+ * The store thread: writes the store's file on behalf of the cluster thread
+ * (src/cluster/store/writes.ts).
+ */
 import { parentPort, workerData } from "node:worker_threads";
 import { collectAfterStart } from "../src/base/system/garbage.ts";
 import { answerWrite, createWrites, type WriteCall } from "../src/cluster/store/writes.ts";

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Thread trial: compares the steering before and after a change, reports the result, and ends. */
+/**
+ * The trial thread: for a dry run, compares the steering before and after a change, posts the
+ * result, and ends.
+ */
 import { parentPort, workerData } from "node:worker_threads";
 import { giveWay, NICE_COMPILE } from "../src/base/system/priority.ts";
 import type { TrialJob } from "../src/reconciler/resources/dry-run.ts";
@@ -12,9 +15,12 @@ guardThread("trial");
 
 giveWay(NICE_COMPILE);
 const { node, versions, shownPolicy } = workerData as TrialJob;
+
 const [before, after] = versions.map(({ state, names, homes }) =>
   trySteered(node, state, names, homes),
 );
+
 const report = await whatIfSteered(before!, after!);
-const shown = shownPolicy && after!.trial && showPolicy(after!.trial.compiled.core, shownPolicy);
-parentPort!.postMessage({ ...report, ...shown });
+const policyDetails =
+  shownPolicy && after!.trial && showPolicy(after!.trial.compiled.core, shownPolicy);
+parentPort!.postMessage({ ...report, ...policyDetails });

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Thread verifier: verifies the saved table, which is already in service, reports errors, and ends.
+ * The verifier thread: after a start it verifies the saved table, which is already in service,
+ * posts any error, and ends.
  */
 import { parentPort, workerData } from "node:worker_threads";
 import { giveWay, NICE_CONTROL } from "../src/base/system/priority.ts";

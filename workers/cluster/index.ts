@@ -21,12 +21,15 @@ const port = parentPort!;
 collectAfterStartIfIdle();
 collectOnDemand(trimMemory);
 const data = workerData as RaftData;
+
 const cluster = withRoster(data.cluster, data);
 const { roster } = cluster;
 if (roster)
   keepRenewed({ ...data, roster, log: createLog({ thread: "raft", level: data.logLevel }) });
+
 const post = (report: RaftReport): void => port.postMessage(report);
 const onCommand = (handle: (command: RaftCommand) => void): void => void port.on("message", handle);
+
 if ("etcd" in cluster) {
   const { runEtcd } = await import("../../src/cluster/etcd/run.ts");
   await runEtcd({ ...data, cluster }, post, onCommand);

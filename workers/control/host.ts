@@ -103,13 +103,13 @@ type Basics = Thread & Pick<ControlHost, "memory" | "transitions" | "servesSaved
 type WithSources = Basics & Sources & Pick<ControlHost, "files" | "checkCatalogs">;
 
 /**
- * Creates all parts and services; nothing is compiled or watched yet. `known`: the health from before a
- * restart of this thread.
+ * Creates all parts and services. Nothing is compiled or watched yet. `knownHealth` is the health
+ * of endpoints from before a restart of this thread.
  */
 export function openHost(
   thread: Pick<Thread, "data" | "entries" | "post">,
   definitions: readonly ServiceDefinition[],
-  known: KnownHealth | null = null,
+  knownHealth: KnownHealth | null = null,
 ): ControlHost {
   const { data } = thread;
   const { stateFolder, logLevel, udpPayloadSizeMax } = data.node;
@@ -142,7 +142,7 @@ export function openHost(
 
   services.open(definitions, host);
   for (const transition of sinceStart()) services.onTransition(transition);
-  const apply = createApply(host, rules, resumeSteering(host, known));
+  const apply = createApply(host, rules, resumeSteering(host, knownHealth));
   return host;
 }
 
@@ -185,7 +185,7 @@ function openSources(
     review,
     rollout: createRolloutReview(host),
     reloadFiles: createReloads(() => reloadAll(host())),
-    reload: () => reloadConfirming(host()),
+    reload: () => reloadAndConfirm(host()),
     checkCatalogs() {
       if (configuration.state.isConfigured && checkCatalogMembers(host())) configuration.apply();
     },
@@ -224,7 +224,7 @@ function checkCatalogMembers({ catalogs, storedZones, configuration, memory }: H
 }
 
 function openStoredZones(host: () => Host, log: Log, stateFolder: string): StoredZones {
-  const served = (): readonly string[] => {
+  const listServedApexes = (): readonly string[] => {
     const { loop, catalogs } = host();
     const { image } = loop.publisher;
     const apexes = allHeaders(image).map((zone) => nameToText(apexAt(image.views, zone)));
@@ -235,7 +235,13 @@ function openStoredZones(host: () => Host, log: Log, stateFolder: string): Store
     return decodeAccess(image.views, headerOf(image, nameFromText(apex)!));
   };
   const reader = () => host().store.reader;
-  return createStoredZones({ reader, stateFolder, log, served, readServedClients });
+  return createStoredZones({
+    reader,
+    stateFolder,
+    log,
+    served: listServedApexes,
+    readServedClients,
+  });
 }
 
 /** The ring of transitions, with those of the last run. The log and the services get each new one. */
@@ -250,17 +256,21 @@ function openTransitions(data: ControlData, log: Log, services: Services) {
     },
   });
 
-  const after = transitions.list({ limit: 1 })[0]?.sequence ?? 0;
+  const lastSequence = transitions.list({ limit: 1 })[0]?.sequence ?? 0;
   if (start !== null) transitions.record(start);
-  return { transitions, earlierPoints: points, sinceStart: () => transitions.list({ after }) };
+  return {
+    transitions,
+    earlierPoints: points,
+    sinceStart: () => transitions.list({ after: lastSequence }),
+  };
 }
 
 /** Adds a span of OpenTelemetry to each reload. */
-function traceReloads(opened: Configuration, { services }: Thread): Configuration {
+function traceReloads(configuration: Configuration, { services }: Thread): Configuration {
   return {
-    ...opened,
+    ...configuration,
     reload(asked, members) {
-      const work = (): boolean => opened.reload(asked, members);
+      const work = (): boolean => configuration.reload(asked, members);
       return services.get(telemetryService).tracer?.reload(work) ?? work();
     },
   };
@@ -294,14 +304,14 @@ function openLoop(host: WithSources) {
   // Other users get no access, because the control socket is in this folder.
   makeFolder(stateFolder, 0o700);
 
-  const known = createKnownZones(
+  const knownZones = createKnownZones(
     stateFolder,
     entries.compiler,
     () => publisher.image,
     log,
     host.store.reader,
   );
-  const onSaved = (): Promise<void> => known.save(loop);
+  const onSaved = (): Promise<void> => knownZones.save(loop);
   const rules = createRulesKeeper(() => loop.core, stateFolder);
   const onSaving = rules.take;
   const saver = createSaver(publisher, stateFolder, log, { historyMiB, onSaved, onSaving });
@@ -320,7 +330,7 @@ function openLoop(host: WithSources) {
     revision: () => (data.node.cluster ? (configuration.state.loaded.revision ?? 0) : undefined),
     bounds: () => findRevisionBounds(configuration.state.loaded),
     places: () => configuration.placeOf,
-    known,
+    known: knownZones,
     tracer: () => services.get(telemetryService).tracer,
     onTableChanged: () => {
       onFirstTable();
@@ -340,15 +350,16 @@ function openLoop(host: WithSources) {
 }
 
 /**
- * Lets the saved table fail over before anything is compiled, by the rules that were saved with it. If there are no
- * such rules, this has to wait for the first configuration. The returned function gives the fields for its event.
+ * Lets the saved table fail over before anything is compiled, by the steering rules that were saved
+ * with it. Without such rules this has to wait for the first configuration. The returned function
+ * gives the restored state to add to the first "configured" event.
  */
-function resumeSteering(host: ControlHost, known: KnownHealth | null): () => Restored {
+function resumeSteering(host: ControlHost, knownHealth: KnownHealth | null): () => Restored {
   const { configuration, data, loop, services, servesSaved, stateFolder } = host;
   const { publisher } = loop;
-  if (known !== null) loop.feed({ kind: "delays", now: now(), delays: known.delays });
+  if (knownHealth !== null) loop.feed({ kind: "delays", now: now(), delays: knownHealth.delays });
 
-  const restored = (): Restored => ({ ...services.get(probeService).restored(), ...known });
+  const restored = (): Restored => ({ ...services.get(probeService).restored(), ...knownHealth });
   const report = (problem: string): void => host.log.warn(problem);
   const saved = servesSaved ? adoptSteering(publisher, savedRules(stateFolder, report)) : null;
   if (saved !== null) {
@@ -437,11 +448,15 @@ function findServedSerial(image: TableImage, apex: string): number | undefined {
   return zone !== 0 && hasData(views, zone) ? headerWord(views, zone, ZONE_SERIAL) : undefined;
 }
 
-/** An operator's reload confirms that catalogs remove most zones, also catalogs that it has just read. */
-async function reloadConfirming(host: ControlHost): Promise<ReloadResult> {
+/**
+ * Reloads at an operator's request. This also confirms catalog changes that remove most zones, even
+ * those just read.
+ */
+async function reloadAndConfirm(host: ControlHost): Promise<ReloadResult> {
   retrySetbacks(host);
   host.post({ kind: "reload" });
   const result = await host.reloadFiles();
+
   host.checkCatalogs();
   host.catalogs.confirm();
   if (result.ok) host.services.confirmed();

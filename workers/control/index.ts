@@ -25,20 +25,23 @@ import { KNOWN_ZONES_NAME } from "../../src/state/files/known-zones.ts";
 guardThread("control");
 
 const port = parentPort!;
-const ending = import.meta.url.endsWith(".ts") ? "ts" : "js";
-const compiler = new URL(`../compiler.${ending}`, import.meta.url);
-const strategy = new URL(`../strategy/index.${ending}`, import.meta.url);
-const database = new URL(`../databases/index.${ending}`, import.meta.url);
-const trial = new URL(`../trial.${ending}`, import.meta.url);
-const impact = new URL(`../impact.${ending}`, import.meta.url);
-const discovery = new URL(`../discovery/index.${ending}`, import.meta.url);
-const waiting: ControlCommand[] = [];
-let handle = (command: ControlCommand): void => void waiting.push(command);
-const data = (workerData as ControlData | null) ?? (await dataToCome());
-// A spare thread was started before the configuration was read.
+const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
+const compiler = new URL(`../compiler.${extension}`, import.meta.url);
+const strategy = new URL(`../strategy/index.${extension}`, import.meta.url);
+const database = new URL(`../databases/index.${extension}`, import.meta.url);
+const trial = new URL(`../trial.${extension}`, import.meta.url);
+const impact = new URL(`../impact.${extension}`, import.meta.url);
+const discovery = new URL(`../discovery/index.${extension}`, import.meta.url);
+
+const queuedCommands: ControlCommand[] = [];
+let handle = (command: ControlCommand): void => void queuedCommands.push(command);
+const data = (workerData as ControlData | null) ?? (await waitForData());
+// A thread that was started ahead of the configuration does not know this setting yet.
 setKeepPriorities(data.node.keepPriorities ?? false);
+
 const { control } = data.memory;
 if (needsCompilerPool(data)) beginPool(compiler, control);
+
 const { runControl } = await import("./run.ts");
 await runControl(
   data,
@@ -46,27 +49,32 @@ await runControl(
   (report) => port.postMessage(report),
   (handler) => {
     handle = handler;
-    for (const command of waiting.splice(0)) handler(command);
+    for (const command of queuedCommands.splice(0)) handler(command);
     if (workerData !== null) port.on("message", handler);
   },
 );
 port.close();
 
-/** What comes behind the data would be lost without a listener, so it waits here. */
-async function dataToCome(): Promise<ControlData> {
+/**
+ * Waits for the thread's data, and meanwhile reads the configuration on request. Commands that
+ * follow the data are queued, since they would be lost without a listener.
+ */
+async function waitForData(): Promise<ControlData> {
   const { promise, resolve } = Promise.withResolvers<ControlData>();
   const program = import("./run.ts");
-  let read: { readonly file: string; readonly known: LastGood | null } | null = null;
-  port.on("message", async (given: ConfigurationOrder | ControlData | ControlCommand) => {
-    if (!("kind" in given)) {
-      const known = read?.file === given.configFile ? read.known : null;
-      resolve({ ...given, lastGood: given.lastGood ?? known });
-    } else if (given.kind === "read") {
-      const { known, answer } = (await program).readFirst(given.configFile);
-      read = { file: given.configFile, known };
+  let firstRead: { readonly file: string; readonly known: LastGood | null } | null = null;
+
+  port.on("message", async (message: ConfigurationOrder | ControlData | ControlCommand) => {
+    if (!("kind" in message)) {
+      const known = firstRead?.file === message.configFile ? firstRead.known : null;
+      resolve({ ...message, lastGood: message.lastGood ?? known });
+    } else if (message.kind === "read") {
+      const { known, answer } = (await program).readFirst(message.configFile);
+      firstRead = { file: message.configFile, known };
       port.postMessage(answer);
-    } else handle(given);
+    } else handle(message);
   });
+
   await program;
   return promise;
 }
@@ -77,7 +85,8 @@ function needsCompilerPool({ lastGood }: ControlData): boolean {
   if (lastGood === null || Array.isArray(lastGood)) return false;
   const { maps, zones } = lastGood.state;
   if (!maps.every(isQuickMap)) return true;
-  // Most will turn out not to have changed (known-zones.ts).
-  const isKnown = existsSync(join(lastGood.node.stateFolder, KNOWN_ZONES_NAME));
-  return !isKnown && !isOneBatch(zones, HELPER_SIZE_MIN - 1);
+
+  // With a file of known zones, most zones will turn out to be unchanged (known-zones.ts).
+  const hasKnownZones = existsSync(join(lastGood.node.stateFolder, KNOWN_ZONES_NAME));
+  return !hasKnownZones && !isOneBatch(zones, HELPER_SIZE_MIN - 1);
 }

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tells the main thread that the control thread lives, and whether it has made a table. */
+/**
+ * The heartbeat of the control thread. It shows the main thread that the thread is alive, and
+ * whether a table exists.
+ */
 
 import type { ControlReport } from "../../src/runtime/threads/messages.ts";
 import { currentRoot } from "../../src/serving/table/publish.ts";
 
-/** The main thread waits for the next one for 30 s. Milliseconds. */
-const ALIVE_MS = 5000;
+/** The interval between heartbeats. The main thread waits 30 s for the next one. */
+const HEARTBEAT_INTERVAL_MS = 5000;
 
 /**
- * To be called often. Posts at once when the first table is in force, and then now and then: each sign
- * wakes the main thread.
+ * Returns a function to call often. It posts at once when the first table is in force, and
+ * otherwise only once per interval, because each message wakes the main thread.
  */
 export function createLifeSign(
   control: Int32Array,
@@ -19,7 +22,7 @@ export function createLifeSign(
   let last = { serving: false, at: Number.NEGATIVE_INFINITY };
   return () => {
     const serving = currentRoot(control) !== 0;
-    if (serving === last.serving && now() < last.at + ALIVE_MS) return;
+    if (serving === last.serving && now() < last.at + HEARTBEAT_INTERVAL_MS) return;
     last = { serving, at: now() };
     post({ kind: "alive", serving });
   };

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The life of the control thread: start, ticks, commands, stop. host.ts connects its parts, and the
+ * Runs the control thread: its start, ticks, commands and stop. host.ts connects its parts, and the
  * features add theirs as services (src/reconciler/service-host/service.ts).
  *
  * A restart of this thread costs no query: it finds the table in memory and continues from it. It
@@ -56,11 +56,11 @@ export async function runControl(
 ): Promise<void> {
   const ticks = createTicks();
   const tickService = defineService("ticks", () => ({ metrics: ticks.families }));
-  const known = await awaitHandBack(data.handBack);
+  const knownHealth = await awaitHandBack(data.handBack);
   const host = openHost(
     { data, entries, post },
     [...featureServices, apiService, tickService],
-    known,
+    knownHealth,
   );
   const { services } = host;
   const { failover } = host.loop;
@@ -80,13 +80,13 @@ export async function runControl(
   post({ kind: "takes-transfers" });
   await Promise.race([host.firstTable, pause(API_AFTER_MS)]);
 
-  const showLife = createLifeSign(host.memory.control, post);
-  showLife();
+  const sendHeartbeat = createLifeSign(host.memory.control, post);
+  sendHeartbeat();
   // With a saved table the server answers even if a listener of the API is taken.
   const api = await services.get(apiService).open(createControlView(host), host.servesSaved);
   ticks.start(TICK_MS, () => {
     tick(host);
-    if (failover.silentMs() < FAILOVER_SILENCE_MS_MAX) showLife();
+    if (failover.silentMs() < FAILOVER_SILENCE_MS_MAX) sendHeartbeat();
   });
   post({ kind: "ready", api: api.addresses, task: ownTask() });
 
@@ -131,11 +131,11 @@ function beginCompiling({ data, files, configuration, saver }: ControlHost): voi
  */
 async function awaitHandBack(port: MessagePort | undefined): Promise<KnownHealth | null> {
   if (port === undefined) return null;
-  const known = await new Promise<KnownHealth | null>((resolve) => {
+  const knownHealth = await new Promise<KnownHealth | null>((resolve) => {
     port.once("message", resolve).once("close", () => resolve(null));
   });
   port.close();
-  return known;
+  return knownHealth;
 }
 
 /**
@@ -143,20 +143,20 @@ async function awaitHandBack(port: MessagePort | undefined): Promise<KnownHealth
  * UPDATE work at once.
  */
 function deferCommands({ transfer, loop: { failover } }: Host, onCommand: OnCommand) {
-  const early: ControlCommand[] = [];
+  const queued: ControlCommand[] = [];
   const { promise: handedOver, resolve: onHandover } = Promise.withResolvers<void>();
-  let take = (command: ControlCommand): void => void early.push(command);
+  let dispatch = (command: ControlCommand): void => void queued.push(command);
 
   onCommand((command) => {
     if (command.kind === "transfer") transfer.connect(command.port);
     else if (command.kind === "prober") failover.setProber(command.port);
     else if (command.kind === "failover") onHandover(failover.handOver(command));
-    else take(command);
+    else dispatch(command);
   });
 
   const takeCommands: OnCommand = (handle) => {
-    take = handle;
-    for (const command of early.splice(0)) handle(command);
+    dispatch = handle;
+    for (const command of queued.splice(0)) handle(command);
   };
   return { takeCommands, handedOver };
 }

@@ -16,26 +16,29 @@ export interface Ticks {
 }
 
 export function createTicks(): Ticks {
-  const taken = new Float64Array(HISTOGRAM_WORDS);
-  const late = new Float64Array(HISTOGRAM_WORDS);
+  const durations = new Float64Array(HISTOGRAM_WORDS);
+  const delays = new Float64Array(HISTOGRAM_WORDS);
   let timer: NodeJS.Timeout | undefined;
   return {
     start(periodMs, work) {
-      let due = performance.now() + periodMs;
+      let dueAtMs = performance.now() + periodMs;
       timer = setInterval(() => {
-        const since = performance.now();
-        addDurations(late, 0, Math.max(0, since - due), 1);
-        due = since + periodMs;
+        const startedAtMs = performance.now();
+        addDurations(delays, 0, Math.max(0, startedAtMs - dueAtMs), 1);
+        dueAtMs = startedAtMs + periodMs;
         work();
-        addDurations(taken, 0, performance.now() - since, 1);
+        addDurations(durations, 0, performance.now() - startedAtMs, 1);
       }, periodMs);
     },
     families: () => [
       family(
         "azimuth_control_tick_duration_seconds",
-        durationSamples([{ labels: {}, words: taken }]),
+        durationSamples([{ labels: {}, words: durations }]),
       ),
-      family("azimuth_control_tick_delay_seconds", durationSamples([{ labels: {}, words: late }])),
+      family(
+        "azimuth_control_tick_delay_seconds",
+        durationSamples([{ labels: {}, words: delays }]),
+      ),
     ],
     stop: () => clearInterval(timer),
   };

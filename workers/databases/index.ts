@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Thread database: does one job with one geographic database, reports the result, and ends. */
+/**
+ * The database thread: runs one job on a geographic database (update, install, examine or roll
+ * back), posts the result, and ends.
+ */
 import { parentPort, workerData } from "node:worker_threads";
 import { readRegular } from "../../src/base/system/file.ts";
 import { giveWay, NICE_COMPILE } from "../../src/base/system/priority.ts";
@@ -18,13 +21,14 @@ guardThread("database");
 
 giveWay(NICE_COMPILE);
 const job = workerData as DatabaseJob;
-parentPort!.postMessage(await carryOut(job));
+parentPort!.postMessage(await runDatabaseJob(job));
 
-async function carryOut({ config, database, order }: DatabaseJob): Promise<DatabaseOutcome> {
+async function runDatabaseJob({ config, database, order }: DatabaseJob): Promise<DatabaseOutcome> {
   if (order.kind === "rollback") return rollbackDatabase(database);
   if (order.kind === "examine") return examineDatabase(database);
   if (order.kind === "take") return takeDatabase(database, order);
   if (order.kind === "update") return updateDatabase(database, { config, ...order });
+
   const octets = readRegular(order.file);
   if (typeof octets === "string") return { result: "failed", detail: octets, report: null };
   return putDatabase(database, octets, { config, ...order });

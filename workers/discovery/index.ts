@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Thread discovery: looks up host names and watches the sources of endpoints. */
+/**
+ * The discovery thread: looks up host names and watches the sources of endpoints
+ * (src/features/discovery).
+ */
 import { parentPort } from "node:worker_threads";
 import { giveWay, NICE_CONTROL } from "../../src/base/system/priority.ts";
 import { createWatcher } from "../../src/features/discovery/thread.ts";
@@ -8,7 +11,8 @@ import { guardThread } from "../../src/runtime/telemetry/guard.ts";
 
 guardThread("discovery");
 
-// Clients get withdrawn addresses for as long as this thread waits, so it goes before the compilers.
+// Its priority is above that of the compilers, because clients get withdrawn addresses while it is
+// delayed.
 giveWay(NICE_CONTROL);
 const port = parentPort!;
 const watcher = createWatcher(sources, (reports) => port.postMessage(reports));

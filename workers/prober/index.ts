@@ -26,12 +26,12 @@ import type { ControlTarget, ProbeTarget } from "../../src/steering/health/types
 import type { ProbeResult } from "../../src/steering/plugins/probe.ts";
 import { startProbes } from "../../src/steering/plugins/registry.ts";
 
-/** What the thread is started with; `port` is also in the transfer list. */
+/** The thread's `workerData`. `port` must also be in the transfer list. */
 export interface ProberData {
   readonly port: MessagePort;
   readonly inFlightMax?: number;
   readonly roundsPerSecMax?: number;
-  /** Differs between vantages: a hash of the node's id. */
+  /** A hash of the node's id, so that it differs between the servers that probe. */
   readonly seed?: number;
   readonly controls?: readonly ControlTarget[];
   readonly commandsFolder?: string;
@@ -48,16 +48,16 @@ const probes = startProbes({
 });
 
 const launcher = `../launcher.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`;
-const outside = startOutsideProbes({
+const outsideProbes = startOutsideProbes({
   folder: commandsFolder,
   launcher: fileURLToPath(new URL(launcher, import.meta.url)),
 });
 
 /** Addresses of this machine, and when they were read. */
-let own: ReadonlySet<string> = new Set();
-let ownAtMs = 0;
+let ownAddresses: ReadonlySet<string> = new Set();
+let ownAddressesAtMs = 0;
 /** An address may be added at any time, but reading them for each probe would be too slow. */
-const OWN_AGE_MS_MAX = 1000;
+const OWN_ADDRESSES_AGE_MS_MAX = 1000;
 
 const prober = createProber({
   ...bounds,
@@ -68,7 +68,7 @@ const prober = createProber({
     return () => clearTimeout(timer);
   },
   run: runProbe,
-  isOwn: (address) => own.has(address) || address.startsWith("127."),
+  isOwn: (address) => ownAddresses.has(address) || address.startsWith("127."),
 });
 
 port.on("message", (command: ProberCommand) => {
@@ -77,18 +77,22 @@ port.on("message", (command: ProberCommand) => {
 });
 port.on("close", () => {
   prober.stop();
-  outside.setTargets([]);
+  outsideProbes.setTargets([]);
   probes.retain(new Set());
 });
 parentPort?.postMessage({ kind: "ready" });
 collectAfterStart();
 
+/**
+ * Runs one probe. A limited target must not reach this machine's own addresses: then nothing is
+ * sent, and the probe abstains.
+ */
 function runProbe(target: ProbeTarget): Promise<ProbeResult> {
   const { probe, address, isLimited } = target;
-  if (isLimited && nowMs() > ownAtMs + OWN_AGE_MS_MAX) readOwnAddresses();
+  if (isLimited && nowMs() > ownAddressesAtMs + OWN_ADDRESSES_AGE_MS_MAX) readOwnAddresses();
 
-  const kind = isLimited && probe.kind !== "file" ? findOwnKind(address, own) : null;
-  if (kind === null) return (isOutside(probe.kind) ? outside : probes).run(target);
+  const kind = isLimited && probe.kind !== "file" ? findOwnKind(address, ownAddresses) : null;
+  if (kind === null) return (isOutside(probe.kind) ? outsideProbes : probes).run(target);
 
   const reason = `not probed: ${address} is ${kind}, and a caller with rights has chosen it`;
   const unsent = { rttMs: 0, noWayOut: false, reused: false, certificate: null };
@@ -96,23 +100,26 @@ function runProbe(target: ProbeTarget): Promise<ProbeResult> {
 }
 
 function readOwnAddresses(): void {
-  own = listInterfaceAddresses();
-  ownAtMs = nowMs();
+  ownAddresses = listInterfaceAddresses();
+  ownAddressesAtMs = nowMs();
 }
 
 function setTargets(targets: readonly ProbeTarget[]): void {
   readOwnAddresses();
   readTlsFiles(targets);
-  outside.setTargets(targets);
+  outsideProbes.setTargets(targets);
   prober.setTargets(targets.filter(({ probe }) => probe.kind !== "push"));
   probes.retain(new Set(targets.map(({ key }) => key)));
 }
 
-/** Reading authorities can take longer than an attempt may, so it is done before the first one. */
+/**
+ * Loads the CA and client certificates ahead of the first probe, because that can take longer than
+ * an attempt may.
+ */
 function readTlsFiles(targets: readonly ProbeTarget[]): void {
-  const secure = targets.filter(({ probe }) => hasTls(probe.kind));
+  const tlsTargets = targets.filter(({ probe }) => hasTls(probe.kind));
   const contexts = new Map(
-    secure.map(({ probe: { ca }, load: { certificate = "", key = "" } = {} }) => {
+    tlsTargets.map(({ probe: { ca }, load: { certificate = "", key = "" } = {} }) => {
       return [[ca, certificate, key].join("\n"), [ca, certificate, key] as const];
     }),
   );

@@ -22,24 +22,25 @@ const port = parentPort!;
 const strategies = new Map<string, Strategy>();
 const post = (report: StrategyReport): void => port.postMessage(report);
 
-async function load({ files }: StrategyData): Promise<void> {
+async function loadStrategies({ files }: StrategyData): Promise<void> {
   for (const file of files) {
     const name = basename(file);
     const module = await import(pathToFileURL(file).href).catch((error: unknown) => {
       throw new Error(`${name}: ${reasonOf(error)}`);
     });
-    const found = strategyIn(module, basename(file, extname(file)));
-    if ("error" in found) throw new Error(`${name}: ${found.error}`);
-    if (strategies.has(found.name!))
-      throw new Error(`${name}: another strategy is already named ${found.name}`);
-    strategies.set(found.name!, found);
+
+    const strategy = strategyIn(module, basename(file, extname(file)));
+    if ("error" in strategy) throw new Error(`${name}: ${strategy.error}`);
+    if (strategies.has(strategy.name!))
+      throw new Error(`${name}: another strategy is already named ${strategy.name}`);
+    strategies.set(strategy.name!, strategy);
   }
 }
 
 try {
-  await load(workerData as StrategyData);
+  await loadStrategies(workerData as StrategyData);
   port.on("message", (inputs: readonly StrategyInput[]) =>
-    post({ kind: "scored", answers: inputs.map((one) => scoreInput(strategies, one)) }),
+    post({ kind: "scored", answers: inputs.map((input) => scoreInput(strategies, input)) }),
   );
   post({ kind: "loaded", names: [...strategies.keys()].sort() });
 } catch (error) {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The first steps of a new connection: the PROXY header of a balancer, the limits of its client, and
- * TLS if it has that.
+ * Sets up a new connection that Node.js serves: reads the PROXY header of a load balancer, checks
+ * the client's limits, performs the TLS handshake, and passes the stream on to plain DNS, HTTP/1.1
+ * or HTTP/2. A listener's "role" names its transport, and whether it expects a PROXY header.
  */
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
@@ -27,17 +28,21 @@ const TLS_HANDSHAKE = 22;
 
 export interface Acceptors {
   accept(role: StreamRole, socket: Socket): void;
-  /** Goes on with a connection of a balancer whose header has not been taken. */
+  /** Continues with a load balancer's connection whose PROXY header has not been read. */
   serveProxied(connection: Connection): void;
   serveHttp1(connection: Connection, stream: Duplex): void;
   /** Sets up TLS when the settings first have it. */
   prepare(settings: StreamSettings): void;
-  /** Whether the pump can serve a role, if there is a pump. It needs libraries of Node.js for TLS. */
+  /**
+   * Whether the native pump, if there is one, can serve a role. For TLS it needs the libraries of
+   * Node.js.
+   */
   isForPump(role: StreamRole): boolean;
   /** Reads the certificate again; null if nothing has changed. */
   reloadTls(ticketKeys: Uint8Array): TlsReport | null;
 }
 
+/** STREAM_ROLES lists the three transports, and then the same three with a PROXY header. */
 export function transportOf(role: StreamRole): number {
   return [TRANSPORT_TCP, TRANSPORT_TLS, TRANSPORT_HTTPS][STREAM_ROLES.indexOf(role) % 3]!;
 }
@@ -51,41 +56,48 @@ export function createAcceptors(
   let ticketKeys = firstTicketKeys;
   let tls: Tls | null = null;
   let http1: Acceptors["serveHttp1"] | null = null;
+
   const prepare = ({ tls: files }: StreamSettings): void => {
     if (files !== null) tls ??= createTls(files, httpsPath, ticketKeys, context);
   };
+
   const serveHttp1: Acceptors["serveHttp1"] = (connection, stream) => {
     http1 ??= createHttp1(context, httpsPath);
     http1(connection, stream);
   };
-  const secure = (connection: Connection, then: typeof serveSecure): void => {
+
+  const secure = (connection: Connection, onSecure: typeof serveSecure): void => {
     const protocols = connection.transport === TRANSPORT_TLS ? DOT_PROTOCOLS : HTTPS_PROTOCOLS;
-    tls?.secure(connection, protocols, (stream) => then(connection, stream));
+    tls?.secure(connection, protocols, (stream) => onSecure(connection, stream));
   };
+
   const serveSecure = (connection: Connection, stream: TLSSocket): void => {
     if (connection.transport === TRANSPORT_HTTPS) context.count(COUNTER_HTTPS_ACCEPTED);
     if (connection.transport === TRANSPORT_TLS) serveFrames(context, connection, stream);
     else if (stream.alpnProtocol === "h2") serveHttp2(context, httpsPath, connection, stream);
     else serveHttp1(connection, stream);
   };
+
   const serve = (connection: Connection): void => {
     if (connection.transport === TRANSPORT_TCP) serveFrames(context, connection, connection.socket);
     else secure(connection, serveSecure);
   };
+
   // HAProxy sends its header before the handshake, dnsdist after it.
   const serveProxied = (connection: Connection): void =>
-    peek(connection.socket, (first) => {
-      if (connection.transport === TRANSPORT_TCP || first !== TLS_HANDSHAKE) {
+    peekFirstOctet(connection.socket, (firstOctet) => {
+      if (connection.transport === TRANSPORT_TCP || firstOctet !== TLS_HANDSHAKE) {
         return readHeader(context, connection, () => serve(connection));
       }
       secure(connection, (_, stream) =>
         readHeader(context, connection, () => serveSecure(connection, stream)),
       );
     });
+
   prepare(settings);
   return {
     accept(role, socket) {
-      if (!role.startsWith("proxy")) return accept(context, socket, transportOf(role), serve);
+      if (!role.startsWith("proxy")) return admitDirect(context, socket, transportOf(role), serve);
       const connection = acceptBalancer(context, proxyAllow, socket, transportOf(role));
       if (connection !== null) serveProxied(connection);
     },
@@ -101,24 +113,25 @@ export function createAcceptors(
     reloadTls(keys) {
       ticketKeys = keys;
       if (tls === null) return null;
-      const before = tls.fingerprint;
+
+      const oldFingerprint = tls.fingerprint;
       const refusal = tls.reload(keys);
-      if (refusal === null && tls.fingerprint === before) return null;
+      if (refusal === null && tls.fingerprint === oldFingerprint) return null;
       return { kind: "tls", fingerprint: tls.fingerprint, refusal };
     },
   };
 }
 
-/** Calls `then` with the first octet, which stays in the socket. */
-function peek(socket: Socket, then: (first: number) => void): void {
+/** Calls `onOctet` with the first octet, which stays in the socket. */
+function peekFirstOctet(socket: Socket, onOctet: (first: number) => void): void {
   socket.once("data", (chunk: Buffer) => {
     socket.pause().unshift(chunk);
-    then(chunk[0]!);
+    onOctet(chunk[0]!);
   });
 }
 
-/** Takes a new connection, if its client has time left and may have one more. */
-function accept(
+/** Admits a new connection, unless its client has used up its processor time or its connections. */
+function admitDirect(
   { time, count, connections }: DnsContext,
   socket: Socket,
   transport: number,
@@ -133,6 +146,7 @@ function accept(
     resetSocket(socket);
     return;
   }
+
   const connection = connections.open(socket, transport);
   const port = socket.remotePort ?? 0;
   if (connections.identify(connection, client, family, port)) serve(connection);

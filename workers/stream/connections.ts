@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The connections of one stream thread, and their limits (RFC 7766 §6.2, RFC 9210 §4).
+ * Tracks the connections of one stream thread, and enforces their limits (RFC 7766 §6.2, RFC 9210
+ * §4).
  *
  * There are limits for the number of connections (of the server, a client and its network), for the
  * time between two complete queries, and for the age. A connection without a complete query is
@@ -50,16 +51,23 @@ export interface Connection extends Asker {
   stream: Duplex;
   /** Slow requests under way. */
   inFlight: number;
-  /** The question of a transfer, from its first message until the client has all of them. */
+  /**
+   * The start of a transfer's question, from its first message until the client has received all of
+   * them.
+   */
   transfer: Uint8Array | null;
-  /** It is retired. */
+  /** The connection is retired: it finishes its answers and takes no new request. */
   isClosing: boolean;
   /** Octets of answers that the socket has not taken. */
   unsent: () => number;
-  /** Has the protocol end the stream after the answers under way; null before there is one. */
+  /**
+   * Makes the protocol end the stream after the answers under way; null until a protocol is set up.
+   */
   wrapUp: (() => void) | null;
+  /** The times of the last use and of the opening, in milliseconds. */
   usedAt: number;
   bornAt: number;
+  /** It counts towards its client's limit. */
   counted: boolean;
   open: boolean;
 }
@@ -67,44 +75,53 @@ export interface Connection extends Asker {
 interface TrackedConnection extends Connection {
   byUse: Place<TrackedConnection>;
   closingAt: number;
-  /** Grows with what the client acknowledges. */
+  /** The octets that the client has acknowledged, as of the last check. */
   acknowledged: number;
   /** Octets that had been written when the client last had all of them. */
   delivered: number;
 }
 
-/** Of a connection in the pump. */
-interface Past {
+/** The history of a connection that the native pump hands over. */
+interface PumpHistory {
   readonly ageMs: number;
   readonly idleMs: number;
-  /** For its client. */
+  /** It already counts towards its client's limit. */
   readonly counted: boolean;
 }
 
 export interface Connections {
-  /** Without those in the pump. */
+  /** The number of connections, without those in the pump. */
   readonly size: number;
   /** Milliseconds that a connection may be idle now. */
   idleMs(): number;
   /**
-   * Takes a new connection in, beyond the bound if need be: `identify` says whose it is, and only
-   * a connection that may stay replaces the idlest.
+   * Starts to track a new connection, even above the limit. Only after `identify` has admitted its
+   * client does it replace the idlest connection.
    */
   open(socket: Socket, transport: number): Connection;
-  /** Says whose it is; false if that client has enough, and then it is closed. */
+  /**
+   * Sets the client of a connection. If that client is at its limit, it closes the connection and
+   * returns false.
+   */
   identify(connection: Connection, client: Uint8Array, family: number, port: number): boolean;
-  /** Takes one over from the pump. */
-  adopt(socket: Socket, asker: Asker, past: Past): Connection;
-  /** For one whose client is not known yet, and for the pump. */
+  /** Takes a connection over from the pump. */
+  adopt(socket: Socket, asker: Asker, past: PumpHistory): Connection;
+  /**
+   * Closes the idlest connection if there are too many. It is for connections whose client is not
+   * known yet, and for the pump.
+   */
   makeRoom(): void;
-  /** Its client has had its time: closed as soon as its answers have left. */
+  /**
+   * Closes a connection whose client has used up its processor time, as soon as its answers are
+   * sent.
+   */
   dismiss(connection: Connection): void;
   retire(connection: Connection): void;
-  /** It was used: a whole query came, or octets of a transfer left. */
+  /** Marks the connection as used: a complete query arrived, or octets of a transfer were sent. */
   touch(connection: Connection): void;
   /**
-   * From now on all are closed after a moment without a query, and their clients are told so. Resolves
-   * when there are none, at the latest after `ms`.
+   * Shortens the idle timeout to at most DRAINED_IDLE_MS, which clients learn from their answers.
+   * Resolves when no connection is left, at the latest after `ms`.
    */
   drain(ms: number): Promise<void>;
   /** Retires all, and ends the timer. Those that are left after `ms` are cut off. */
@@ -112,14 +129,23 @@ export interface Connections {
 }
 
 const POLL_MS_MAX = 500;
-/** Idle time while another process takes over: longer than the way of a query that was just sent. */
+/**
+ * The idle timeout while another process takes over. It is longer than the transit of a query that
+ * was just sent.
+ */
 const DRAINED_IDLE_MS = 1000;
 const DRAIN_POLL_MS = 50;
-/** For the client to close its side after ours. */
+/** How long the client has to close its side after ours. */
 const LINGER_MS = 1000;
-/** A secondary may pause while it stores what it has read. Its transfer waits so many idle times. */
+/**
+ * A transfer may stall for this many idle timeouts, since a secondary may pause while it stores
+ * what it has read.
+ */
 const TRANSFER_IDLE_TIMES = 6;
-/** Any client's system takes so much without its program reading, so nobody has to look. */
+/**
+ * Any client's system accepts this much even if its program does not read. Below it the send queue
+ * is not checked.
+ */
 const RECEIVE_OCTETS_MIN = 32 * 1024;
 
 export interface ConnectionParts {
@@ -144,8 +170,9 @@ export function createConnections(parts: ConnectionParts): Connections {
   const state: State = { ...parts, all: new Set(), byUse, isDraining: false };
   const { all, limits, count, pump } = state;
   const pollMs = Math.min(POLL_MS_MAX, Math.max(10, limits.idleMs / 20, limits.totalMs / 20));
-  const timer = setInterval(() => expire(state), pollMs);
+  const timer = setInterval(() => expireConnections(state), pollMs);
   timer.unref();
+
   return {
     get size() {
       return all.size;
@@ -154,7 +181,7 @@ export function createConnections(parts: ConnectionParts): Connections {
     open: (socket, transport) => open(state, socket, transport),
     identify: (connection, client, family, port) =>
       identify(state, Object.assign(connection, { client, family, port })),
-    adopt: (socket, asker, past) => adopt(state, socket, asker, past),
+    adopt: (socket, asker, history) => adopt(state, socket, asker, history),
     makeRoom: () => void makeRoom(state),
     dismiss: (connection) => {
       // With HTTP/2, several requests may listen for it.
@@ -166,29 +193,29 @@ export function createConnections(parts: ConnectionParts): Connections {
     touch: (connection) => touch(state, connection as TrackedConnection),
     drain(ms) {
       state.isDraining = true;
-      return untilEmpty(state, ms);
+      return waitUntilEmpty(state, ms);
     },
     async close(ms) {
       pump?.sweep(0);
       pump?.close();
       for (const connection of all) retire(state, connection);
-      await untilEmpty(state, ms);
+      await waitUntilEmpty(state, ms);
       clearInterval(timer);
       for (const connection of all) end(state, connection, "the server stops");
     },
   };
 }
 
-const sizeOf = ({ all, pump }: State): number => all.size + (pump?.size() ?? 0);
-/** With those of the other threads. */
-const totalOf = (state: State): number => sizeOf(state) + state.admission.elsewhere();
+const countInThread = ({ all, pump }: State): number => all.size + (pump?.size() ?? 0);
+/** Includes the connections of the other threads. */
+const countInServer = (state: State): number => countInThread(state) + state.admission.elsewhere();
 const hasWork = ({ inFlight, unsent }: Connection): boolean => inFlight > 0 || unsent() > 0;
 const hasSlowWork = ({ inFlight, transfer }: Connection): boolean =>
   inFlight > 0 || transfer !== null;
 
-async function untilEmpty(state: State, ms: number): Promise<void> {
-  const until = state.now() + ms;
-  while (sizeOf(state) > 0 && state.now() < until) await pause(DRAIN_POLL_MS);
+async function waitUntilEmpty(state: State, ms: number): Promise<void> {
+  const deadline = state.now() + ms;
+  while (countInThread(state) > 0 && state.now() < deadline) await pause(DRAIN_POLL_MS);
 }
 
 function touch({ byUse, now }: State, connection: TrackedConnection): void {
@@ -205,13 +232,13 @@ function identify(state: State, connection: Connection): boolean {
   return connection.counted && connection.open;
 }
 
-function adopt(state: State, socket: Socket, asker: Asker, past: Past): Connection {
+function adopt(state: State, socket: Socket, asker: Asker, history: PumpHistory): Connection {
   const connection = Object.assign(open(state, socket, asker.transport), asker);
-  connection.counted = past.counted;
-  // What the pump has written is not known.
+  connection.counted = history.counted;
+  // The number of octets that the pump has written is not known.
   connection.delivered = Number.NEGATIVE_INFINITY;
-  connection.bornAt -= past.ageMs;
-  connection.usedAt -= past.idleMs;
+  connection.bornAt -= history.ageMs;
+  connection.usedAt -= history.idleMs;
   state.byUse.toTurn(connection.byUse, ({ usedAt }) => usedAt > connection.usedAt);
   return connection;
 }
@@ -220,7 +247,7 @@ const NO_CLIENT = new Uint8Array(16);
 
 function open(state: State, socket: Socket, transport: number): TrackedConnection {
   const { all, byUse, now } = state;
-  const at = now();
+  const openedAt = now();
   const connection: TrackedConnection = {
     client: NO_CLIENT,
     family: 4,
@@ -236,40 +263,45 @@ function open(state: State, socket: Socket, transport: number): TrackedConnectio
     closingAt: 0,
     acknowledged: Number.NaN,
     delivered: 0,
-    usedAt: at,
-    bornAt: at,
+    usedAt: openedAt,
+    bornAt: openedAt,
     counted: false,
     open: true,
     byUse: null as never,
   };
+
   connection.byUse = placeOf(connection);
   all.add(connection);
   byUse.toEnd(connection.byUse);
   socket.on("error", ignore);
-  socket.on("close", () => leave(state, connection));
+  socket.on("close", () => untrack(state, connection));
   return connection;
 }
 
 /**
- * Closes the connection that was idle the longest, if there is one too many. That is the newest one if
- * all others have slow requests. A thread with a single connection leaves it to the others.
+ * Closes the connection that was idle the longest, if there are too many, and returns whether it
+ * did. That is the newest one if all others have slow requests. A thread never closes its only
+ * connection.
  */
 function makeRoom(state: State): boolean {
   const { byUse, limits, count, pump, now } = state;
-  if (totalOf(state) <= limits.connectionsMax || sizeOf(state) <= 1) return false;
-  let own = byUse.first;
-  while (own !== null && hasSlowWork(own)) own = own.byUse.behind?.value ?? null;
-  const hasPumped = pump !== null && pump.size() > 0;
-  if (!hasPumped && own === null) return false;
+  if (countInServer(state) <= limits.connectionsMax || countInThread(state) <= 1) return false;
+
+  let idlest = byUse.first;
+  while (idlest !== null && hasSlowWork(idlest)) idlest = idlest.byUse.behind?.value ?? null;
+  const pumpHasConnections = pump !== null && pump.size() > 0;
+  if (!pumpHasConnections && idlest === null) return false;
+
   count(COUNTER_TCP_EVICTED);
-  if (hasPumped && (own === null || pump.idleMs() > now() - own.usedAt)) pump.closeIdlest();
-  else end(state, own!);
+  if (pumpHasConnections && (idlest === null || pump.idleMs() > now() - idlest.usedAt))
+    pump.closeIdlest();
+  else end(state, idlest!);
   return true;
 }
 
 function ignore(): void {}
 
-function leave(state: State, connection: TrackedConnection): void {
+function untrack(state: State, connection: TrackedConnection): void {
   if (!connection.open) return;
   connection.open = false;
   state.all.delete(connection);
@@ -277,48 +309,75 @@ function leave(state: State, connection: TrackedConnection): void {
   if (connection.counted) state.admission.leave(connection.client, connection.family);
 }
 
-/** All the time while half of the connections are free, then less, a tenth when none is. */
+/**
+ * The current idle timeout: the full one while half of the connections are free, falling to a tenth
+ * when none is.
+ */
 function idleMs(state: State): number {
   const { limits, isDraining } = state;
   if (isDraining) return Math.min(DRAINED_IDLE_MS, limits.idleMs);
-  const used = totalOf(state) / limits.connectionsMax;
-  const part = used <= 0.5 ? 1 : Math.max(0.1, 1 - (used - 0.5) * 1.8);
-  return Math.ceil(limits.idleMs * part);
+
+  const usedShare = countInServer(state) / limits.connectionsMax;
+  const factor = usedShare <= 0.5 ? 1 : Math.max(0.1, 1 - (usedShare - 0.5) * 1.8);
+  return Math.ceil(limits.idleMs * factor);
 }
 
-function expire(state: State): void {
-  const { all, limits, count, now, pump } = state;
+/** Runs periodically, and closes the connections that are too old, idle, stalled or too many. */
+function expireConnections(state: State): void {
+  expireInPump(state);
+
+  const checkedAt = state.now();
+  expireQuiet(state, checkedAt);
+  expireOld(state, checkedAt);
+  while (makeRoom(state));
+}
+
+function expireInPump(state: State): void {
+  const { limits, count, pump } = state;
   for (let aged = pump?.sweep(limits.totalMs) ?? 0; aged > 0; aged -= 1)
     count(COUNTER_TCP_TIMED_OUT);
   while (pump !== null && pump.size() > 0 && pump.idleMs() >= idleMs(state)) {
     if (pump.expireIdlest()) count(COUNTER_TCP_TIMED_OUT);
   }
-  const at = now();
-  const quietSince = at - Math.min(LINGER_MS, idleMs(state));
-  const quiet = [...all].filter(({ usedAt }) => usedAt <= quietSince);
+}
+
+/** Checks the connections that were not used recently, the idlest first. */
+function expireQuiet(state: State, checkedAt: number): void {
+  const quietSince = checkedAt - Math.min(LINGER_MS, idleMs(state));
+  const quiet = [...state.all].filter(({ usedAt }) => usedAt <= quietSince);
   const queueOf = state.sendQueues();
+
   for (const connection of quiet.sort((a, b) => a.usedAt - b.usedAt)) {
     const { socket, delivered } = connection;
-    const mayWait = connection.unsent() > 0 || socket.bytesWritten - delivered > RECEIVE_OCTETS_MIN;
-    const queued = mayWait ? queueOf(socket) : 0;
+    const mayHaveQueuedOctets =
+      connection.unsent() > 0 || socket.bytesWritten - delivered > RECEIVE_OCTETS_MIN;
+    const queued = mayHaveQueuedOctets ? queueOf(socket) : 0;
     if (queued === null) continue;
-    if (queued > 0 || connection.unsent() > 0) expireReader(state, connection, queued);
+    if (queued > 0 || connection.unsent() > 0) expireStalled(state, connection, queued);
     else expireIdle(state, connection);
   }
+}
+
+/** Retires the connections that have reached their age limit, and ends those that linger. */
+function expireOld(state: State, checkedAt: number): void {
+  const { all, limits, count } = state;
   for (const connection of all) {
-    if (!connection.isClosing && at - connection.bornAt >= limits.totalMs) {
+    if (!connection.isClosing && checkedAt - connection.bornAt >= limits.totalMs) {
       count(COUNTER_TCP_TIMED_OUT);
       retire(state, connection);
     }
-    // Ordinary answers need no permission, so reading them slowly must not be a way to stay.
-    const isLate = at - connection.closingAt >= limits.idleMs * TRANSFER_IDLE_TIMES;
+    // A retired connection is ended in time, or any client could keep it by reading ordinary
+    // answers slowly.
+    const isLate = checkedAt - connection.closingAt >= limits.idleMs * TRANSFER_IDLE_TIMES;
     if (connection.isClosing && isLate && !hasSlowWork(connection)) end(state, connection);
   }
-  while (makeRoom(state));
 }
 
-/** For one whose client has not received all answers. The system has `queued` octets of them. */
-function expireReader(state: State, connection: TrackedConnection, queued: number): void {
+/**
+ * Resets a connection whose client has stopped reading its answers. `queued` octets are in the
+ * system's send queue.
+ */
+function expireStalled(state: State, connection: TrackedConnection, queued: number): void {
   const { socket } = connection;
   const acknowledged = socket.bytesWritten - socket.writableLength - queued;
   if (acknowledged !== connection.acknowledged) {
@@ -326,20 +385,22 @@ function expireReader(state: State, connection: TrackedConnection, queued: numbe
     touch(state, connection);
     return;
   }
-  const patienceMs = state.limits.idleMs * (connection.transfer === null ? 1 : TRANSFER_IDLE_TIMES);
-  if (state.now() - connection.usedAt < patienceMs) return;
+
+  const timeoutMs = state.limits.idleMs * (connection.transfer === null ? 1 : TRANSFER_IDLE_TIMES);
+  if (state.now() - connection.usedAt < timeoutMs) return;
   state.count(COUNTER_TCP_STALLED);
-  reset(state, connection, `the client has read nothing for ${patienceMs / 1000} seconds`);
+  reset(state, connection, `the client has read nothing for ${timeoutMs / 1000} seconds`);
 }
 
-/** For one whose client has all that was written. */
+/** Closes a connection whose client has received all that was written, if it is idle. */
 function expireIdle(state: State, connection: TrackedConnection): void {
   connection.delivered = connection.socket.bytesWritten;
-  // It waits for us, not we for it (V3).
+  // The client waits for a slow request, so the connection is not idle (V3).
   if (connection.inFlight > 0) {
     touch(state, connection);
     return;
   }
+
   connection.transfer = null;
   const hasEnded = connection.stream.writableEnded;
   if (!hasEnded && state.now() - connection.usedAt < idleMs(state)) return;
@@ -358,7 +419,7 @@ function retire(state: State, connection: TrackedConnection): void {
 /** An idle connection is closed; one with work is cut off. */
 function end(state: State, connection: TrackedConnection, reason = ""): void {
   const { socket, stream } = connection;
-  leave(state, connection);
+  untrack(state, connection);
   if (hasWork(connection)) reset(state, connection, reason);
   else if (stream === socket || stream.writableFinished) socket.destroy();
   else {
@@ -370,6 +431,6 @@ function end(state: State, connection: TrackedConnection, reason = ""): void {
 
 function reset(state: State, connection: TrackedConnection, reason: string): void {
   if (connection.transfer !== null) state.onTransferReset(connection, reason);
-  leave(state, connection);
+  untrack(state, connection);
   resetSocket(connection.socket, connection.stream);
 }

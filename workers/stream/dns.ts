@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * DNS messages in frames on one stream, plain or in TLS (RFC 7766): it reads pipelined queries and
- * sends answers. Slow answers may come later and out of order, and each answer is sent as a whole.
+ * Serves DNS over one TCP or TLS stream (RFC 7766): reads pipelined, length-prefixed queries and
+ * sends the answers. "Slow" requests, such as transfers, go to the transfer thread. Their answers
+ * may come later and out of order, but each is sent as a whole.
  *
  * Reading stops while the client has too many unread answers, or too many slow requests are
  * running. The client then waits, and its idle time runs. So a connection holds at most one chunk
@@ -29,6 +30,7 @@ import type { StreamAnswerer } from "./answer.ts";
 import type { Connection, Connections } from "./connections.ts";
 import { readClientCertificate } from "./session.ts";
 
+/** The parts that all connections of a stream thread share. */
 export interface DnsContext {
   readonly answerer: StreamAnswerer;
   readonly connections: Connections;
@@ -38,17 +40,20 @@ export interface DnsContext {
   readonly time: StreamTime;
   readonly limits: TcpLimits;
   readonly count: (counter: number) => void;
-  /** Counts answers that were written just now, and how long they took since `performance.now()`. */
+  /**
+   * Counts answers that were just written, and their duration. `since` is the `performance.now()`
+   * of their start.
+   */
   readonly answered: (answers: number, since: number) => void;
 }
 
-/** What has happened on a stream before it is served here. */
+/** The state of a stream that the native pump has served until now. */
 export interface Begun {
-  /** Frames of answers, or the rest of them. */
+  /** Answer frames, or their rest, that are still to be sent. */
   readonly unsent?: Uint8Array;
-  /** The answerer has a slow request of this stream, which came before `unread`. */
+  /** The answerer holds a slow request of this stream, which came before `unread`. */
   readonly isSlow?: boolean;
-  /** Octets that were read from it. */
+  /** Octets that were read from the socket, but not processed. */
   readonly unread?: Uint8Array;
 }
 
@@ -57,88 +62,94 @@ export function serveFrames(
   context: DnsContext,
   connection: Connection,
   stream: Duplex,
-  begun: Begun = {},
+  handover: Begun = {},
 ): void {
   const { answerer, connections, time, count, answered } = context;
   const framer = createFramer();
   let backlog: Uint8Array | null = null;
   let replies: Buffer[] = [];
-  let queued = 0;
-  let ended = false;
-  /** Over its time, with a transfer under way. */
+  let replyOctets = 0;
+  let hasInputEnded = false;
+  /** The client is over its processor time, but has a transfer under way. */
   let isHeld = false;
 
-  const hasRoom = (): boolean => !isFull(context, connection, queued);
+  const hasRoom = (): boolean => !isFull(context, connection, replyOctets);
 
   const onFrame = (octets: Uint8Array, at: number, size: number): boolean => {
     let reply = answerer.answer(connection, octets, at, size);
     if (answerer.isSlow()) {
-      reply = handOver(context, connection, stream, goOn) ? null : answerer.refuse();
+      reply = handOver(context, connection, stream, resume) ? null : answerer.refuse();
     }
     if (reply !== null) {
-      replies.push(frameOf(reply));
-      queued += replies.at(-1)!.length;
+      replies.push(frameMessage(reply));
+      replyOctets += replies.at(-1)!.length;
     }
     return hasRoom();
   };
 
-  const take = (chunk: Uint8Array): void => {
+  const processChunk = (chunk: Uint8Array): void => {
     if (!time.may(connection)) {
-      // Half of a transfer is useless, and would be asked for again.
+      // Do not cut off a transfer: half of it is useless, and it would be requested again.
       isHeld = connection.inFlight > 0;
       if (isHeld) backlog = chunk;
       else {
-        ended = true;
+        hasInputEnded = true;
         connections.dismiss(connection);
       }
       return;
     }
+
     const since = time.begin();
     answerer.begin();
-    const taken = pushChunk(framer, chunk, onFrame);
+    const consumed = pushChunk(framer, chunk, onFrame);
     answerer.end();
+
     if (replies.length > 0) {
       // A whole query came and was answered.
       connections.touch(connection);
-      stream.write(replies.length === 1 ? replies[0]! : Buffer.concat(replies), goOn);
+      stream.write(replies.length === 1 ? replies[0]! : Buffer.concat(replies), resume);
       answered(replies.length, since);
       replies = [];
-      queued = 0;
+      replyOctets = 0;
     }
-    backlog = taken >= 0 && taken < chunk.length ? chunk.subarray(taken) : null;
-    if (taken < 0) {
-      ended = true;
+
+    backlog = consumed >= 0 && consumed < chunk.length ? chunk.subarray(consumed) : null;
+    if (consumed < 0) {
+      hasInputEnded = true;
       count(COUNTER_TCP_MALFORMED);
     }
     time.end(connection, since);
   };
 
-  /** Goes on where too much was under way, when some of it has left. Closes after the last answer. */
-  const goOn = (): void => {
+  /** Resumes reading when there is room again, and ends the stream after the last answer. */
+  const resume = (): void => {
     if (!stream.writable) return;
     if (backlog !== null && hasRoom() && !(isHeld && connection.inFlight > 0)) {
       const rest = backlog;
       backlog = null;
-      take(rest);
+      processChunk(rest);
     }
+
     if (backlog !== null) return;
-    const isOver = ended || stream.readableEnded || connection.isClosing;
+    const isOver = hasInputEnded || stream.readableEnded || connection.isClosing;
     if (isOver && connection.inFlight === 0) stream.end().resume();
     else if (!isOver && hasRoom()) stream.resume();
   };
 
   const onData = (chunk: Uint8Array): void => {
     if (!stream.writable) return;
-    if (ended || connection.isClosing) return void stream.pause();
-    if (hasRoom() && backlog === null) take(chunk);
+    if (hasInputEnded || connection.isClosing) return void stream.pause();
+
+    if (hasRoom() && backlog === null) processChunk(chunk);
     else backlog = Buffer.concat([backlog ?? Buffer.alloc(0), chunk]);
     if (backlog !== null || !hasRoom()) stream.pause();
-    if (ended) goOn();
+    if (hasInputEnded) resume();
   };
-  connection.wrapUp = goOn;
-  stream.on("data", onData).on("end", goOn).resume();
-  takeOver(context, connection, stream, begun, goOn);
-  if (begun.unread?.length) onData(begun.unread);
+
+  connection.wrapUp = resume;
+  stream.on("data", onData).on("end", resume).resume();
+  takeOver(context, connection, stream, handover, resume);
+  if (handover.unread?.length) onData(handover.unread);
 }
 
 /** Whether no more queries of a connection are taken. `queued`: octets that are about to be written. */
@@ -149,77 +160,84 @@ export function isFull({ limits }: DnsContext, connection: Connection, queued = 
   );
 }
 
+/** Sets up the stream, and continues the work that the pump has left. */
 function takeOver(
   context: DnsContext,
   connection: Connection,
   stream: Duplex,
   { unsent, isSlow }: Begun,
-  goOn: () => void,
+  resume: () => void,
 ): void {
   // A client that has closed its side still gets the answers to the queries that were read.
   stream.allowHalfOpen = true;
   // One listener for each slow request under way.
   stream.setMaxListeners(context.limits.inFlightMax + 10);
-  if (unsent !== undefined) stream.write(unsent, goOn);
-  if (isSlow && !handOver(context, connection, stream, goOn))
-    stream.write(frameOf(context.answerer.refuse()), goOn);
+  if (unsent !== undefined) stream.write(unsent, resume);
+  if (isSlow && !handOver(context, connection, stream, resume))
+    stream.write(frameMessage(context.answerer.refuse()), resume);
 }
 
-/** Whether the transfer thread takes the request; `goOn` is called as its replies leave. */
+/**
+ * Passes the answerer's slow request to the transfer thread, and returns whether it was accepted.
+ * `resume` is called as its replies are sent.
+ */
 function handOver(
   { answerer, connections, slow, time }: DnsContext,
   connection: Connection,
   stream: Duplex,
-  goOn: () => void,
+  resume: () => void,
 ): boolean {
-  const done = (): void => {
+  const finishRequest = (): void => {
     connection.inFlight -= 1;
-    stream.removeListener("close", leave);
+    stream.removeListener("close", onClose);
   };
-  const leave = (): void => slow.gone(id);
+  const onClose = (): void => slow.gone(id);
+
   const version = (stream as Partial<TLSSocket>).getProtocol?.();
   const oldTls = version !== undefined && version !== "TLSv1.3";
   const question = answerer.question();
-  const name = question.octets.slice(HEADER_SIZE, HEADER_SIZE + NAME_SIZE_MAX);
+  const questionStart = question.octets.slice(HEADER_SIZE, HEADER_SIZE + NAME_SIZE_MAX);
+
   let hasBegun = false;
   const id = slow.ask(
     { ...question, oldTls, certificate: readClientCertificate(stream) },
     {
       reply: (octets, last, written) => {
-        if (last) done();
-        else connection.transfer = name;
+        if (last) finishRequest();
+        else connection.transfer = questionStart;
         hasBegun = true;
         if (octets.length === 0) {
           written();
-          goOn();
+          resume();
           return;
         }
         const since = time.begin();
-        stream.write(frameOf(octets), () => {
+        stream.write(frameMessage(octets), () => {
           connections.touch(connection);
           written();
-          goOn();
+          resume();
         });
         time.end(connection, since);
       },
       lost: () => {
-        done();
+        finishRequest();
         // Half of a transfer must not look like a whole one.
         if (hasBegun) return resetSocket(connection.socket, stream);
         connections.retire(connection);
-        goOn();
+        resume();
       },
     },
   );
+
   if (id === 0) return false;
   connection.inFlight += 1;
   connections.touch(connection);
-  stream.once("close", leave);
+  stream.once("close", onClose);
   return true;
 }
 
-/** Length and message in one segment (RFC 7766 §8). */
-function frameOf(message: Uint8Array): Buffer {
+/** Prefixes a message with its length, so that both go into one TCP segment (RFC 7766 §8). */
+function frameMessage(message: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(2 + message.length);
   frame.writeUInt16BE(message.length, 0);
   frame.set(message, 2);

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * HTTP/1.1 by the server of Node.js, one request after the other.
+ * Serves DNS over HTTPS by HTTP/1.1 with the server of Node.js, one request at a time.
  *
- * That server parses all pipelined requests of a chunk at once, and closes when the client has closed
- * its side. So it does not get the connection, but a stream that is fed from it: the next request
- * when the socket has taken the last response, and never the end.
+ * That server parses all pipelined requests of a chunk at once, and closes when the client has
+ * closed its side. So it gets an inner stream in place of the connection. The inner stream receives
+ * the next request only when the socket has taken the last response, and never the end of input.
  */
 import type { IncomingMessage } from "node:http";
 import { Duplex } from "node:stream";
@@ -17,8 +17,9 @@ const END_OF_HEAD = "\r\n\r\n";
 
 interface Peer {
   readonly connection: Connection;
-  /** Their responses have not left. */
+  /** The requests whose responses have not been sent. */
   readonly requests: Set<IncomingMessage>;
+  /** Feeds the next request, or ends the stream. */
   readonly goOn: () => void;
   isMalformed: boolean;
 }
@@ -28,84 +29,93 @@ export function createHttp1(
   path: string,
 ): (connection: Connection, stream: Duplex) => void {
   const peers = new WeakMap<object, Peer>();
-  // Not imported as a module: every export would be made, and one loads a whole HTTP client.
+  // An import would evaluate every export of the module, and one of them loads a whole HTTP client.
   const { createServer } = process.getBuiltinModule("node:http");
   const server = createServer({ maxHeaderSize: 128 * 1024 }, (request, response) => {
-    const { connection, requests, goOn } = peers.get(request.socket)!;
+    const { connection, requests, goOn: advance } = peers.get(request.socket)!;
     requests.add(request);
     response.once("close", () => {
       requests.delete(request);
-      goOn();
+      advance();
     });
+
     const { method = "", url = "", headers } = request;
     const head = readHead(
       { method, target: originForm(url), contentType: headers["content-type"] ?? "" },
       path,
     );
-    whole(request, head, (found) => {
-      // HTTP/1.1 cannot skip a body but by reading it, and a refused one may be endless.
-      if (found.kind === "refused" && !request.complete) response.shouldKeepAlive = false;
-      respond(context, connection, found, ({ status, headers: fields, body }) => {
+    whole(request, head, (parsed) => {
+      // HTTP/1.1 can skip a body only by reading it, and a refused one may be endless.
+      if (parsed.kind === "refused" && !request.complete) response.shouldKeepAlive = false;
+      respond(context, connection, parsed, ({ status, headers: fields, body }) => {
         response.writeHead(status, { ...fields, "content-length": body.length });
         response.end(body);
       });
     });
   });
+
   server.on("clientError", (_error, inner) => {
     const peer = peers.get(inner)!;
     peer.isMalformed = true;
     peer.goOn();
   });
+
   return (connection, stream) => {
-    const inner = writingTo(stream);
-    const peer = feed(connection, stream, inner);
+    const inner = createInnerStream(stream);
+    const peer = feedRequests(connection, stream, inner);
     peers.set(inner, peer);
     server.emit("connection", inner);
-    // After the listener of the parser.
+    // This listener must come after that of the parser.
     inner.on("data", peer.goOn);
     stream.resume();
   };
 }
 
-function writingTo(stream: Duplex): Duplex {
+/** Creates the inner stream, whose writes go to `stream`. */
+function createInnerStream(stream: Duplex): Duplex {
   const end = (): void => void stream.end().resume();
   const inner = new Duplex({
     read() {},
-    // The head and the body of a response leave in one record.
+    // The head and the body of a response are sent in one TLS record.
     writev: (writes, done) => stream.write(Buffer.concat(writes.map(({ chunk }) => chunk)), done),
   });
   stream.once("close", () => inner.destroy());
   return inner.once("finish", end).once("close", end);
 }
 
-function feed(connection: Connection, stream: Duplex, inner: Duplex): Peer {
+/** Feeds the input of `stream` to `inner`, up to the end of one request head at a time. */
+function feedRequests(connection: Connection, stream: Duplex, inner: Duplex): Peer {
   const requests = new Set<IncomingMessage>();
   let unread: Buffer = Buffer.alloc(0);
   let isFeeding = false;
   const isBusy = (): boolean =>
     inner.readableLength > 0 || requests.values().some(({ complete }) => complete);
-  const goOn = (): void => {
+
+  const advance = (): void => {
     if (isFeeding || !stream.writable) return;
+
     isFeeding = true;
     while (unread.length > 0 && !isBusy() && !peer.isMalformed && inner.writable) {
-      const at = unread.indexOf(END_OF_HEAD);
-      const piece = at < 0 ? unread : unread.subarray(0, at + END_OF_HEAD.length);
+      const headEnd = unread.indexOf(END_OF_HEAD);
+      const piece = headEnd < 0 ? unread : unread.subarray(0, headEnd + END_OF_HEAD.length);
       unread = unread.subarray(piece.length);
       inner.push(piece);
     }
     isFeeding = false;
+
     const isOver =
       peer.isMalformed || stream.readableEnded || (connection.isClosing && requests.size === 0);
     if (isBusy()) stream.pause();
     else if (isOver) inner.end();
     else stream.resume();
   };
-  const peer: Peer = { connection, requests, goOn, isMalformed: false };
-  connection.wrapUp = goOn;
-  stream.on("end", goOn).on("data", (chunk: Buffer) => {
+
+  const peer: Peer = { connection, requests, goOn: advance, isMalformed: false };
+  connection.wrapUp = advance;
+  stream.on("end", advance).on("data", (chunk: Buffer) => {
     if (!inner.writable) return;
     unread = unread.length === 0 ? chunk : Buffer.concat([unread, chunk]);
-    goOn();
+    advance();
   });
   return peer;
 }

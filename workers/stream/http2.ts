@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * HTTP/2: by the addon for a connection that has left the pump, else by Node.js. Twin of the second:
- * native/src/stream/http2.cc, with the same limits.
+ * Serves DNS over HTTPS by HTTP/2. `resumeHttp2` continues a connection that the native pump has
+ * handed over, whose frames the addon still handles. `serveHttp2` uses Node.js; its twin with the
+ * same limits is native/src/stream/http2.cc.
  *
- * A request waits while its connection has too many unread answers or slow requests. Reading goes on
- * meanwhile, because the client's window updates come the same way.
+ * A request waits while its connection has too many unread answers or slow requests. Reading goes
+ * on meanwhile, because the client's window updates arrive on the same connection.
  */
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { Duplex } from "node:stream";
@@ -16,9 +17,14 @@ import type { SessionStream } from "./session.ts";
 
 /** Requests of one connection at a time (RFC 9113 §5.1.2). */
 const STREAMS_MAX = 100;
-/** Of the requests of a connection that have no response yet. The longest one fits. */
+/**
+ * The total size of a connection's requests that have no response yet. The longest request fits.
+ */
 const REQUEST_OCTETS_MAX = 128 * 1024;
-/** Memory of one session besides its unread answers, MiB: beyond it the client is told to calm down. */
+/**
+ * The memory of one session besides its unread answers. Beyond it the client gets
+ * ENHANCE_YOUR_CALM.
+ */
 const SESSION_MIB_MAX = 2;
 
 /** RFC 9113 §4.1, §6.1 and §7. */
@@ -28,8 +34,8 @@ const END_STREAM = 1;
 const ENHANCE_YOUR_CALM = 11;
 
 /**
- * Gives the function that answers the requests which have come. `isSlow`: the answerer has a slow
- * request, the one that the pump took last.
+ * Returns a function that answers the requests received so far. `isSlow` means that the answerer
+ * holds a slow request, the one that the pump took last.
  */
 export function resumeHttp2(
   context: DnsContext,
@@ -42,24 +48,26 @@ export function resumeHttp2(
   const senderFor = (id: number) => (reply: Reply) => {
     const fields = Object.entries({ ":status": reply.status, ...reply.headers });
     stream.respond(id, fields.flat().map(String), reply.body);
-    goOn();
+    answerPending();
   };
-  /** Whether no request is left. */
+
+  /** Answers requests while there is room. Returns whether none is left. */
   const takeRequests = (): boolean => {
     while (!isFull(context, connection)) {
       const request = stream.takeRequest();
       if (request === null) return true;
       const head = readHead(request, path);
-      const found = head.kind === "body" && request.body ? readBody(request.body) : head;
-      if (found.kind !== "body") respond(context, connection, found, senderFor(request.id));
+      const parsed = head.kind === "body" && request.body ? readBody(request.body) : head;
+      if (parsed.kind !== "body") respond(context, connection, parsed, senderFor(request.id));
     }
     return false;
   };
-  const goOn = (): void => {
+
+  const answerPending = (): void => {
     if (isTaking || !stream.writable) return;
     isTaking = true;
     let isDone = false;
-    // Responses to the requests of one chunk leave together, after it.
+    // The responses to the requests of one chunk are sent together.
     do {
       isDone = takeRequests();
       stream.flush();
@@ -67,10 +75,11 @@ export function resumeHttp2(
     isTaking = false;
     if (isDone && stream.readableEnded && connection.inFlight === 0) stream.end();
   };
+
   connection.wrapUp = () => stream.refuseMore();
-  stream.on("end", goOn).on("sent", goOn);
+  stream.on("end", answerPending).on("sent", answerPending);
   if (isSlow) replyToSlow(context, connection, senderFor(stream.lastTaken()));
-  return goOn;
+  return answerPending;
 }
 
 export function serveHttp2(
@@ -80,15 +89,17 @@ export function serveHttp2(
   stream: Duplex,
 ): void {
   const { performServerHandshake } = process.getBuiltinModule("node:http2");
-  const inner = inRecords(stream);
+  const inner = splitIntoRecords(stream);
   const session = performServerHandshake(inner, {
     maxSessionMemory: SESSION_MIB_MAX + Math.floor(context.limits.queuedOctetsMax / 2 ** 20),
     settings: { maxConcurrentStreams: STREAMS_MAX, enablePush: false, maxHeaderListSize: 131_072 },
   });
+
   session.on("error", () => session.destroy());
   session.on("stream", createRequestHandler(context, path, connection));
   connection.wrapUp = () => session.close();
-  // Node.js would cancel all requests at the end of its input, so it never gets that.
+
+  // Node.js would cancel all requests at the end of its input, so the end is not passed on.
   const closeAtEnd = (): void => {
     if (stream.readableEnded && inner.readableLength === 0) setImmediate(() => session.close());
   };
@@ -101,70 +112,80 @@ function createRequestHandler(context: DnsContext, path: string, connection: Con
   let requestOctets = 0;
   let replyOctets = 0;
   connection.unsent = () => Math.max(replyOctets, connection.stream.writableLength);
-  const goOn = (): void => {
+
+  const answerWaiting = (): void => {
     for (const answer of waiting) {
       if (isFull(context, connection)) return;
       waiting.delete(answer);
       answer();
     }
   };
+
   const send = (stream: ServerHttp2Stream, { status, headers, body }: Reply): void => {
     if (stream.destroyed || stream.closed) {
-      setImmediate(goOn);
+      setImmediate(answerWaiting);
       return;
     }
-    let held = body.length;
+
+    let heldOctets = body.length;
     const release = (): void => {
-      replyOctets -= held;
-      held = 0;
-      setImmediate(goOn);
+      replyOctets -= heldOctets;
+      heldOctets = 0;
+      setImmediate(answerWaiting);
     };
-    replyOctets += held;
+    replyOctets += heldOctets;
     stream.once("finish", release).once("close", release);
     stream.respond({ ":status": status, ...headers, "content-length": body.length });
     stream.end(body);
   };
+
   return (stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void => {
-    let held = 0;
+    let heldOctets = 0;
     const hold = ({ length }: { readonly length: number }): void => {
-      held += length;
+      heldOctets += length;
       requestOctets += length;
       if (requestOctets <= REQUEST_OCTETS_MAX) return;
       release();
       stream.close(ENHANCE_YOUR_CALM);
     };
     const release = (): void => {
-      requestOctets -= held;
-      held = 0;
+      requestOctets -= heldOctets;
+      heldOctets = 0;
       stream.off("data", hold);
     };
+
     stream.on("error", () => {}).once("close", release);
     // Also discards the rest of an unwanted body.
     stream.on("data", hold);
+
     const text = (name: string): string => String(headers[name] ?? "");
-    const asked = { method: text(":method"), target: text(":path") };
+    const request = { method: text(":method"), target: text(":path") };
     const contentType = text("content-type");
-    hold(asked.method + asked.target + contentType);
-    whole(stream, readHead({ ...asked, contentType }, path), (found) => {
+    hold(request.method + request.target + contentType);
+    whole(stream, readHead({ ...request, contentType }, path), (parsed) => {
       if (stream.destroyed || stream.closed) return;
       const answer = (): void => {
         release();
-        respond(context, connection, found, (reply) => send(stream, reply));
+        respond(context, connection, parsed, (reply) => send(stream, reply));
       };
       waiting.add(answer);
       stream.off("data", hold).once("close", () => waiting.delete(answer));
-      goOn();
+      answerWaiting();
     });
   };
 }
 
-/** The stream for a session. Each response ends a record: dnsperf 2.10 takes only one from a record. */
-function inRecords(stream: Duplex): Duplex {
+/**
+ * Wraps the stream so that each response ends a TLS record, because dnsperf 2.10 reads only one
+ * response from a record.
+ */
+function splitIntoRecords(stream: Duplex): Duplex {
   let isWriting = false;
   const endAfterWrites = (): void => {
     if (!isWriting && !inner.writable) stream.end().resume();
   };
-  // TLS would put writes that wait into one record.
+
+  // Write one piece at a time, since TLS would merge waiting writes into one record.
   const write = (frames: Buffer, done: (error?: Error | null) => void): void => {
     const size = firstResponseEnd(frames);
     isWriting = true;
@@ -175,6 +196,7 @@ function inRecords(stream: Duplex): Duplex {
       done(error);
     });
   };
+
   const inner: Duplex = new Duplex({
     read: () => void stream.resume(),
     writev: (writes, done) => write(Buffer.concat(writes.map(({ chunk }) => chunk)), done),
@@ -184,12 +206,15 @@ function inRecords(stream: Duplex): Duplex {
   return inner.once("finish", endAfterWrites).once("close", endAfterWrites);
 }
 
-/** All of `frames` if no body ends in them. */
+/**
+ * Returns the offset after the first frame that ends a response, or the length of `frames` if none
+ * does.
+ */
 function firstResponseEnd(frames: Buffer): number {
-  for (let at = 0; at + FRAME_HEAD_SIZE <= frames.length; ) {
-    const isLast = frames[at + 3] === FRAME_DATA && (frames[at + 4]! & END_STREAM) !== 0;
-    at += FRAME_HEAD_SIZE + frames.readUIntBE(at, 3);
-    if (isLast) return at;
+  for (let offset = 0; offset + FRAME_HEAD_SIZE <= frames.length; ) {
+    const isLast = frames[offset + 3] === FRAME_DATA && (frames[offset + 4]! & END_STREAM) !== 0;
+    offset += FRAME_HEAD_SIZE + frames.readUIntBE(offset, 3);
+    if (isLast) return offset;
   }
   return frames.length;
 }

@@ -30,25 +30,36 @@ export interface Reply {
   readonly body: Uint8Array;
 }
 
-/** Waits for the body, if there is one to wait for; calls `then` once. */
-export function whole(request: Readable, head: HttpHead, then: (head: HttpHead) => void): void {
+/**
+ * Calls `onComplete` once: at once if the request needs no body, and else when the body has arrived
+ * or is too large.
+ */
+export function whole(
+  request: Readable,
+  head: HttpHead,
+  onComplete: (head: HttpHead) => void,
+): void {
   if (head.kind !== "body") {
-    then(head);
+    onComplete(head);
     return;
   }
+
   const chunks: Buffer[] = [];
   let size = 0;
   request.on("data", (chunk: Buffer) => {
     size += chunk.length;
     if (size <= TCP_SIZE_MAX) chunks.push(chunk);
-    else if (size - chunk.length <= TCP_SIZE_MAX) then({ kind: "refused", status: 413 });
+    else if (size - chunk.length <= TCP_SIZE_MAX) onComplete({ kind: "refused", status: 413 });
   });
   request.on("end", () => {
-    if (size <= TCP_SIZE_MAX) then(readBody(Buffer.concat(chunks)));
+    if (size <= TCP_SIZE_MAX) onComplete(readBody(Buffer.concat(chunks)));
   });
 }
 
-/** As replyTo, if the client has time left, and counts the response and its time. */
+/**
+ * Answers one request and accounts for its time. A client that has used up its processor time is
+ * dismissed.
+ */
 export function respond(
   context: DnsContext,
   connection: Connection,
@@ -61,6 +72,7 @@ export function respond(
     if (connection.open) send({ status: 429, headers: {}, body: NOTHING });
     return;
   }
+
   const since = context.time.begin();
   replyTo(context, connection, head, (reply) => {
     send(reply);
@@ -83,19 +95,21 @@ function replyTo(
     send({ status, headers: status === 405 ? { allow: "GET, POST" } : {}, body: NOTHING });
     return;
   }
+
   connections.touch(connection);
   answerer.begin();
-  const lent = answerer.answer(connection, head.octets, 0, head.octets.length);
+  const answer = answerer.answer(connection, head.octets, 0, head.octets.length);
   answerer.end();
+
   if (answerer.isSlow()) replyToSlow(context, connection, send);
-  else if (lent !== null) send(replyWith(Buffer.from(lent)));
+  else if (answer !== null) send(buildDnsReply(Buffer.from(answer)));
   else {
     count(COUNTER_HTTPS_REFUSED);
     send({ status: 400, headers: {}, body: NOTHING });
   }
 }
 
-/** For the last message of the answerer. */
+/** Passes the answerer's last message to the transfer thread, or refuses it. */
 export function replyToSlow(
   context: DnsContext,
   connection: Connection,
@@ -103,10 +117,10 @@ export function replyToSlow(
 ): void {
   const { answerer } = context;
   if (isQuery(answerer.question().octets) && handOver(context, connection, send)) return;
-  send(replyWith(Buffer.from(answerer.refuse())));
+  send(buildDnsReply(Buffer.from(answerer.refuse())));
 }
 
-function replyWith(body: Uint8Array): Reply {
+function buildDnsReply(body: Uint8Array): Reply {
   const headers = {
     "content-type": DNS_MESSAGE_TYPE,
     "cache-control": `max-age=${freshness(body)}`,
@@ -114,23 +128,24 @@ function replyWith(body: Uint8Array): Reply {
   return { status: 200, headers, body };
 }
 
-/** Whether the transfer thread takes the query. */
+/** Passes the query to the transfer thread, and returns whether it was accepted. */
 function handOver(
   { answerer, connections, slow }: DnsContext,
   connection: Connection,
   send: (reply: Reply) => void,
 ): boolean {
-  const end = (reply: Reply): void => {
+  const finish = (reply: Reply): void => {
     connection.inFlight -= 1;
     connections.touch(connection);
     send(reply);
   };
+
   const id = slow.ask(answerer.question(), {
     reply: (octets, _last, written) => {
-      end(octets.length === 0 ? UNAVAILABLE : replyWith(octets));
+      finish(octets.length === 0 ? UNAVAILABLE : buildDnsReply(octets));
       written();
     },
-    lost: () => end(UNAVAILABLE),
+    lost: () => finish(UNAVAILABLE),
   });
   if (id !== 0) connection.inFlight += 1;
   return id !== 0;

@@ -37,7 +37,10 @@ import type { DnsContext } from "./dns.ts";
 import { createListeners } from "./listeners.ts";
 import { openPump } from "./native.ts";
 
-/** At a stop, clients have so long to read their last answers. The main thread waits for 5 seconds. */
+/**
+ * The time that clients have to read their last answers at a stop. The main thread waits for 5
+ * seconds.
+ */
 const STOP_MS_MAX = 3000;
 
 guardThread("stream");
@@ -61,7 +64,7 @@ parentPort?.on("message", (order: ReaderOrder) => {
 await listeners.open();
 collectAfterStart();
 
-/** What all connections of the thread share. */
+/** Creates the parts that all connections of the thread share. */
 function createContext(): DnsContext {
   const { counters, data, memory } = reader;
   const limits = data.tcp;
@@ -71,22 +74,26 @@ function createContext(): DnsContext {
   };
   const answered = (answers: number, since: number): void =>
     addDurations(counters, HISTOGRAM_ANSWER_TIME, performance.now() - since, answers);
+
   const slow = createSlowLink(SLOW_WAITING_MAX, askForTransfer);
   const secondaries = {
     networks: () => slow.secondaries,
     connectionsMax: limits.connectionsMax / 2,
   };
-  // Units of 100 ms (RFC 7828 §3.1). Under load the idle time is shorter, and clients get that.
-  const follow = (): void =>
+
+  // The EDNS keepalive timeout is in units of 100 ms (RFC 7828 §3.1). It follows the idle timeout,
+  // which shrinks under load.
+  const updateKeepalive = (): void =>
     mirror?.follow(Math.min(0xffff, Math.floor(connections.idleMs() / 100)));
-  const answerer = createStreamAnswerer(reader, follow);
+  const answerer = createStreamAnswerer(reader, updateKeepalive);
   const pump = openPump(reader, {
     answerer,
-    follow,
+    follow: updateKeepalive,
     secondaries,
     context: () => context,
     acceptors: () => acceptors,
   });
+
   const connections = createConnections({
     limits,
     count,

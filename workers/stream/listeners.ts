@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The listening sockets of a stream thread, one for each role and address. */
+/**
+ * Opens the listening sockets of a stream thread, one for each role (TCP, TLS, HTTPS, PROXY) and
+ * address. A socket is given to the native pump if that can serve it, and else served by Node.js.
+ */
 import { createServer, type Server, type Socket } from "node:net";
 import { READER_STATE_SERVING } from "../../src/base/layout/gen/enums.ts";
 import type { BoundAddress, ListenAddress } from "../../src/base/system/address.ts";
@@ -14,10 +17,10 @@ import type { Acceptors } from "./accept.ts";
 import type { DnsContext } from "./dns.ts";
 import { listenProxyUdp as listenProxyDatagrams } from "./proxy.ts";
 
-/** Connections that wait to be accepted, by listener. */
+/** The length of each listener's accept queue. */
 const BACKLOG = 1024;
 
-/** Those of TLS and HTTPS include the addresses for balancers. */
+/** The roles "tls" and "https" include their addresses that expect a PROXY header. */
 const LISTENER_ROLES = ["tcp", "tls", "https", "proxy"] as const;
 type ListenerRole = (typeof LISTENER_ROLES)[number];
 
@@ -38,6 +41,7 @@ export function createListeners(
   const sockets = createSocketSet();
   const openProxyUdp = (address: ListenAddress): Promise<HeldSocket> =>
     openDatagrams(context, streams, address);
+
   const listenAll = async (role: ListenerRole, addresses: readonly ListenAddress[]) => {
     const bound: BoundAddress[] = [];
     for (const address of addresses) {
@@ -47,16 +51,19 @@ export function createListeners(
     }
     return bound;
   };
-  /** The same addresses for connections and for datagrams. */
+
+  /** Binds the same addresses and ports for TCP and for UDP. */
   const listenProxy = async (): Promise<readonly BoundAddress[]> => {
     const { addresses, releaseUdp, releaseTcp } = await reservePorts(streams.listenProxy);
     const bound = await listenAll("proxy", addresses);
-    const same = addresses.map((address, i) => ({ ...address, port: bound[i]!.port }));
-    for (const address of streams.listenProxyUdp ?? same) sockets.add(await openProxyUdp(address));
+    const udpAddresses = addresses.map((address, i) => ({ ...address, port: bound[i]!.port }));
+    for (const address of streams.listenProxyUdp ?? udpAddresses)
+      sockets.add(await openProxyUdp(address));
     releaseUdp();
     releaseTcp();
     return bound;
   };
+
   const openAll = async () => {
     const addresses = await listenAll("tcp", tcp);
     const bound = {
@@ -68,8 +75,9 @@ export function createListeners(
     const ready = { kind: "ready", addresses, streams: bound } as const;
     return { opened: null, ready, sockets: sockets.list() };
   };
+
   return {
-    open: () => openSockets(reader, () => expected(tcp, streams), openAll),
+    open: () => openSockets(reader, () => buildExpectedReport(tcp, streams), openAll),
     follow(listen, next) {
       acceptors.prepare(next);
       const wanted = {
@@ -90,11 +98,12 @@ export function createListeners(
 }
 
 /** The addresses that will be bound, as far as their ports are known. */
-function expected(tcp: readonly ListenAddress[], streams: StreamSettings) {
-  const at = (list: readonly ListenAddress[]) => list.map(({ host, port }) => ({ host, port }));
+function buildExpectedReport(tcp: readonly ListenAddress[], streams: StreamSettings) {
+  const toBound = (list: readonly ListenAddress[]) =>
+    list.map(({ host, port }) => ({ host, port }));
   const { listenTls, listenHttps, listenProxy: proxy } = streams;
-  const bound = { tls: at(listenTls), https: at(listenHttps), proxy: at(proxy) };
-  return { kind: "ready", addresses: at(tcp), streams: bound } as const;
+  const bound = { tls: toBound(listenTls), https: toBound(listenHttps), proxy: toBound(proxy) };
+  return { kind: "ready", addresses: toBound(tcp), streams: bound } as const;
 }
 
 async function openServer(
@@ -103,16 +112,20 @@ async function openServer(
   acceptors: Acceptors,
   { pump }: DnsContext,
 ): Promise<HeldSocket> {
-  const served =
+  const servedRole =
     address.isProxied && role !== "tcp" && role !== "proxy" ? (`proxy-${role}` as const) : role;
-  const server = await listen(address, (socket) => acceptors.accept(served, socket));
+  const server = await listen(address, (socket) => acceptors.accept(servedRole, socket));
   const { port } = server.address() as { port: number };
-  const own = { role, host: address.host, port, descriptor: socketDescriptor(server) };
-  const isForPump = pump !== null && acceptors.isForPump(served);
-  const copy = isForPump ? pump.listen(own.descriptor, STREAM_ROLES.indexOf(served)) : -1;
-  if (copy < 0) return { ...own, close: () => void server.close() };
+  const listener = { role, host: address.host, port, descriptor: socketDescriptor(server) };
+
+  // The pump listens on a copy of the descriptor, so the server of Node.js can close.
+  const isForPump = pump !== null && acceptors.isForPump(servedRole);
+  const pumpDescriptor = isForPump
+    ? pump.listen(listener.descriptor, STREAM_ROLES.indexOf(servedRole))
+    : -1;
+  if (pumpDescriptor < 0) return { ...listener, close: () => void server.close() };
   server.close();
-  return { ...own, descriptor: copy, close: () => pump!.unlisten(copy) };
+  return { ...listener, descriptor: pumpDescriptor, close: () => pump!.unlisten(pumpDescriptor) };
 }
 
 async function openDatagrams(
@@ -135,13 +148,13 @@ async function openDatagrams(
 function listen(address: ListenAddress, accept: (socket: Socket) => void): Promise<Server> {
   const server = createServer({ allowHalfOpen: false, noDelay: true }, accept);
   const { host, port, family, descriptor } = address;
-  const where =
+  const options =
     descriptor === undefined
       ? { host, port, ipv6Only: family === 6, reusePort: true, backlog: BACKLOG }
       : { fd: descriptor, backlog: BACKLOG };
   return new Promise((resolve, reject) => {
     server.once("error", reject);
-    server.listen(where, () => {
+    server.listen(options, () => {
       server.removeListener("error", reject);
       server.on("error", () => {});
       resolve(server);

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Connects the native pump with the thread, and takes over the connections that it gives up. */
+/**
+ * Connects the native pump (the addon's C++ loop for TCP, TLS and HTTPS) to the stream thread. When
+ * the pump hands a connection over, for example for a slow request, this file continues it in
+ * JavaScript.
+ */
 import { Socket } from "node:net";
 import {
   COUNTER_HTTPS_ACCEPTED,
@@ -36,16 +40,18 @@ export interface PumpParts {
   readonly acceptors: () => Acceptors;
 }
 
-/** Null unless the server has the native kernel and the native pump. */
+/** Opens the pump. Returns null unless the server uses the native kernel and the native pump. */
 export function openPump(reader: Reader, parts: PumpParts): StreamPump | null {
   const { data, memory, answerer, kernel } = reader;
   const addon = data.dataPlane.pump === "native" ? loadNative().addon : null;
   if (addon === null || kernel === null) return null;
+
   const { slab } = parts.answerer;
   const answerSampled = (root: number): void => {
     answerer.root = root;
     answerer.answer(slab, 0);
   };
+
   const memories = { ...memory, kernel, slab: slab.u8, admitted: data.admitted };
   const settings = { ...data.tcp, reader: data.reader, balancers: data.streams.proxyAllow };
   const pump: StreamPump | null = openStreamPump(addon, memories, settings, {
@@ -63,12 +69,13 @@ export function openPump(reader: Reader, parts: PumpParts): StreamPump | null {
       const context = parts.context();
       const role = STREAM_ROLES[index]!;
       const asker = { client, family, port, transport: transportOf(role) };
-      const past = { ageMs, idleMs, counted: !role.startsWith("proxy") };
-      const connection = context.connections.adopt(socket, asker, past);
-      const begun = { unsent, unread, isSlow };
-      if (role === "tcp") serveFrames(context, connection, socket, begun);
-      else if (past.counted)
-        serveSession(parts, data.streams.httpsPath, connection, session, begun);
+      const history = { ageMs, idleMs, counted: !role.startsWith("proxy") };
+      const connection = context.connections.adopt(socket, asker, history);
+
+      const handover = { unsent, unread, isSlow };
+      if (role === "tcp") serveFrames(context, connection, socket, handover);
+      else if (history.counted)
+        serveSession(parts, data.streams.httpsPath, connection, session, handover);
       else {
         socket.unshift(unread);
         parts.acceptors().serveProxied(connection);
@@ -78,7 +85,10 @@ export function openPump(reader: Reader, parts: PumpParts): StreamPump | null {
   return pump;
 }
 
-/** Its handshake may still be under way, if the socket had no room for the certificate. */
+/**
+ * Continues a TLS connection from the pump. Its handshake may still be under way, if the socket had
+ * no room for the certificate.
+ */
 function serveSession(
   parts: PumpParts,
   httpsPath: string,
@@ -92,19 +102,21 @@ function serveSession(
   socket.allowHalfOpen = true;
   const stream = new SessionStream(pump!.sessions, session, socket, limits.queuedOctetsMax);
   connection.stream = stream;
+
   let isSecure = stream.protocol !== "handshake";
   let takeRequests = (): void => {};
   const serve = (isFirstSlow: boolean): void => {
     if (stream.protocol === "h2") {
       takeRequests = resumeHttp2(context, httpsPath, connection, stream, isFirstSlow);
     } else if (stream.protocol === "http/1.1") parts.acceptors().serveHttp1(connection, stream);
-    // The empty write ends when the client has read what the pump left.
+    // The empty write completes when the client has read what the pump left unsent.
     else serveFrames(context, connection, stream, { unsent: NOTHING, isSlow: isFirstSlow });
   };
   const proceed = (plain: Uint8Array): void => {
     takeRequests();
     stream.proceed(plain);
   };
+
   socket.on("data", (wire: Buffer) => {
     if (!stream.writable) return;
     const since = time.begin();
@@ -118,6 +130,7 @@ function serveSession(
     }
     proceed(plain);
   });
+
   stream.once("end", () => isSecure || stream.end());
   stream.once("close", () => isSecure || count(COUNTER_TLS_FAILED));
   stream.send(unsent);

@@ -34,53 +34,63 @@ import { bind } from "../udp/dgram.ts";
 import type { Connection } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";
 
-/** The first octet of version 1, which is for streams alone. */
-const LINE = 0x50;
+/** The first octet ("P") of a version 1 header, which is allowed only on streams. */
+const PROXY_V1_FIRST_OCTET = 0x50;
 
-/** Whether an address lies in one of the networks. */
+/** Whether an address is in one of the networks. */
 export function isAllowed(allow: readonly Prefix[], address: string): boolean {
   const octets = new Uint8Array(16);
   const family = writeAddress(address, octets, 0);
-  const own = family === 4 ? octets.subarray(0, 4) : octets;
-  return allow.some((prefix) => contains(prefix, own));
+  const addressOctets = family === 4 ? octets.subarray(0, 4) : octets;
+  return allow.some((prefix) => contains(prefix, addressOctets));
 }
 
-/** Takes a connection if it is of a balancer, which counts as its client until the header has come. */
+/**
+ * Accepts a connection if it comes from a listed load balancer, which counts as the client until
+ * the header arrives.
+ */
 export function acceptBalancer(
   { connections, count }: DnsContext,
   allow: readonly Prefix[],
   socket: Socket,
   transport: number,
 ): Connection | null {
-  const from = socket.remoteAddress ?? "";
-  if (from === "" || !isAllowed(allow, from)) {
+  const remoteAddress = socket.remoteAddress ?? "";
+  if (remoteAddress === "" || !isAllowed(allow, remoteAddress)) {
     count(COUNTER_PROXY_REFUSED);
     socket.on("error", () => {});
     resetSocket(socket);
     return null;
   }
+
   const connection = connections.open(socket, transport);
-  const { octets: client, family, port } = peerOf(from, socket.remotePort ?? 0);
+  const { octets: client, family, port } = addressToClient(remoteAddress, socket.remotePort ?? 0);
   connections.makeRoom();
   return Object.assign(connection, { client, family, port });
 }
 
-/** Takes the header from the stream, and calls `serve` if its client may stay. The stream is paused then. */
+/**
+ * Reads the PROXY header, and calls `serve` with the stream paused if the client is within its
+ * limits.
+ */
 export function readHeader(context: DnsContext, connection: Connection, serve: () => void): void {
   const { connections, time, count } = context;
   const { socket, stream } = connection;
   let buffered: Uint8Array = new Uint8Array(0);
   const onEnd = (): void => void stream.end();
+
   const onData = (chunk: Uint8Array): void => {
     buffered = buffered.length === 0 ? chunk : Buffer.concat([buffered, chunk]);
     const header = readProxyHeader(buffered);
     if (header.kind === "more" && buffered.length < PROXY_HEADER_SIZE_MAX) return;
+
     stream.off("data", onData).off("end", onEnd);
     if (header.kind !== "header") {
       count(COUNTER_PROXY_MALFORMED);
       socket.destroy();
       return;
     }
+
     count(COUNTER_PROXY_ACCEPTED);
     const { octets, family, port } = header.client ?? { ...connection, octets: connection.client };
     if (!connections.identify(connection, octets, family, port)) return;
@@ -88,13 +98,14 @@ export function readHeader(context: DnsContext, connection: Connection, serve: (
       connections.dismiss(connection);
       return;
     }
+
     stream.pause().unshift(buffered.subarray(header.size));
     serve();
   };
   stream.on("data", onData).on("end", onEnd).resume();
 }
 
-function peerOf(address: string, port: number): ProxyClient {
+function addressToClient(address: string, port: number): ProxyClient {
   const octets = new Uint8Array(16);
   return { family: writeAddress(address, octets, 0), octets, port };
 }
@@ -121,26 +132,33 @@ function onDatagram(
     count(from.port === 0 ? COUNTER_DROPPED_PORT : COUNTER_PROXY_REFUSED);
     return;
   }
+
   const header = readProxyHeader(message);
-  if (header.kind !== "header" || message[0] === LINE) {
+  if (header.kind !== "header" || message[0] === PROXY_V1_FIRST_OCTET) {
     count(COUNTER_PROXY_MALFORMED);
     return;
   }
+
   count(COUNTER_PROXY_ACCEPTED);
-  const { octets: client, family, port } = header.client ?? peerOf(from.address, from.port);
+  const {
+    octets: client,
+    family,
+    port,
+  } = header.client ?? addressToClient(from.address, from.port);
   const send = (octets: Uint8Array): void => {
     if (octets.length > 0) socket.send(octets, from.port, from.address, () => {});
   };
-  // What is beyond a slot is cut; the parser then finds its end missing.
+  // A message larger than a slot is truncated, and the parser then finds it incomplete.
   const size = Math.min(message.length - header.size, UDP_SIZE_MAX);
   const asker = { client, family, port, transport: TRANSPORT_UDP };
+
   answerer.begin();
   let answer = answerer.answer(asker, message, header.size, size);
   if (answerer.isSlow()) {
-    const asked = slow.ask(answerer.question(), replyWith(send));
-    answer = asked === 0 ? answerer.refuse() : null;
+    const requestId = slow.ask(answerer.question(), replyWith(send));
+    answer = requestId === 0 ? answerer.refuse() : null;
   }
-  // The slot is used again before the datagram has left.
+  // Copy the answer, because the slot is reused before the datagram is sent.
   if (answer !== null) send(Buffer.from(answer));
   answerer.end();
 }

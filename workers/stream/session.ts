@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A connection with TLS that has left the native pump, as a stream of its plain text. Node.js cannot
- * take over the keys of a session, so the addon goes on encrypting, and the socket is served here.
+ * Presents a TLS connection that has left the native pump as a Duplex stream of its plain text.
+ * Node.js cannot take over the keys of a session, so the addon goes on encrypting, while JavaScript
+ * reads and writes the socket.
  *
  * Invariants
  *   E1  What the session gives is written to the socket at once, so records keep their order.
@@ -25,27 +26,32 @@ export class SessionStream extends Duplex {
   readonly #session: number;
   readonly #socket: Socket;
   readonly #queuedOctetsMax: number;
-  /** Octets on their way that no writer of this stream waits for, such as frames of HTTP/2. */
+  /** Octets being sent that no writer of this stream waits for, such as HTTP/2 frames. */
   #queued = 0;
   #wantsMore = true;
   #hasEnded = false;
 
   /** `socket` allows half-open connections. Reading stops beyond `queuedOctetsMax`. */
   constructor(sessions: Sessions, session: number, socket: Socket, queuedOctetsMax: number) {
-    // It ends with the socket, on which more may arrive after the end of HTTP/2.
+    // The stream is destroyed only with the socket, on which more may arrive after the end of
+    // HTTP/2.
     super({ allowHalfOpen: true, autoDestroy: false });
     this.#sessions = sessions;
     this.#session = session;
     this.#socket = socket;
     this.#queuedOctetsMax = queuedOctetsMax;
+
     this.on("error", () => {});
     socket.on("end", () => this.#endInput());
     socket.on("close", () => this.destroy());
-    // Limits and timeouts ask the stream how much its client has not read.
-    const own = (): number => Reflect.get(Duplex.prototype, "writableLength", this);
+
+    // Limits and timeouts read `writableLength`, so it must include what the socket and the session
+    // hold.
+    const ownLength = (): number => Reflect.get(Duplex.prototype, "writableLength", this);
     Object.defineProperty(this, "writableLength", {
       get: () =>
-        Math.max(own(), socket.writableLength) + (this.destroyed ? 0 : sessions.held(session)),
+        Math.max(ownLength(), socket.writableLength) +
+        (this.destroyed ? 0 : sessions.held(session)),
     });
   }
 
@@ -53,19 +59,19 @@ export class SessionStream extends Duplex {
     return PROTOCOLS[this.#sessions.protocol(this.#session)]!;
   }
 
-  /** As of a TLSSocket. */
+  /** Returns the TLS version, as a TLSSocket does. */
   getProtocol(): string | null {
     if (this.destroyed) return null;
     return this.#sessions.isTls13(this.#session) ? "TLSv1.3" : "TLSv1.2";
   }
 
-  /** DER; undefined unless the client has shown a trusted one. */
+  /** Returns the client's certificate in DER, if it has presented a trusted one. */
   getClientCertificate(): Uint8Array | undefined {
     const der = this.destroyed ? NOTHING : this.#sessions.clientCertificate(this.#session);
     return der.length === 0 ? undefined : der;
   }
 
-  /** Takes octets from the socket. `proceed` is to follow. */
+  /** Decrypts octets from the socket. The caller passes the result to `proceed`. */
   open(wire: Uint8Array): Uint8Array {
     return this.#sessions.open(this.#session, wire);
   }
@@ -89,11 +95,11 @@ export class SessionStream extends Duplex {
       this.#queued += wire.length;
       this.#socket.write(wire, () => {
         this.#queued -= wire.length;
-        this.#regulate();
+        this.#applyBackpressure();
         this.emit("sent");
       });
     }
-    this.#regulate();
+    this.#applyBackpressure();
   }
 
   takeRequest(): Http2Request | null {
@@ -104,12 +110,12 @@ export class SessionStream extends Duplex {
     return this.#sessions.lastTaken(this.#session);
   }
 
-  /** The response leaves with the next `flush`. */
+  /** Queues an HTTP/2 response, which the next `flush` sends. */
   respond(id: number, fields: readonly string[], body: Uint8Array): void {
     if (!this.destroyed) this.#sessions.respond(this.#session, id, body, ...fields);
   }
 
-  /** Of HTTP/2: the input ends after the responses to the requests so far. */
+  /** Refuses further HTTP/2 requests. The input ends after the responses to those so far. */
   refuseMore(): void {
     if (!this.destroyed) this.#sessions.refuseMore(this.#session);
     this.flush();
@@ -117,10 +123,10 @@ export class SessionStream extends Duplex {
 
   override _read(): void {
     this.#wantsMore = true;
-    this.#regulate();
+    this.#applyBackpressure();
   }
 
-  /** Also for single writes. The head and the body of a response leave in one record. */
+  /** Also handles single writes. The head and the body of a response are sent in one TLS record. */
   override _writev(writes: { chunk: Uint8Array }[], done: Done): void {
     const plain = Buffer.concat(writes.map(({ chunk }) => chunk));
     this.#socket.write(this.#sessions.seal(this.#session, plain), done);
@@ -136,7 +142,7 @@ export class SessionStream extends Duplex {
     done(error);
   }
 
-  #regulate(): void {
+  #applyBackpressure(): void {
     if (this.#wantsMore && this.#queued < this.#queuedOctetsMax) this.#socket.resume();
     else this.#socket.pause();
   }
@@ -145,7 +151,7 @@ export class SessionStream extends Duplex {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     this.push(null);
-    // As a socket does: the end is noticed even if nothing reads.
+    // Like a socket, emit "end" even if nothing reads.
     this.read(0);
   }
 }
@@ -156,6 +162,8 @@ export function readClientCertificate(stream: Duplex): Uint8Array | undefined {
 
   // Only a tls.Server sets `authorized`, so the verdict is read where that server reads it.
   const secure = stream as Partial<TLSSocket> & { ssl?: { verifyError(): Error | null } | null };
-  const shown = secure.getPeerX509Certificate?.();
-  return shown !== undefined && secure.ssl?.verifyError() === null ? shown.raw : undefined;
+  const certificate = secure.getPeerX509Certificate?.();
+  return certificate !== undefined && secure.ssl?.verifyError() === null
+    ? certificate.raw
+    : undefined;
 }

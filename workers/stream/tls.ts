@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * TLS below DNS (RFC 7858) and below HTTP (RFC 8484): the certificate in force, and handshakes.
+ * Holds the server's certificate and performs the TLS handshakes of DNS over TLS (RFC 7858) and
+ * over HTTPS (RFC 8484).
  *
  * A certificate is replaced between two handshakes, and open connections keep the old one. A new
  * certificate that cannot be used changes nothing.
@@ -18,11 +19,14 @@ import type { DnsContext } from "./dns.ts";
 const NODE_KEYS_SIZE = 48;
 
 export interface Tls {
-  /** Of the certificate in force. */
+  /** The fingerprint of the certificate in force. */
   readonly fingerprint: string;
-  /** Whether the pump has it too. */
+  /** Whether the native pump has loaded the certificate too. */
   readonly isInPump: boolean;
-  /** Reads the files again; a text says why the certificate before stays in force. */
+  /**
+   * Reads the files again. Returns null on success, or the reason why the previous certificate
+   * stays in force.
+   */
   reload(ticketKeys: Uint8Array): string | null;
   /** Waits for a handshake. `onSecure` is called when it is done; else the stream is closed. */
   secure(
@@ -34,7 +38,10 @@ export interface Tls {
 
 export type TlsContext = Pick<DnsContext, "count" | "time" | "connections" | "pump">;
 
-/** Throws, in words for people, if the files cannot be used: at the start nothing is in force. */
+/**
+ * Throws an error for the operator if the files cannot be used, since there is no earlier
+ * certificate to keep.
+ */
 export function createTls(
   files: TlsFiles,
   httpsPath: string,
@@ -42,10 +49,11 @@ export function createTls(
   context: TlsContext,
 ): Tls {
   const { time, pump } = context;
-  let loaded: LoadedTls = refuseText(loadWithTickets(files, ticketKeys));
+  let loaded: LoadedTls = throwIfUnusable(loadWithTickets(files, ticketKeys));
   const isInPump =
     pump !== null &&
     loadCertificate(pump.sessions, loaded, httpsPath, ticketKeys.subarray(NODE_KEYS_SIZE));
+
   return {
     isInPump,
     get fingerprint() {
@@ -64,10 +72,11 @@ export function createTls(
       return null;
     },
     secure(connection, protocols, onSecure) {
-      afterHello(context, connection, () => {
+      awaitClientHello(context, connection, () => {
         const since = time.begin();
         handshake(context, loaded, connection, protocols, onSecure);
-        // TLS takes what came already in the tick that was queued just now.
+        // TLS processes the buffered ClientHello in a tick that is already queued, so the
+        // measurement ends after that.
         process.nextTick(() => time.end(connection, since));
       });
     },
@@ -81,15 +90,19 @@ function loadWithTickets(files: TlsFiles, keys: Uint8Array): LoadedTls | string 
   return { ...loaded, context: tls().createSecureContext({ ...loaded.options, ticketKeys }) };
 }
 
-/** Calls `then` when the client's first message is whole and it may have a handshake. */
-function afterHello(
+/**
+ * Calls `onHello` when the whole ClientHello has arrived, unless the client has used up its
+ * processor time.
+ */
+function awaitClientHello(
   { count, time, connections }: TlsContext,
   connection: Connection,
-  then: () => void,
+  onHello: () => void,
 ) {
   const { socket } = connection;
   let buffered: Buffer = Buffer.alloc(0);
   const fail = (): void => count(COUNTER_TLS_FAILED);
+
   const onReadable = (): void => {
     const since = time.begin();
     const chunk: Buffer | null = socket.read();
@@ -98,14 +111,16 @@ function afterHello(
     const isWhole = isHelloWhole(buffered);
     time.end(connection, since);
     if (!isWhole) return;
+
     socket.removeListener("readable", onReadable);
     socket.removeListener("close", fail);
     if (!time.may(connection)) {
       connections.dismiss(connection);
       return;
     }
+
     socket.unshift(buffered);
-    then();
+    onHello();
   };
   socket.on("readable", onReadable);
   socket.once("close", fail);
@@ -127,6 +142,7 @@ function handshake(
     rejectUnauthorized: false,
     ALPNProtocols: [...protocols],
   });
+
   let isDone = false;
   // Server side: the handshake is finished, and what ALPN agreed on is known.
   stream.once("secure", () => {
@@ -141,6 +157,7 @@ function handshake(
     onSecure(stream);
     time.end(connection, since);
   });
+
   stream.on("error", () => stream.destroy());
   stream.once("close", () => {
     if (!isDone) count(COUNTER_TLS_FAILED);
@@ -148,7 +165,7 @@ function handshake(
   });
 }
 
-function refuseText(loaded: LoadedTls | string): LoadedTls {
+function throwIfUnusable(loaded: LoadedTls | string): LoadedTls {
   if (typeof loaded === "string") throw new Error(`the certificate cannot be used: ${loaded}`);
   return loaded;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Creates the handlers of the transfer thread, one for each kind of request, and their parts. */
+/**
+ * Creates the request handlers of the transfer thread (transfers, NOTIFY, UPDATE, and signed or
+ * forwarded queries) and the parts that they use.
+ */
 
 import {
   COUNTER_TSIG_BAD_KEY,
@@ -33,6 +36,7 @@ import { dropJob } from "../../src/runtime/threads/transfer/slow-jobs.ts";
 import type { WantedState } from "../../src/runtime/threads/transfer/wanted.ts";
 import type { Work } from "../../src/runtime/threads/transfer/work.ts";
 
+/** The counter for each TSIG error. */
 const BAD_SIGNATURES: Readonly<Record<number, number>> = {
   [TsigError.BADKEY]: COUNTER_TSIG_BAD_KEY,
   [TsigError.BADSIG]: COUNTER_TSIG_BAD_SIG,
@@ -57,8 +61,10 @@ export function createHandlers(
   const updates = createUpdates(context);
   const forwarding = createUpdateForwarding(context);
   const passUnchecked = createUncheckedUpdates(context);
+
   const drop: Handler = ({ job }) => dropJob(job);
-  const forwarder = createForwarder(context, work.counted(reportingNames(context, query), drop));
+  const forwarder = createForwarder(context, work.counted(withNameReports(context, query), drop));
+
   const handleRequest = createRequestHandler({
     handlers: {
       transfer: work.reading(
@@ -79,18 +85,22 @@ export function createHandlers(
       context.count(BAD_SIGNATURES[error] ?? COUNTER_TSIG_MALFORMED);
     },
   });
+
   return { secondaries, notifier, versions, updates, forwarder, sentLog, handleRequest };
 }
 
-/** The same handler, which also reports the names that browsers query. */
-function reportingNames(context: TransferContext, handle: Handler): Handler {
-  return (asked) => {
-    reportName(context, asked);
-    return handle(asked);
+/** Wraps a handler so that it also reports the names that browsers query to the control thread. */
+function withNameReports(context: TransferContext, handle: Handler): Handler {
+  return (request) => {
+    reportName(context, request);
+    return handle(request);
   };
 }
 
-/** An unsigned query that is not for a SOA is for a name below the agent domain (src/serving/answer/judge.ts). */
+/**
+ * Reports the first label and the client of a query below the agent domain. Every unsigned query
+ * that arrives here and is not for an SOA is one (src/serving/answer/judge.ts).
+ */
 function reportName({ report }: TransferContext, { key, message, job }: Asked): void {
   const [question] = message.questions;
   if (key !== null || question === undefined || question.type === Type.SOA) return;

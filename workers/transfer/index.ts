@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Thread transfer: handles requests that need more than the table. Its work is in
- * workers/transfer/run.ts.
+ * The entry of the transfer thread, which handles the requests that the table alone cannot answer:
+ * zone transfers, NOTIFY, UPDATE and forwarded queries. Its work is in run.ts.
  */
 
 import { parentPort, workerData } from "node:worker_threads";

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Connects the parts of the transfer thread, which handles requests that need more than the table.
+ * Runs the transfer thread: connects its parts, and dispatches the commands of the main thread and
+ * the orders of the control thread. It handles the requests that the table alone cannot answer,
+ * such as zone transfers, NOTIFY and UPDATE.
  *
  * It is a separate thread because a transfer takes seconds and an answer microseconds, and because
  * its state (keys, journals, queues) must exist only once. It reads the table like the threads that
@@ -44,11 +46,11 @@ import { openStoreReader } from "../../src/state/store/reader.ts";
 import { createHandlers, type Handlers } from "./handlers.ts";
 
 /**
- * Requests wait so long for a configuration, and get SERVFAIL from then on. It counts from the first
+ * How long requests wait for a configuration before they get SERVFAIL. It counts from the first
  * order of the control thread, whose start may take longer than this on a busy machine.
  */
 const CONFIGURED_MS_MAX = 4000;
-/** For the requests under way at a stop. The main thread waits for 5 seconds. */
+/** The time for running requests to finish at a stop. The main thread waits for 5 seconds. */
 const STOP_MS_MAX = 4000;
 
 interface Thread extends Handlers {
@@ -59,7 +61,7 @@ interface Thread extends Handlers {
   readonly readers: Readers;
   /** Null while there is no control thread. */
   readonly link: { control: MessagePort | null };
-  /** Requests wait for it, because no key and no zone is known before. */
+  /** Requests wait for the first configuration, because no key and no zone is known before it. */
   readonly configured: PromiseWithResolvers<void>;
 }
 
@@ -71,6 +73,7 @@ export async function runTransfer(
 ): Promise<void> {
   const thread = createThread(data);
   const { context, readers, link } = thread;
+
   await new Promise<void>((resolve) => {
     onCommand((command) => {
       if (command.kind === "control") connectControl(thread, command.port);
@@ -79,13 +82,14 @@ export async function runTransfer(
         void waitUntil(readers.haveEnded, command.ms + command.finishMs).then(resolve);
       else if (command.finishMs === undefined) void stop(thread).then(resolve);
       else {
-        void leave(thread, command.finishMs).then(() =>
+        void windDown(thread, command.finishMs).then(() =>
           hasClients(thread) ? post({ kind: "left" }) : resolve(),
         );
       }
     });
     post({ kind: "ready" });
   });
+
   readers.close();
   context.store.close();
   context.storeLog.close();
@@ -99,12 +103,14 @@ function createThread(data: TransferData): Thread {
   const state = createWantedState();
   const link: Thread["link"] = { control: null };
   const questions = createQuestions(() => link.control);
+
   const backend = data.hasCluster
     ? createClusterBackend(data.stateFolder)
     : createLocalBackend(data.stateFolder, () => context.report({ kind: "store-changed" }));
   const passUpdate = data.hasCluster && openPassedUpdates(data.stateFolder, (job) => handle(job));
-  const giveCopy = async (question: CopyQuestion) => handlers.secondaries.readCopy(question);
-  const copyLine = data.hasCluster && openLine(data.stateFolder, giveCopy, COPY_LINE);
+  const readCopy = async (question: CopyQuestion) => handlers.secondaries.readCopy(question);
+  const copyLine = data.hasCluster && openLine(data.stateFolder, readCopy, COPY_LINE);
+
   const context: TransferContext = {
     ...(copyLine && { askCopy: copyLine.ask }),
     ...(passUpdate && data.isFollower && { passUpdate }),
@@ -123,6 +129,7 @@ function createThread(data: TransferData): Thread {
     ...questions.asked,
     report: (report) => link.control?.postMessage(report),
   };
+
   const work = createWork();
   const handlers = createHandlers(context, counters, state, work);
   const configured = Promise.withResolvers<void>();
@@ -141,9 +148,10 @@ function connectControl(thread: Thread, port: MessagePort): void {
   link.control?.close();
   questions.forsake();
   link.control = port;
+
   port.once("message", () => setTimeout(configured.resolve, CONFIGURED_MS_MAX).unref());
   port.on("message", (order: TransferOrder) =>
-    guard(context.log, () => handleOrder(thread, order)),
+    runGuarded(context.log, () => handleOrder(thread, order)),
   );
   port.on("close", () => {
     if (link.control !== port) return;
@@ -158,25 +166,27 @@ function handleOrder(thread: Thread, order: TransferOrder): void {
     questions.answered(order);
     return;
   }
+
   if (order.kind === "store-progress" || order.kind === "store-call") {
     if (order.kind === "store-progress") context.storeLog.progressed(order.progress);
     else void work.counted(() => callStore(context, order))(order);
     return;
   }
+
   if (order.kind === "wanted" || order.kind === "wanted-zones")
     configure(thread, thread.state.apply(order));
   else if (order.kind === "forget") secondaries.forget(order.files);
   else if (order.kind === "notified") secondaries.wake(order.zones);
   else if (order.kind === "zone") actOnZone(thread, order.apex, order.action);
   else if (order.kind === "change") void work.counted(() => changeZone(thread, order))(order);
-  else guard(context.log, versions.published);
+  else runGuarded(context.log, versions.published);
   context.report({ kind: "seen" });
 }
 
 function configure(thread: Thread, changes: WantedChanges): void {
   const { context, versions, notifier, secondaries, forwarder } = thread;
-  for (const one of [forwarder, versions, notifier, secondaries])
-    guard(context.log, () => one.wanted(changes));
+  for (const part of [forwarder, versions, notifier, secondaries])
+    runGuarded(context.log, () => part.wanted(changes));
   thread.readers.wanted(changes);
   thread.configured.resolve();
 }
@@ -185,6 +195,7 @@ function actOnZone(thread: Thread, apex: string, action: TransferAction): void {
   const { context, updates, secondaries, versions, notifier, work } = thread;
   const flush = async (): Promise<void> =>
     context.report({ kind: "flushed", apex, reason: await updates.flush(apex) });
+
   if (action === "flush") void work.counted(flush)(apex);
   else if (action === "report") {
     const exchange = { notified: notifier.resultsOf(apex), sent: thread.sentLog.of(apex) };
@@ -227,25 +238,32 @@ async function callStore(
 
 async function stop(thread: Thread): Promise<void> {
   await thread.readers.finish(STOP_MS_MAX);
-  await leave(thread, 0);
+  await windDown(thread, 0);
 }
 
 /** During an upgrade, forwarding and running transfers go on until the readers are drained. */
 function hasClients({ work, context }: Thread): boolean {
-  return work.isOnlyReading() || [...context.wanted().zones].some((one) => one.forward);
+  return work.isOnlyReading() || [...context.wanted().zones].some((zone) => zone.forward);
 }
 
-async function leave(
+/**
+ * Lets the running work finish for up to `finishMs`, then stops secondaries and NOTIFY and releases
+ * the table.
+ */
+async function windDown(
   { work, secondaries, notifier, context }: Thread,
   finishMs: number,
 ): Promise<void> {
   await work.finish(finishMs);
-  for (const one of [secondaries, notifier]) one.close();
+  for (const part of [secondaries, notifier]) part.close();
   context.watch.release();
 }
 
-/** A restart would meet the same error, and would end the transfers of all other zones. */
-function guard(log: Log, work: () => void): void {
+/**
+ * Logs an error of `work` and goes on, unless it is a breach. A restart would meet the same error,
+ * and would end the transfers of all other zones.
+ */
+function runGuarded(log: Log, work: () => void): void {
   try {
     work();
   } catch (error) {

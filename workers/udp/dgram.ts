@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Receives and sends datagrams with node:dgram: the pump that needs no compiler.
+ * The JavaScript UDP pump: receives queries with node:dgram, has the kernel answer them, and sends
+ * the answers. It needs no native addon.
  *
  * One socket per address with SO_REUSEPORT, so that the kernel spreads clients over the threads,
  * and an answer is sent from the address that was queried (RFC 2181 §4.1).
@@ -34,16 +35,19 @@ import { type TableViews, tableViews } from "../../src/serving/table/reader.ts";
 import { countTurn, type Reader } from "../boot.ts";
 import type { HeldSocket } from "../sockets.ts";
 
-/** Slots of the ring: 4 MiB, thirty times what libuv delivers in one go. */
-const RING = 1024;
-/** Weyl step of the chance that goes with each packet; seeded by time and thread at the start. */
+/** The number of packet slots in the ring: 4 MiB, thirty times what libuv delivers at once. */
+const RING_SLOTS = 1024;
+/**
+ * The step of the Weyl sequence that gives each packet a random number. Time and thread seed it at
+ * the start.
+ */
 const GOLDEN = 0x9e3779b9 | 0;
 
 export interface Pump {
   /** Stops receiving; what was received is answered. */
   close(): Promise<void>;
   readonly addresses: readonly BoundAddress[];
-  /** Of each address, for a process that takes over. */
+  /** The file descriptor of each address, for a process that takes over. */
   readonly descriptors: readonly number[];
   /** Binds one more address. Rejects with ENOBUFS if the pump is full. */
   add(address: ListenAddress): Promise<Pick<HeldSocket, "port" | "descriptor" | "close">>;
@@ -52,15 +56,16 @@ export interface Pump {
 /** Binds every address and serves until closed. Rejects if an address cannot be bound. */
 export async function startPump(reader: Reader, seed: number, slow: SlowLink): Promise<Pump> {
   const sockets: Socket[] = [];
-  const turn = createTurn(reader, sockets, seed, slow);
+  const onDatagram = createDatagramHandler(reader, sockets, seed, slow);
   try {
     for (const address of reader.data.listen) {
-      sockets.push(await bind(address, reader.data.udp.bufferOctets, turn));
+      sockets.push(await bind(address, reader.data.udp.bufferOctets, onDatagram));
     }
   } catch (error) {
     for (const socket of sockets) socket.close();
     throw error;
   }
+
   return {
     addresses: sockets.map((socket) => ({
       host: socket.address().address,
@@ -68,7 +73,7 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
     })),
     descriptors: sockets.map(datagramDescriptor),
     async add(address) {
-      const socket = await bind(address, reader.data.udp.bufferOctets, turn);
+      const socket = await bind(address, reader.data.udp.bufferOctets, onDatagram);
       sockets.push(socket);
       const close = (): void => {
         if (sockets.includes(socket)) sockets.splice(sockets.indexOf(socket), 1)[0]!.close();
@@ -85,11 +90,14 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
 
 type OnDatagram = (socket: Socket, message: Uint8Array, from: RemoteInfo) => void;
 
-/** One of several sockets of an address; 0 `bufferOctets` leaves what the kernel gives. */
+/**
+ * Binds one of the sockets that share an address. A `bufferOctets` of 0 keeps the system's buffer
+ * sizes.
+ */
 export function bind(
   address: ListenAddress,
   bufferOctets: number,
-  turn: OnDatagram,
+  onDatagram: OnDatagram,
 ): Promise<Socket> {
   const family = address.family;
   const socket = createSocket({
@@ -101,7 +109,8 @@ export function bind(
     // Answers go to addresses, never to names: without this each one would wait for a tick.
     lookup: (host, _options, done) => done(null, host, family),
   });
-  socket.on("message", (message, from) => turn(socket, message, from));
+  socket.on("message", (message, from) => onDatagram(socket, message, from));
+
   return new Promise((resolve, reject) => {
     const fail = (error: Error): void => {
       socket.close();
@@ -109,90 +118,101 @@ export function bind(
     };
     socket.once("error", fail);
     const { host, port, descriptor } = address;
-    const where = descriptor === undefined ? { address: host, port } : { fd: descriptor };
-    socket.bind(where, () => {
+    const options = descriptor === undefined ? { address: host, port } : { fd: descriptor };
+    socket.bind(options, () => {
       socket.removeListener("error", fail);
-      // ICMP errors of earlier answers surface here; they are not ours to mend.
+      // ICMP errors for earlier answers arrive here. Nothing can be done about them.
       socket.on("error", () => {});
       resolve(socket);
     });
   });
 }
 
-/** The loop of one thread: each datagram to a slot, through the kernel, and back. */
-function createTurn(
+/**
+ * Returns the datagram handler of one thread. It copies each query to a slot, runs the kernel, and
+ * sends the answer.
+ */
+function createDatagramHandler(
   reader: Reader,
   sockets: readonly Socket[],
   seed: number,
   slow: SlowLink,
 ): OnDatagram {
   const { answerer, counters, memory, data } = reader;
-  const slab = tableViews(new ArrayBuffer(RING * UDP_SLOT_STRIDE));
+  const slab = tableViews(new ArrayBuffer(RING_SLOTS * UDP_SLOT_STRIDE));
   const sample = createSampler(memory.overload, data.reader);
-  let awake = false;
-  let next = 0;
-  let budget = RING / 2;
-  let chance = seed | 0;
+  let isInTurn = false;
+  let nextSlot = 0;
+  let freeSlots = RING_SLOTS / 2;
+  let randomState = seed | 0;
   let unixSecs = 0;
   let nowMs = 0;
 
-  const sleep = (): void => {
-    awake = false;
+  const endTurn = (): void => {
+    isInTurn = false;
     goOffline(memory.control, data.reader);
     countTurn(reader);
     let queued = 0;
     for (const socket of sockets) queued += socket.getSendQueueCount();
-    budget = Math.max(RING / 2 - queued, 0);
+    freeSlots = Math.max(RING_SLOTS / 2 - queued, 0);
   };
 
   return (socket, message, from) => {
     const since = performance.now();
     answerer.root = observeRoot(memory.control, data.reader);
-    if (!awake) {
-      awake = true;
+    if (!isInTurn) {
+      isInTurn = true;
       unixSecs = Math.floor(Date.now() / 1000);
       nowMs = monotonicMs();
-      setImmediate(sleep);
+      setImmediate(endTurn);
     }
+
     // Port 0 cannot be answered, and is only ever forged.
     if (from.port === 0) {
       counters[COUNTER_DROPPED_PORT] = counters[COUNTER_DROPPED_PORT]! + 1;
       return;
     }
-    if (budget === 0) {
+    if (freeSlots === 0) {
       counters[COUNTER_DROPPED_SEND] = counters[COUNTER_DROPPED_SEND]! + 1;
       return;
     }
-    budget -= 1;
-    chance = (chance + GOLDEN) | 0;
-    const at = next * UDP_SLOT_STRIDE;
-    next = (next + 1) & (RING - 1);
-    putRequest(slab, at, message, from);
-    slab.i32[(at + slot.PACKET_SLOT_RANDOM) >> 2] = Math.imul(chance ^ (chance >>> 15), 0x85ebca6b);
-    slab.u32[(at + slot.PACKET_SLOT_UNIX_SECS) >> 2] = unixSecs;
-    slab.u32[(at + slot.PACKET_SLOT_NOW_MS) >> 2] = nowMs;
-    let sizeOut = answerer.answer(slab, at);
-    sample(slab, at);
-    if (slab.u8[at + slot.PACKET_SLOT_VERDICT] === VERDICT_SLOW) {
+
+    freeSlots -= 1;
+    randomState = (randomState + GOLDEN) | 0;
+    const slotAt = nextSlot * UDP_SLOT_STRIDE;
+    nextSlot = (nextSlot + 1) & (RING_SLOTS - 1);
+    putRequest(slab, slotAt, message, from);
+    slab.i32[(slotAt + slot.PACKET_SLOT_RANDOM) >> 2] = Math.imul(
+      randomState ^ (randomState >>> 15),
+      0x85ebca6b,
+    );
+    slab.u32[(slotAt + slot.PACKET_SLOT_UNIX_SECS) >> 2] = unixSecs;
+    slab.u32[(slotAt + slot.PACKET_SLOT_NOW_MS) >> 2] = nowMs;
+
+    let sizeOut = answerer.answer(slab, slotAt);
+    sample(slab, slotAt);
+    if (slab.u8[slotAt + slot.PACKET_SLOT_VERDICT] === VERDICT_SLOW) {
       const send = (octets: Uint8Array): void => {
         if (sockets.includes(socket)) socket.send(octets, from.port, from.address, () => {});
       };
-      if (slow.ask(questionOf(slab, at), replyWith(send)) !== 0) return;
-      sizeOut = answerer.refuseSlow(slab, at);
+      if (slow.ask(questionOf(slab, slotAt), replyWith(send)) !== 0) return;
+      sizeOut = answerer.refuseSlow(slab, slotAt);
     }
-    const start = at + slot.PACKET_SLOT_SIZE;
+
+    const start = slotAt + slot.PACKET_SLOT_SIZE;
     if (sizeOut === 0) return;
     socket.send(slab.u8, start, sizeOut, from.port, from.address);
     addDurations(counters, HISTOGRAM_ANSWER_TIME, performance.now() - since, 1);
   };
 }
 
-/** The datagram, its sender and the room for an answer, into the slot at `at`. */
+/** Writes the datagram, its sender and the size limit of the answer into the slot at `at`. */
 function putRequest(slab: TableViews, at: number, message: Uint8Array, from: RemoteInfo): void {
   const size = Math.min(message.length, UDP_SIZE_MAX);
-  // A request beyond any slot is cut; the parser then finds its end missing.
+  // A request larger than a slot is truncated, and the parser then finds it incomplete.
   const octets = size === message.length ? message : message.subarray(0, size);
   slab.u8.set(octets, at + slot.PACKET_SLOT_SIZE);
+
   const clientAt = at + slot.PACKET_SLOT_CLIENT;
   slab.u8[at + slot.PACKET_SLOT_FAMILY] = writeAddress(from.address, slab.u8, clientAt);
   slab.u8[at + slot.PACKET_SLOT_TRANSPORT] = TRANSPORT_UDP;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Thread udp-N: receives, answers and sends until the server stops. It reads tables, never the
- * configuration.
+ * The entry of each UDP thread (udp-N): receives and answers queries until the server stops, and
+ * follows the orders of the main thread. It reads the table, never the configuration.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parentPort } from "node:worker_threads";
@@ -31,15 +31,19 @@ parentPort?.on("message", async (order: ReaderOrder) => {
   if (order.kind === "drain") await drain(order.ms);
   if (order.kind === "stop") await stop();
 });
+
 await listeners.opened;
-// It saves 3 MiB. That is worth a delay of some answers only if memory is tight.
+// A garbage collection saves 3 MiB. That is worth a delay of some answers only if memory is tight.
 if (isMemoryTight()) collectAfterStart();
 else collectInPause(() => reader.counters[COUNTER_QUERIES_UDP]!);
 
-/** Only clients of forwarded zones have to be waited for. New queries are answered meanwhile. */
+/**
+ * Waits for the pending queries of forwarded zones, and then stops. New queries are answered
+ * meanwhile.
+ */
 async function drain(ms: number): Promise<void> {
-  const until = performance.now() + Math.min(ms, SLOW_MS_MAX);
-  while (slow.waiting > 0 && performance.now() < until) await sleep(SLOW_POLL_MS);
+  const deadline = performance.now() + Math.min(ms, SLOW_MS_MAX);
+  while (slow.waiting > 0 && performance.now() < deadline) await sleep(SLOW_POLL_MS);
   await stop();
 }
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The sockets of a UDP thread, and the choice of the loop that serves each of them. */
+/**
+ * Opens the sockets of a UDP thread, and assigns each to a "pump": the loop that receives and
+ * answers, either in the addon (native.ts) or with node:dgram (dgram.ts).
+ */
 
 import { READER_STATE_SERVING } from "../../src/base/layout/gen/enums.ts";
 import { hasInterface, type ListenAddress } from "../../src/base/system/address.ts";
@@ -31,27 +34,33 @@ export function startListeners(reader: Reader, slow: SlowLink): UdpListeners {
     data: { ...data, listen },
   });
 
-  /** For addresses that the native pump has no room for, and those with an interface, which it cannot bind. */
+  /**
+   * A node:dgram pump for the addresses that the native pump has no room for, or cannot bind
+   * because they name an interface.
+   */
   let overflow: Pump | null = null;
   const addOverflow = async (address: ListenAddress): Promise<HeldSocket> => {
     overflow ??= await startDgramPump(listeningOn([]), ~seed, slow);
     return { role: "udp", host: address.host, ...(await overflow.add(address)) };
   };
+
   const open = async () => {
     const plainCount = data.listen.filter((address) => !hasInterface(address)).length;
-    const room = isNative ? Math.min(plainCount, NATIVE_SOCKETS_MAX) : data.listen.length;
+    const mainPumpCount = isNative ? Math.min(plainCount, NATIVE_SOCKETS_MAX) : data.listen.length;
     const startPump = isNative ? startNativePump : startDgramPump;
-    const opened = await startPump(listeningOn(data.listen.slice(0, room)), seed, slow);
+    const opened = await startPump(listeningOn(data.listen.slice(0, mainPumpCount)), seed, slow);
     setReaderState(reader, READER_STATE_SERVING);
+
     for (const [i, { port }] of opened.addresses.entries()) {
-      // The host as it was configured: by it the next process finds the socket again.
+      // Keep the host as it was configured, because the next process finds the socket by it.
       const { host } = data.listen[i]!;
       sockets.add({ role: "udp", host, port, descriptor: opened.descriptors[i]!, close: null });
     }
-    for (const address of data.listen.slice(room)) sockets.add(await addOverflow(address));
-    return { opened, ready: readyOn(sockets.list()), sockets: sockets.list() };
+    for (const address of data.listen.slice(mainPumpCount)) sockets.add(await addOverflow(address));
+    return { opened, ready: buildReadyReport(sockets.list()), sockets: sockets.list() };
   };
-  const pump = openSockets(reader, () => readyOn(data.listen), open);
+
+  const pump = openSockets(reader, () => buildReadyReport(data.listen), open);
   const add = async (address: ListenAddress): Promise<HeldSocket> => {
     if (isNative && hasInterface(address)) return pump.then(() => addOverflow(address));
 
@@ -62,6 +71,7 @@ export function startListeners(reader: Reader, slow: SlowLink): UdpListeners {
       return addOverflow(address);
     }
   };
+
   return {
     opened: pump,
     follow: (addresses) => sockets.follow("udp", addresses, add),
@@ -72,6 +82,6 @@ export function startListeners(reader: Reader, slow: SlowLink): UdpListeners {
   };
 }
 
-function readyOn(addresses: ReaderReady["addresses"]): ReaderReady {
+function buildReadyReport(addresses: ReaderReady["addresses"]): ReaderReady {
   return { kind: "ready", addresses: addresses.map(({ host, port }) => ({ host, port })) };
 }

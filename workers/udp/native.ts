@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Receives and sends datagrams in batches through the addon.
+ * The native UDP pump: receives and sends datagrams in batches through the addon. A "turn" is one
+ * call into its loop.
  *
  * The thread sleeps in native code and not in its event loop, which saves a system call for each
  * batch. But it must also receive messages from other threads. So a turn in native code is limited,
@@ -32,9 +33,9 @@ import { countTurn, type Reader } from "../boot.ts";
 import type { Pump } from "./dgram.ts";
 
 /**
- * A turn without traffic ends after that long, because timers of the event loop have no descriptor. Each
- * turn in which nothing happens at all is twice as long as the one before. Timers may be late by that: the
- * shortest one in this thread at rest is of two seconds.
+ * The range of the duration of a turn without traffic. A turn must end, because timers of the event
+ * loop have no descriptor to wait for. Each idle turn is twice as long as the one before. Timers
+ * may be that late, but the shortest one of an idle thread is two seconds.
  */
 const IDLE_MS = { min: 100, max: 800 } as const;
 
@@ -43,6 +44,7 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
   const { data, memory, answerer, counters } = reader;
   const native = loadNative();
   if (native.addon === null) throw new Error(`the native pump cannot be used: ${native.reason}`);
+
   const slab = tableViews(new ArrayBuffer(native.addon.slabSize));
   const { control, overload, settings } = memory;
   const pump = openNativePump(
@@ -51,56 +53,65 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
     data.listen,
     data.udp.bufferOctets,
     seed,
-    optionsOf(native.addon, reader),
+    buildPumpOptions(native.addon, reader),
   );
-  if (data.udp.pin) pin(native.addon, data.reader);
+  if (data.udp.pin) pinToProcessor(native.addon, data.reader);
+
   const { sent } = answerer;
+  // Answers a batch if the addon cannot call the kernel directly.
   const answerSlots: AnswerSlots = (count, root, first) => {
-    // Those of the batch before.
+    // Report when the answers of the previous batch were sent.
     sent?.(pump.sentAgo());
     answerer.root = root;
     answerer.answerBatch(slab, first * UDP_SLOT_STRIDE, UDP_SLOT_STRIDE, count);
     pump.keepSlow(first, count);
     for (let i = first; i < first + count; i += 1) {
-      const at = i * UDP_SLOT_STRIDE;
-      if (slab.u8[at + PACKET_SLOT_VERDICT] === VERDICT_SLOW) answerer.refuseSlow(slab, at);
+      const slotAt = i * UDP_SLOT_STRIDE;
+      if (slab.u8[slotAt + PACKET_SLOT_VERDICT] === VERDICT_SLOW) answerer.refuseSlow(slab, slotAt);
     }
   };
   const answer = answerer.native ?? answerSlots;
   const handOver = createHandOver(reader, native.addon, pump, slab, slow);
-  let closed: (() => void) | null = null;
+
+  let onClosed: (() => void) | null = null;
   let idleMs: number = IDLE_MS.min;
   const turn = (): void => {
     const since = performance.now();
-    const received = pump.run(answer, closed === null ? idleMs : 0, slow.waiting);
+    const received = pump.run(answer, onClosed === null ? idleMs : 0, slow.waiting);
     const isQuiet = received + slow.waiting === 0 && performance.now() - since >= idleMs;
     idleMs = isQuiet ? Math.min(idleMs * 2, IDLE_MS.max) : IDLE_MS.min;
+
     sent?.(pump.sentAgo());
     countTurn(reader);
     handOver();
-    if (closed === null) {
+    if (onClosed === null) {
       setImmediate(turn);
       return;
     }
-    // It may have taken more than one turn answers.
+
+    // The pump may have received more datagrams than one turn answers.
     pump.finish();
     while (pump.run(answer, 0) > 0) handOver();
     pump.close();
-    closed();
+    onClosed();
   };
   setImmediate(turn);
+
   return {
     addresses: pump.addresses,
     descriptors: pump.descriptors,
     add: async (address) => ({ port: address.port, descriptor: pump.add(address), close: null }),
     close: () =>
       new Promise((resolve) => {
-        closed = resolve;
+        onClosed = resolve;
       }),
   };
 }
 
-/** What a turn kept goes to the transfer thread; its replies leave by the sockets they came to. */
+/**
+ * Returns a function that passes the slow requests of the last turn to the transfer thread. Each
+ * reply is sent from the socket at which its request arrived.
+ */
 function createHandOver(
   { answerer }: Reader,
   addon: NativeAddon,
@@ -112,23 +123,24 @@ function createHandOver(
   return () => {
     const count = pump.takeSlow(sockets);
     for (let i = 0; i < count; i += 1) {
-      const at = addon.slowAt + i * UDP_SLOT_STRIDE;
+      const slotAt = addon.slowAt + i * UDP_SLOT_STRIDE;
       const socket = sockets[i]!;
-      const question = questionOf(slab, at);
+      const question = questionOf(slab, slotAt);
       const { client, family, port } = question;
       const send = (octets: Uint8Array): void => {
         if (octets.length > 0) pump.send(socket, client, family, port, octets);
       };
-      const asked = slow.ask(question, replyWith(send));
-      if (asked !== 0) continue;
-      const size = answerer.refuseSlow(slab, at);
-      const start = at + PACKET_SLOT_SIZE;
+
+      const requestId = slow.ask(question, replyWith(send));
+      if (requestId !== 0) continue;
+      const size = answerer.refuseSlow(slab, slotAt);
+      const start = slotAt + PACKET_SLOT_SIZE;
       send(slab.u8.subarray(start, start + size));
     }
   };
 }
 
-function optionsOf(addon: NativeAddon, { data }: Reader): NativePumpOptions {
+function buildPumpOptions(addon: NativeAddon, { data }: Reader): NativePumpOptions {
   const { spread, workers, busyPollMicros, spinMicros } = data.udp;
   return {
     incomingCpu: spread === "incoming-cpu" ? addon.cpuAt(data.reader) : -1,
@@ -138,7 +150,7 @@ function optionsOf(addon: NativeAddon, { data }: Reader): NativePumpOptions {
   };
 }
 
-function pin(addon: NativeAddon, index: number): void {
+function pinToProcessor(addon: NativeAddon, index: number): void {
   const errno = addon.pinThread(addon.cpuAt(index));
   if (errno !== 0)
     throw new Error(`this thread cannot be pinned to a processor: ${getSystemErrorName(-errno)}`);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Loads the program at XDP and represents it among the readers of the table. The program itself
- * (src/runtime/dataplane/xdp) runs in the Linux kernel.
+ * The XDP thread: loads the XDP program (src/runtime/dataplane/xdp), which answers queries inside
+ * the Linux kernel, and acts for it as a reader of the table.
  *
  * It needs a thread of its own, because the system takes a second or more to verify the program.
  * If this thread dies, the program passes all queries to the sockets. After a stop it goes on answering
@@ -50,12 +50,13 @@ port.on("message", async (order: XdpOrder | { readonly kind: "stop" }) => {
 });
 
 async function start(): Promise<XdpReader | null> {
-  const program = load();
+  const program = loadProgram();
   if (typeof program === "string") {
     report({ mode: data.mode, refusal: program, interfaces: [] }, []);
     return null;
   }
 
+  // With links of an earlier thread or server, its program is still attached.
   if (data.links.length > 0) {
     port.postMessage({ kind: "loaded" } satisfies XdpReport);
     await waitForLiveTable();
@@ -66,9 +67,11 @@ async function start(): Promise<XdpReader | null> {
   return started;
 }
 
-function load(): XdpProgram | string {
-  const flag = existsSync(REAL_TIME_FILE) ? readFileSync(REAL_TIME_FILE, "utf8") : "";
-  if (isRealTime(version(), flag)) return "real-time kernels (PREEMPT_RT) are not supported";
+function loadProgram(): XdpProgram | string {
+  const realTimeFlag = existsSync(REAL_TIME_FILE) ? readFileSync(REAL_TIME_FILE, "utf8") : "";
+  if (isRealTime(version(), realTimeFlag))
+    return "real-time kernels (PREEMPT_RT) are not supported";
+
   const { maps = null, table } = data.memory;
   const native = loadNative();
   if (native.addon === null) return native.reason;
@@ -76,7 +79,10 @@ function load(): XdpProgram | string {
   return loadXdp(native.addon, maps, table.byteLength, data.udpSizeMax, data.reader);
 }
 
-/** With a saved table the new program would pass all EDNS queries, which the previous one still answers. */
+/**
+ * Waits for a table that is not merely the saved one. With that, the new program would pass all
+ * EDNS queries to the sockets, while the previous program still answers them.
+ */
 async function waitForLiveTable(): Promise<void> {
   const { control } = memory;
   const isLive = (): boolean =>
