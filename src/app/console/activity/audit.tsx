@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The audit log: who has changed what. The server searches it, since it keeps far more than a page can. */
+/**
+ * The tab "Audit log", which lists each change made on this server and its author. The filters are
+ * applied by the server, because it keeps far more entries than the browser can hold.
+ */
 
 import { useMemo, useRef } from "preact/hooks";
 import { nameWithFollower } from "../../../base/common/follower-text.ts";
@@ -13,7 +16,7 @@ import { clockText, Days, type Line } from "./days.tsx";
 import { deedText, hasFailed, repeatsOf, resultText, valueLines } from "./deeds.ts";
 import { useLog } from "./log.ts";
 
-const PART = 200;
+const ENTRIES_PER_REQUEST = 200;
 const LOCAL_ORIGINS = ["control socket", "command line"];
 
 const RESULTS = [
@@ -29,18 +32,22 @@ export function Audit() {
   const log = useLog<Entry>({
     route: "audit",
     filter: { find, who, result },
-    limit: PART,
+    limit: ENTRIES_PER_REQUEST,
     keyOf: ({ id }) => id!,
     after: ({ id }) => ({ after: id }),
-    before: ({ id }) => ({ before: id, limit: PART }),
+    before: ({ id }) => ({ before: id, limit: ENTRIES_PER_REQUEST }),
   });
+
   const rows = useMemo(() => repeatsOf(log.data ?? []), [log.data]);
-  // A filter must not take the others out of the choice.
-  const people = useRef(new Set<string>()).current.add(who);
-  for (const one of log.data ?? []) people.add(one.who);
-  const choices = [...people.add("")]
+
+  // Remembers every user seen so far, so that filtering by one user does not remove the others from
+  // the list.
+  const seenUsers = useRef(new Set<string>()).current.add(who);
+  for (const entry of log.data ?? []) seenUsers.add(entry.who);
+  const choices = [...seenUsers.add("")]
     .sort()
     .map((value) => ({ value, title: value || "Everybody" }));
+
   return (
     <>
       <div class="row activity-filters">
@@ -53,7 +60,7 @@ export function Audit() {
           <Days
             key={filter}
             rows={rows}
-            lineOf={lineOf}
+            lineOf={describeEntries}
             log={log}
             empty={
               filter === "" ? "Nobody has made a change on this server yet." : "No entry matches."
@@ -66,12 +73,13 @@ export function Audit() {
   );
 }
 
-/** `entries` are newest first. */
-function lineOf(entries: readonly Entry[]): Line {
+/** Builds the row for a group of repeated entries. `entries` are newest first. */
+function describeEntries(entries: readonly Entry[]): Line {
   const [entry] = entries as readonly [Entry];
   const { at, who, from, follower, detail, parameters } = entry;
   const title = deedText(entry);
   const origin = LOCAL_ORIGINS.includes(from) ? `on the ${from}` : `from ${from}`;
+
   return {
     key: entries.at(-1)!.id!,
     at,
@@ -102,16 +110,16 @@ const COLUMNS: readonly Column<Entry>[] = [
   {
     title: "Result",
     kind: "long",
-    cell: (one) => `${resultText(one)} (${one.status})${one.detail && `: ${one.detail}`}`,
+    cell: (entry) => `${resultText(entry)} (${entry.status})${entry.detail && `: ${entry.detail}`}`,
   },
 ];
 
 function Parameters({ of: { parameters } }: { of: Entry }) {
-  const given = Object.entries(parameters).filter(([, value]) => value !== "");
-  if (given.length === 0) return <span class="soft">none</span>;
+  const nonEmpty = Object.entries(parameters).filter(([, value]) => value !== "");
+  if (nonEmpty.length === 0) return <span class="soft">none</span>;
   return (
     <dl class="activity-parameters">
-      {given.map(([name, value]) => (
+      {nonEmpty.map(([name, value]) => (
         <div key={name}>
           <dt>{name}</dt>
           <dd>{valueLines(value).join("\n")}</dd>

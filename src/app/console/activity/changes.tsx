@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The changes of state: one row for each cause. */
+/**
+ * The tab "Changes of state", which lists the state transitions of POPs, endpoints, zones and so
+ * on. Transitions with a common cause share one row; groups.ts forms those groups.
+ */
 import { useMemo } from "preact/hooks";
 import type { TransitionDocument as Change } from "../../../state/documents/documents.ts";
 import { href, useQuery } from "../data/address.ts";
@@ -24,14 +27,17 @@ import {
 } from "./groups.ts";
 import { LIMIT_MAX, useLog } from "./log.ts";
 
-/** Enough for a screen, unless a start or a large failure has filled them. */
-const FIRST = 500;
+/**
+ * Changes in the first request. They fill a screen, unless a start or a large failure caused most
+ * of them.
+ */
+const FIRST_REQUEST_LIMIT = 500;
 
 const KINDS = [
   { value: "", title: "All kinds" },
   ...Object.entries(NOUNS).map(([value, [, title]]) => ({ value, title })),
 ];
-const SHOWS = [
+const SHOW_CHOICES = [
   { value: "", title: "All" },
   { value: "problems", title: "Problems only" },
 ];
@@ -44,33 +50,35 @@ export function Changes() {
   const log = useLog<Change>({
     route: "transitions",
     filter: {},
-    // A filter looks at all that the server keeps.
-    limit: filter === "" ? FIRST : LIMIT_MAX,
+    // The filters run in the browser, so they need all changes that the server keeps.
+    limit: filter === "" ? FIRST_REQUEST_LIMIT : LIMIT_MAX,
     keyOf: ({ sequence }) => String(sequence),
-    // A server that was killed has lost its last entries, and uses their numbers again. So the
-    // last known one is asked for once more.
+    // A server that was killed loses its last entries and reuses their sequence numbers. To detect
+    // that, the last known entry is requested again and compared.
     after: ({ sequence }) => ({ after: sequence - 1 }),
     fits: ({ sequence, atMs }, [first]) => first?.sequence === sequence && first.atMs === atMs,
     before: () => ({ limit: LIMIT_MAX }),
   });
+
   const groups = useMemo(() => groupsOf(log.data ?? []), [log.data]);
   const rows = groups
     .filter((group) => (show === "" || isProblem(group)) && (find === "" || hasWords(group, find)))
-    .map((group) => (kind === "" ? group : group.filter((one) => one.kind === kind)))
+    .map((group) => (kind === "" ? group : group.filter((change) => change.kind === kind)))
     .filter(({ length }) => length > 0);
+
   return (
     <>
       <div class="row activity-filters">
         <Search label="Search the changes" value={find} onSearch={setFind} />
         <Select label="Kind" choices={KINDS} value={kind} onChoose={setKind} />
-        <Switch label="Show" choices={SHOWS} value={show} onChoose={setShow} />
+        <Switch label="Show" choices={SHOW_CHOICES} value={show} onChoose={setShow} />
       </div>
       <Await of={log}>
         {() => (
           <Days
             key={filter}
             rows={rows}
-            lineOf={lineOf}
+            lineOf={describeGroup}
             log={log}
             empty={filter === "" ? "There are no changes of state yet." : "No change matches."}
             end="This server keeps no older changes."
@@ -81,7 +89,7 @@ export function Changes() {
   );
 }
 
-function lineOf(group: Group): Line {
+function describeGroup(group: Group): Line {
   const { sequence, at } = group[0]!;
   const { reason, ...headline } = headlineOf(group);
   return {
@@ -95,7 +103,7 @@ function lineOf(group: Group): Line {
         label={`Changes of ${headline.title}`}
         columns={COLUMNS}
         rows={group}
-        keyOf={(one) => String(one.sequence)}
+        keyOf={(change) => String(change.sequence)}
         empty=""
         pageSize={20}
       />
@@ -108,20 +116,23 @@ const COLUMNS: readonly Column<Change>[] = [
   { title: "What", kind: "name", cell: (change) => <Subject change={change} /> },
   {
     title: "Change",
-    cell: (one) => (
+    cell: (change) => (
       <span class="nowrap">
-        {one.from !== "" && `${stateText(one.kind, one.from)} → `}
-        <Badge tone={toneOfChange(one)}>{stateText(one.kind, one.to)}</Badge>
+        {change.from !== "" && `${stateText(change.kind, change.from)} → `}
+        <Badge tone={toneOfChange(change)}>{stateText(change.kind, change.to)}</Badge>
       </span>
     ),
   },
   { title: "Why", kind: "long", cell: ({ reason }) => withLocalTimes(reason) },
 ];
 
+/** The subject of a change, as a link if the console has a page for it. */
 function Subject({ change }: { change: Change }) {
   const { kind, id } = subjectOf(change);
-  const isSigned = kind === "dnssec" && id.endsWith(".");
-  const place = isSigned ? placeOf("signing", { kind: "zone", id }) : placeOf("", { kind, id });
+  const isZoneSigning = kind === "dnssec" && id.endsWith(".");
+  const place = isZoneSigning
+    ? placeOf("signing", { kind: "zone", id })
+    : placeOf("", { kind, id });
   const text = subjectText(change);
   return place === null ? text : <a href={href(place.parts, place.query)}>{text}</a>;
 }

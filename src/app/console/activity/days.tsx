@@ -1,20 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Rows that open, newest first and by day. */
+/**
+ * Shows a log as expandable rows, newest first, under one heading for each day. The audit log and
+ * the changes of state both use it.
+ */
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { Empty } from "../parts/layout.tsx";
 import { Badge } from "../parts/values.tsx";
 import type { Tone } from "../parts/words.ts";
 
+/** The content of one row of a log. */
 export interface Line {
-  /** It stays the same while the row grows, so that it stays open. */
+  /** Must stay the same while entries join the row, so that an expanded row stays expanded. */
   readonly key: string;
   readonly at: string;
   readonly tone: Tone;
+  /** The text of the badge. */
   readonly state: string;
   readonly title: string;
   readonly text: string;
   readonly aside: string;
+  /** Renders the details, which are shown when the row is expanded. */
   readonly content: () => ComponentChildren;
 }
 
@@ -22,35 +28,42 @@ interface DaysProps<T> {
   readonly rows: readonly T[];
   readonly lineOf: (row: T) => Line;
   readonly empty: string;
-  /** Said below the oldest row. */
+  /** The text below the oldest row. */
   readonly end: string;
   readonly log: { readonly hasOlder: boolean; readOlder(): void };
 }
 
-const PAGE = 50;
+const ROWS_PER_PAGE = 50;
 
-const date = new Intl.DateTimeFormat("en-GB", { dateStyle: "full" });
-const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
-export const clockText = (at: string): string => clock.format(new Date(at));
+const dateFormat = new Intl.DateTimeFormat("en-GB", { dateStyle: "full" });
+const clockFormat = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+export const clockText = (at: string): string => clockFormat.format(new Date(at));
 
 function dayText(at: string): string {
-  const text = date.format(new Date(at));
-  const ago = (days: number): string =>
-    date.format(new Date().setDate(new Date().getDate() - days));
-  return text === ago(0) ? "Today" : text === ago(1) ? "Yesterday" : text;
+  const text = dateFormat.format(new Date(at));
+  const dateDaysAgo = (days: number): string =>
+    dateFormat.format(new Date().setDate(new Date().getDate() - days));
+
+  if (text === dateDaysAgo(0)) return "Today";
+  return text === dateDaysAgo(1) ? "Yesterday" : text;
 }
 
-/** A new `key` returns it to its first rows. */
+/**
+ * Shows the first rows, and more at each click on "Show older". Change its `key` to go back to the
+ * first rows.
+ */
 export function Days<T>({ rows, lineOf, empty, end, log }: DaysProps<T>) {
-  const [count, setCount] = useState(PAGE);
+  const [count, setCount] = useState(ROWS_PER_PAGE);
   if (rows.length === 0 && !log.hasOlder) return <Empty>{empty}</Empty>;
+
   const days = Map.groupBy(rows.slice(0, count).map(lineOf), ({ at }) => dayText(at));
   const hasMore = rows.length > count || log.hasOlder;
-  const more = (): void => {
+  const showOlder = (): void => {
     if (!hasMore) return;
-    if (rows.length <= count + PAGE) log.readOlder();
-    setCount(count + PAGE);
+    if (rows.length <= count + ROWS_PER_PAGE) log.readOlder();
+    setCount(count + ROWS_PER_PAGE);
   };
+
   return (
     <>
       {[...days].map(([day, lines]) => (
@@ -64,8 +77,8 @@ export function Days<T>({ rows, lineOf, empty, end, log }: DaysProps<T>) {
         </section>
       ))}
       <p class="activity-end">
-        {(hasMore || count > PAGE) && (
-          <button type="button" aria-disabled={!hasMore} onClick={more}>
+        {(hasMore || count > ROWS_PER_PAGE) && (
+          <button type="button" aria-disabled={!hasMore} onClick={showOlder}>
             Show older
           </button>
         )}

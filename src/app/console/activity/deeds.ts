@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Entries of the audit log in words. */
+/**
+ * Turns entries of the audit log into text for the tab "Audit log", and groups repeated entries.
+ */
 import type { AuditDocument as Entry } from "../../../state/documents/documents.ts";
 
-/** By operation. `{name}` is that parameter. */
-const DEEDS: Readonly<Record<string, string>> = {
+/** The title of an entry, by API operation. `{name}` is replaced by the parameter of that name. */
+const OPERATION_TITLES: Readonly<Record<string, string>> = {
   drain: "Drain {subject}",
   undrain: "End the drain of {subject}",
   resume: "Resume {subject}",
@@ -74,7 +76,7 @@ const DEEDS: Readonly<Record<string, string>> = {
   reload: "Reload the configuration",
 };
 
-const SINGULAR: Readonly<Record<string, string>> = {
+const KIND_NOUNS: Readonly<Record<string, string>> = {
   pops: "the POP",
   pools: "the pool",
   policies: "the policy",
@@ -83,18 +85,21 @@ const SINGULAR: Readonly<Record<string, string>> = {
   names: "the steered name",
 };
 
+/** Returns the title of an entry, such as "Delete the zone example.com". */
 export function deedText({ operation, parameters }: Entry): string {
   const [, dialect, name = operation] = /^(powerdns)\.(.*)$/.exec(operation) ?? [];
   const values: Record<string, string | undefined> = {
     ...(dialect && { zone: parameters["id"] ?? parameters["name"] }),
     ...parameters,
-    kind: SINGULAR[parameters["kind"] ?? ""] ?? parameters["kind"],
+    kind: KIND_NOUNS[parameters["kind"] ?? ""] ?? parameters["kind"],
   };
-  // Operations of a later version: `changeZone` as "Change zone".
-  const plain = name
-    .replace(/[A-Z]/g, (one) => ` ${one.toLowerCase()}`)
-    .replace(/^./, (one) => one.toUpperCase());
-  const text = (DEEDS[name] ?? `${plain} {zone}`).replace(
+
+  // An operation without a title, as from a later version, is spelled out: `changeZone` becomes
+  // "Change zone".
+  const spelledOut = name
+    .replace(/[A-Z]/g, (capital) => ` ${capital.toLowerCase()}`)
+    .replace(/^./, (initial) => initial.toUpperCase());
+  const text = (OPERATION_TITLES[name] ?? `${spelledOut} {zone}`).replace(
     /\{(\w+)\}/g,
     (_, key) => values[key] ?? "",
   );
@@ -116,51 +121,59 @@ export function resultText(entry: Entry): string {
   return RESULTS[entry.status] ?? (entry.status >= 500 ? "failed" : "refused");
 }
 
-/** Between repeated entries. Milliseconds. */
+/** Equal entries that are at most this far apart count as repetitions. */
 const REPEAT_MS = 600_000;
 
-/** `entries` are oldest first. Repetitions of one caller are together, and all is newest first. */
+/**
+ * Groups the entries in which one caller repeats one operation with the same result. `entries` are
+ * oldest first; the groups and their entries are newest first.
+ */
 export function repeatsOf(entries: readonly Entry[]): readonly (readonly Entry[])[] {
-  const keyOf = (one: Entry): string =>
+  const repetitionKey = (entry: Entry): string =>
     JSON.stringify([
-      one.who,
-      one.from,
-      one.follower,
-      deedText(one),
-      one.status,
-      new Date(one.at).toDateString(),
+      entry.who,
+      entry.from,
+      entry.follower,
+      deedText(entry),
+      entry.status,
+      new Date(entry.at).toDateString(),
     ]);
+
   const groups: Entry[][] = [];
-  const open = new Map<string, Entry[]>();
-  for (const one of entries.toReversed()) {
-    const key = keyOf(one);
-    const group = open.get(key);
+  const latestGroupByKey = new Map<string, Entry[]>();
+  for (const entry of entries.toReversed()) {
+    const key = repetitionKey(entry);
+    const group = latestGroupByKey.get(key);
     const isNear =
-      group !== undefined && Date.parse(group.at(-1)!.at) - Date.parse(one.at) <= REPEAT_MS;
-    // Only neighbours, or the order of a drain and its end would be lost. Reports come between all.
-    const isNext = group === groups.at(-1) || one.operation === "sendVerdicts";
-    if (isNear && isNext) group.push(one);
-    else groups.push(open.set(key, [one]).get(key)!);
+      group !== undefined && Date.parse(group.at(-1)!.at) - Date.parse(entry.at) <= REPEAT_MS;
+    // Only adjacent entries are grouped, or the order of a drain and its end would be lost. Health
+    // reports are exempt, because they arrive between all other entries.
+    const isAdjacent = group === groups.at(-1) || entry.operation === "sendVerdicts";
+    if (isNear && isAdjacent) group.push(entry);
+    else groups.push(latestGroupByKey.set(key, [entry]).get(key)!);
   }
+
   return groups;
 }
 
-/** A parameter that is JSON as lines: one for each element of a list. */
+/** Formats the value of a parameter as lines. A JSON list gets one line for each element. */
 export function valueLines(value: string): readonly string[] {
   if (!/^[[{]/.test(value)) return [value];
   try {
     const parsed: unknown = JSON.parse(value);
-    return (Array.isArray(parsed) ? parsed : [parsed]).map((one) => flat(one, false));
+    return (Array.isArray(parsed) ? parsed : [parsed]).map((element) =>
+      formatJsonValue(element, false),
+    );
   } catch {
-    // The log keeps only the beginning of a long one.
+    // The log truncates a long value, which is then no valid JSON.
     return [`${value}…`];
   }
 }
 
-function flat(value: unknown, isInner: boolean): string {
+function formatJsonValue(value: unknown, isNested: boolean): string {
   if (typeof value !== "object" || value === null) return String(value);
   const parts = Array.isArray(value)
-    ? value.map((one) => flat(one, true))
-    : Object.entries(value).map(([key, one]) => `${key}: ${flat(one, true)}`);
-  return isInner && !Array.isArray(value) ? `(${parts.join(", ")})` : parts.join(", ");
+    ? value.map((element) => formatJsonValue(element, true))
+    : Object.entries(value).map(([key, field]) => `${key}: ${formatJsonValue(field, true)}`);
+  return isNested && !Array.isArray(value) ? `(${parts.join(", ")})` : parts.join(", ");
 }

@@ -1,68 +1,92 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Puts the changes of state that have one cause together, and finds their headline. */
+/**
+ * Groups state transitions ("changes") that probably have one cause, such as the failures of all
+ * endpoints of a POP, and writes a headline for each group. The tab "Changes of state" shows one
+ * row for each group. The cause is inferred from the kinds, order and times of the changes.
+ */
 import type { TransitionDocument as Change } from "../../../state/documents/documents.ts";
 import { numberText, type Tone } from "../parts/words.ts";
 
-/** Oldest first; never empty. */
+/** Changes with one cause, oldest first. Never empty. */
 export type Group = readonly Change[];
 
-/** One step of steering records these together, in this order. */
-const STEERING = new Set(["forced", "endpoint", "pop", "pool", "policy"]);
-/** All in milliseconds: within one step; between the machines of one POP; between other equal changes. */
+/**
+ * The kinds of change that one step of steering records together, in this order. "forced" is a
+ * drain or forced state that an operator has set.
+ */
+const STEERING_KINDS = new Set(["forced", "endpoint", "pop", "pool", "policy"]);
+/**
+ * The longest gaps between changes that belong together: within one step of steering, between the
+ * machines of one POP, and between equal changes outside steering.
+ */
 const [STEP_MS, POP_MS, SAME_MS] = [100, 15_000, 5000];
-/** Between the machines of POPs that fail or return together. */
+/** The longest gap between the machines of several POPs that fail or recover together. */
 const TOGETHER_MS = 2000;
 
-const ofKind = (group: Group, kind: string): Group => group.filter((one) => one.kind === kind);
+const filterByKind = (group: Group, kind: string): Group =>
+  group.filter((change) => change.kind === kind);
 
-/** The state of a zone has its serial. */
-const bare = (state: string): string => state.replace(/^([a-z]+) \d+$/, "$1");
+/** Removes the serial that ends the state of a zone: "loaded 7" becomes "loaded". */
+const stripSerial = (state: string): string => state.replace(/^([a-z]+) \d+$/, "$1");
 
-function stepsOf(changes: readonly Change[]): readonly Group[] {
+/** Splits changes into the steps of steering that recorded them. */
+function splitIntoSteps(changes: readonly Change[]): readonly Group[] {
   const steps: Change[][] = [];
-  for (const one of changes) {
+  for (const change of changes) {
     const last = steps.at(-1)?.at(-1);
-    const isNewOrder = one.kind === "forced" && (last?.kind !== "forced" || last.to !== one.to);
+    const isNewCommand =
+      change.kind === "forced" && (last?.kind !== "forced" || last.to !== change.to);
     const isNewRound =
-      one.kind === "endpoint" && last?.kind !== "endpoint" && last?.kind !== "forced";
-    if (last === undefined || one.atMs - last.atMs > STEP_MS || isNewOrder || isNewRound)
+      change.kind === "endpoint" && last?.kind !== "endpoint" && last?.kind !== "forced";
+    if (last === undefined || change.atMs - last.atMs > STEP_MS || isNewCommand || isNewRound)
       steps.push([]);
-    steps.at(-1)!.push(one);
+    steps.at(-1)!.push(change);
   }
   return steps;
 }
 
-/** The machines of a POP fail or return one after the other, and it is degraded meanwhile. */
-function continues(group: Group, step: Group): boolean {
+/**
+ * Whether `step` has the same cause as `group`. The machines of a POP fail or recover one after the
+ * other, so one outage spans several steps, and the POP is degraded meanwhile.
+ */
+function continuesGroup(group: Group, step: Group): boolean {
   const [first, next] = [group[0]!, step[0]!];
   if (next.kind === "forced" || next.atMs - group.at(-1)!.atMs > POP_MS) return false;
   if (next.kind !== "endpoint") return next.atMs - group.at(-1)!.atMs <= 10 * STEP_MS;
   if (first.kind !== "endpoint" || first.to !== next.to) return false;
-  const pops = new Map(ofKind(group, "pop").map(({ subject, to }) => [subject, to]));
-  const own = ofKind(step, "pop");
-  // A start, and an outage of many POPs, in which the machines of all of them take turns.
-  const isUnfinished = first.from === "unknown" || [...pops.values()].includes("degraded");
+
+  const popStates = new Map(filterByKind(group, "pop").map(({ subject, to }) => [subject, to]));
+  const popChanges = filterByKind(step, "pop");
+
+  // At a start, and in an outage of many POPs, the changes of the machines of different POPs are
+  // interleaved.
+  const isUnfinished = first.from === "unknown" || [...popStates.values()].includes("degraded");
   const isAlike = first.from === next.from && next.atMs - group.at(-1)!.atMs <= TOGETHER_MS;
   if (isUnfinished && isAlike) return true;
-  if (own.length === 0) return pops.size === 0 || [...pops.values()].includes("degraded");
-  return pops.size === 0 || own.every(({ subject }) => pops.has(subject));
+
+  if (popChanges.length === 0)
+    return popStates.size === 0 || [...popStates.values()].includes("degraded");
+  return popStates.size === 0 || popChanges.every(({ subject }) => popStates.has(subject));
 }
 
-/** `changes` are oldest first. The groups are newest first. */
+/** Groups changes by their cause. `changes` are oldest first, and the groups are newest first. */
 export function groupsOf(changes: readonly Change[]): readonly Group[] {
   const groups: Change[][] = [];
-  for (const step of stepsOf(changes.filter(({ kind }) => STEERING.has(kind)))) {
+  for (const step of splitIntoSteps(changes.filter(({ kind }) => STEERING_KINDS.has(kind)))) {
     const last = groups.at(-1);
-    if (last !== undefined && continues(last, step)) last.push(...step);
+    if (last !== undefined && continuesGroup(last, step)) last.push(...step);
     else groups.push([...step]);
   }
-  const open = new Map<string, Change[]>();
-  for (const one of changes.filter(({ kind }) => !STEERING.has(kind))) {
-    const key = `${one.kind} ${bare(one.to)}`;
-    const last = open.get(key);
-    if (last !== undefined && one.atMs - last.at(-1)!.atMs <= SAME_MS) last.push(one);
-    else groups.push(open.set(key, [one]).get(key)!);
+
+  // Outside steering, changes of one kind to the same state are grouped if they are close in time.
+  const latestGroupByKey = new Map<string, Change[]>();
+  for (const change of changes.filter(({ kind }) => !STEERING_KINDS.has(kind))) {
+    const key = `${change.kind} ${stripSerial(change.to)}`;
+    const last = latestGroupByKey.get(key);
+    if (last !== undefined && change.atMs - last.at(-1)!.atMs <= SAME_MS) last.push(change);
+    else groups.push(latestGroupByKey.set(key, [change]).get(key)!);
   }
+
   return groups.sort((a, b) => b[0]!.sequence - a[0]!.sequence);
 }
 
@@ -75,21 +99,21 @@ const TONES: readonly (readonly [Tone, RegExp])[] = [
   ["good", /^(up|normal|loaded|ok|running|announced|believed|trusted|100 %)$/],
 ];
 
-/** What an operator has ordered is no problem. */
+/** Returns the colour of a change. A state that an operator has forced is neutral. */
 export function toneOfChange({ kind, to }: Change): Tone {
   if (kind === "forced" && to !== "damaged") return "";
-  return TONES.find(([, words]) => words.test(bare(to)))?.[0] ?? "";
+  return TONES.find(([, words]) => words.test(stripSerial(to)))?.[0] ?? "";
 }
 
 export function isProblem(group: Group): boolean {
   if (group[0]!.kind === "forced") {
-    return group.some((one) => one.to === "all-down" || one.to === "damaged");
+    return group.some((change) => change.to === "all-down" || change.to === "damaged");
   }
   const { tone } = headlineOf(group);
-  return tone === "warn" || group.some((one) => toneOfChange(one) === "bad");
+  return tone === "warn" || group.some((change) => toneOfChange(change) === "bad");
 }
 
-/** By kind: one of them, and several. */
+/** For each kind of change: the words before a single subject, and the title for several. */
 export const NOUNS: Readonly<Record<string, readonly [string, string]>> = {
   forced: ["", "Drains and forced states"],
   pop: ["POP", "POPs"],
@@ -109,11 +133,14 @@ export const NOUNS: Readonly<Record<string, readonly [string, string]>> = {
   server: ["Server", "Server"],
 };
 
-/** What a change is about, with forced states as their POP, pool or endpoint. */
+/**
+ * Returns the object that a change applies to. For a forced state, that is the POP, pool or
+ * endpoint.
+ */
 export function subjectOf({ kind, subject: id }: Change): { kind: string; id: string } {
   if (kind !== "forced") return { kind, id };
-  const [, scope, own = id] = /^(pop|pool):(.*)$/s.exec(id) ?? [];
-  return { kind: scope ?? (id.includes("/") ? "endpoint" : kind), id: own };
+  const [, scope, idInScope = id] = /^(pop|pool):(.*)$/s.exec(id) ?? [];
+  return { kind: scope ?? (id.includes("/") ? "endpoint" : kind), id: idInScope };
 }
 
 const FINAL_DOT = /(?<=.)\.$/;
@@ -142,47 +169,64 @@ export interface Headline {
   readonly reason: string;
 }
 
-const SEVERITY: readonly Tone[] = ["bad", "warn", "", "good"];
+const WORST_FIRST: readonly Tone[] = ["bad", "warn", "", "good"];
 const NAMED_MAX = 3;
 
-/** The last state of the subjects that matter most: an order, else POPs, else the first change. */
+/**
+ * Summarises a group by the final state of its most important subjects: forced states if it has
+ * any, else POPs, else subjects of the kind of its first change. The title names those that ended
+ * in the worst state.
+ */
 export function headlineOf(group: Group): Headline {
-  const kind = ["forced", "pop"].find((one) => ofKind(group, one).length > 0) ?? group[0]!.kind;
-  const ends = [...new Map(ofKind(group, kind).map((one) => [one.subject, one])).values()];
-  const rank = (one: Change): number => SEVERITY.indexOf(toneOfChange(one));
-  const worst = ends.reduce((a, b) => (rank(b) < rank(a) ? b : a));
-  const same = ends.filter(({ to }) => bare(to) === bare(worst.to));
-  const names = same.slice(0, NAMED_MAX).map((one) => subjectOf(one).id.replace(FINAL_DOT, ""));
-  const rest = same.length > NAMED_MAX ? ` and ${numberText(same.length - NAMED_MAX)} more` : "";
+  const kind =
+    ["forced", "pop"].find((candidate) => filterByKind(group, candidate).length > 0) ??
+    group[0]!.kind;
+  const finalChanges = [
+    ...new Map(filterByKind(group, kind).map((change) => [change.subject, change])).values(),
+  ];
+  const rank = (change: Change): number => WORST_FIRST.indexOf(toneOfChange(change));
+  const worst = finalChanges.reduce((a, b) => (rank(b) < rank(a) ? b : a));
+  const equallyBad = finalChanges.filter(({ to }) => stripSerial(to) === stripSerial(worst.to));
+
+  const names = equallyBad
+    .slice(0, NAMED_MAX)
+    .map((change) => subjectOf(change).id.replace(FINAL_DOT, ""));
+  const rest =
+    equallyBad.length > NAMED_MAX ? ` and ${numberText(equallyBad.length - NAMED_MAX)} more` : "";
   const noun = NOUNS[subjectOf(worst).kind]?.[1] ?? kind;
-  const causes = new Set(ofKind(group, "endpoint").map(({ reason }) => reason));
+
+  const causes = new Set(filterByKind(group, "endpoint").map(({ reason }) => reason));
   const cause = kind === "pop" ? [...causes].filter(Boolean).slice(0, NAMED_MAX).join(", ") : "";
-  const others = kind === "pop" ? ends.filter(({ to }) => to !== worst.to) : [];
-  const lost =
-    ofKind(group, "policy").filter(({ to }) => to === "all-down").length > 0 && kind !== "policy";
+  const otherPops = kind === "pop" ? finalChanges.filter(({ to }) => to !== worst.to) : [];
+  const isPolicyDown =
+    filterByKind(group, "policy").filter(({ to }) => to === "all-down").length > 0 &&
+    kind !== "policy";
   const serial =
-    same.length === 1 && bare(worst.to) !== worst.to && worst.to.replace(/^[a-z]+/, "serial");
+    equallyBad.length === 1 &&
+    stripSerial(worst.to) !== worst.to &&
+    worst.to.replace(/^[a-z]+/, "serial");
   const reasons = [
     serial,
-    same.length === 1 || !cause ? worst.reason : "",
+    equallyBad.length === 1 || !cause ? worst.reason : "",
     cause,
-    ...others.slice(0, NAMED_MAX).map(({ subject, to }) => `${subject} is ${to}`),
-    lost && "a policy has no healthy endpoint left",
+    ...otherPops.slice(0, NAMED_MAX).map(({ subject, to }) => `${subject} is ${to}`),
+    isPolicyDown && "a policy has no healthy endpoint left",
   ];
+
   const isUndrain = kind === "forced" && worst.from === "draining" && worst.to === "auto";
   return {
-    title: same.length === 1 ? subjectText(worst) : `${noun} ${names.join(", ")}${rest}`,
-    state: isUndrain ? "drain ended" : stateText(kind, bare(worst.to)),
+    title: equallyBad.length === 1 ? subjectText(worst) : `${noun} ${names.join(", ")}${rest}`,
+    state: isUndrain ? "drain ended" : stateText(kind, stripSerial(worst.to)),
     tone: toneOfChange(worst),
     reason: reasons.filter(Boolean).join("; "),
   };
 }
 
-/** Whether one of its changes has all the words. */
+/** Whether one change of the group contains all words of the search text. */
 export function hasWords(group: Group, text: string): boolean {
   const words = text.toLowerCase().split(/\s+/);
-  return group.some((one) => {
-    const all = `${one.kind} ${subjectText(one)} ${one.subject} ${one.to} ${stateText(one.kind, one.to)} ${one.reason}`;
-    return words.every((word) => all.toLowerCase().includes(word));
+  return group.some((change) => {
+    const searchable = `${change.kind} ${subjectText(change)} ${change.subject} ${change.to} ${stateText(change.kind, change.to)} ${change.reason}`;
+    return words.every((word) => searchable.toLowerCase().includes(word));
   });
 }

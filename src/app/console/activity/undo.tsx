@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The last changes of records, zones and steering, each with its undo. */
+/**
+ * The tab "Undo", which lists the latest changes of records, zones and steering with a button to
+ * undo each.
+ */
 import { useEffect, useState } from "preact/hooks";
 import type { PastChangeDocument as Change } from "../../../features/undo/schemas.ts";
 import { useMay } from "../data/caller.ts";
@@ -26,11 +29,15 @@ const COLUMNS: readonly Column<Change>[] = [
 const ACTIONS: Column<Change> = {
   title: "Actions",
   kind: "actions",
-  cell: (one) =>
-    one.undoneBy ? (
-      `undone by ${one.undoneBy}`
+  cell: (pastChange) =>
+    pastChange.undoneBy ? (
+      `undone by ${pastChange.undoneBy}`
     ) : (
-      <button type="button" aria-label={`Undo change ${one.id}`} onClick={() => openUndo(one)}>
+      <button
+        type="button"
+        aria-label={`Undo change ${pastChange.id}`}
+        onClick={() => openUndo(pastChange)}
+      >
         Undo
       </button>
     ),
@@ -61,28 +68,33 @@ function openUndo(past: Change): void {
   });
 }
 
+/**
+ * The dialog that confirms an undo. It first makes a dry run, and shows its errors and warnings.
+ */
 function Undo({ past: { id, restores }, close }: { past: Change; close: () => void }) {
-  const [tried, setTried] = useState<Change | null>(null);
+  const [dryRunResult, setDryRunResult] = useState<Change | null>(null);
   const { run, error } = useAction();
-  const pathOf = (dryRun: boolean): string => apiPath(["changes", id, "undo"], { dryRun });
+  const undoPath = (dryRun: boolean): string => apiPath(["changes", id, "undo"], { dryRun });
   useEffect(
-    () => run(async () => setTried((await request<Change>("POST", pathOf(true))).data)),
+    () => run(async () => setDryRunResult((await request<Change>("POST", undoPath(true))).data)),
     [],
   );
+
   const undo = async (): Promise<void> => {
-    await change("POST", pathOf(false));
+    await change("POST", undoPath(false));
     tell(`Change ${id} is undone.`);
     close();
   };
+
   return (
-    <Form submit="Undo" isBlocked={tried === null} onCancel={close} onSubmit={undo}>
+    <Form submit="Undo" isBlocked={dryRunResult === null} onCancel={close} onSubmit={undo}>
       <Problem error={error} />
       <ul>
         {restores.map((line) => (
           <li key={line}>{capitalised(line)}</li>
         ))}
       </ul>
-      {tried?.warnings?.map((line) => (
+      {dryRunResult?.warnings?.map((line) => (
         <Notice key={line} tone="warn">
           <p>{line}</p>
         </Notice>
