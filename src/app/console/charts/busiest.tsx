@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The zones, names and networks with the most queries. */
+/**
+ * The card "Busiest now", which lists the zones, names and resolver networks with the most queries.
+ * The server estimates the rates from samples.
+ */
 import { countedText } from "../../../base/common/coverage-text.ts";
 import type { BusiestDocument } from "../../../state/documents/documents.ts";
 import { href } from "../data/address.ts";
@@ -62,11 +65,11 @@ function List({ title, rows, total, linkOf }: ListProps) {
       {rows.length === 0 && <p class="soft">None stands out.</p>}
       <ol class="chart-list" aria-label={title}>
         {rows.map(({ name, queriesPerSecond: rate, marginPerSecond: margin }) => {
-          const part = Math.min(1, rate / total);
+          const share = Math.min(1, rate / total);
           const text = bareName(name);
           return (
             <li key={name}>
-              <span class="chart-list-bar" style={{ width: `${100 * part}%` }} />
+              <span class="chart-list-bar" style={{ width: `${100 * share}%` }} />
               <span class="chart-list-name">
                 {linkOf ? <a href={linkOf(name)}>{text}</a> : text}
               </span>
@@ -74,7 +77,7 @@ function List({ title, rows, total, linkOf }: ListProps) {
                 {margin > rate / 10 && "≈ "}
                 {perSecondText(rate)}
               </span>
-              <span class="soft">{part < 0.005 ? "< 1 %" : percentText(part)}</span>
+              <span class="soft">{share < 0.005 ? "< 1 %" : percentText(share)}</span>
             </li>
           );
         })}

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A chart over time, with its legend, marks for events, and the values under the pointer. */
+/**
+ * A line chart over time, with a legend, marks for events, and a tooltip with the values under the
+ * pointer. plot.tsx draws the lines, and this file lays the interactive parts over them. A "place"
+ * is an index into `times` and into the values of each series.
+ */
 import type { ComponentChildren } from "preact";
 import { useId, useMemo, useState } from "preact/hooks";
 import { timeText } from "../parts/words.ts";
@@ -7,15 +11,16 @@ import { type Event, eventsNear, type Mark } from "./marks.ts";
 import { MARGINS, Plot } from "./plot.tsx";
 import { heightOf, placesIn, type Range, type Scale, type Series, scaleOf } from "./series.ts";
 
-/** What the charts of one view share. */
+/** The time axis, cursor and zoom that all charts of a view share. */
 export interface Timeline {
-  /** UNIX times in seconds, rising. */
+  /** UNIX times in seconds, ascending. */
   readonly times: readonly number[];
   readonly stepSecs: number;
   readonly range: Range;
   readonly marks: readonly Mark[];
-  /** The time that is pointed at, and the title of the chart in which that happens. */
+  /** The time under the pointer, and the title of the chart that the pointer is in. */
   readonly cursor: { readonly atSecs: number; readonly chart: string } | null;
+  /** Moves the cursor. Null hides it. */
   readonly point: (cursor: Timeline["cursor"]) => void;
   /** Null ends the zoom. */
   readonly zoom: (range: Range | null) => void;
@@ -24,13 +29,13 @@ export interface Timeline {
 export interface ChartProps {
   readonly title: string;
   readonly timeline: Timeline;
-  /** A new list is drawn anew. */
+  /** The lines are redrawn whenever this is a different array. */
   readonly series: readonly Series[];
-  /** A value with its unit. */
+  /** Formats a value with its unit. */
   readonly text: (value: number) => string;
   /** Shown if no series has a value. */
   readonly empty: string;
-  /** For values from 1 on that differ by orders of magnitude. */
+  /** For values of at least 1 that differ by orders of magnitude. */
   readonly isLogarithmic?: boolean;
 }
 
@@ -40,10 +45,11 @@ const INSET = Object.fromEntries(
 );
 
 const secsText = (secs: number): string => timeText(new Date(secs * 1000).toISOString());
-const partOf = ({ from, to }: Range, secs: number): number => (secs - from) / (to - from);
-const percent = (part: number): string => `${100 * part}%`;
+const fractionOfRange = ({ from, to }: Range, secs: number): number => (secs - from) / (to - from);
+const percent = (fraction: number): string => `${100 * fraction}%`;
 
-function nearest(times: readonly number[], places: readonly number[], secs: number) {
+/** Returns the one of `places` whose time is nearest to `secs`, or -1 if there is none. */
+function findNearestPlace(times: readonly number[], places: readonly number[], secs: number) {
   const distance = (i: number): number => Math.abs(times[i]! - secs);
   return places.reduce((best, i) => (distance(i) < distance(best) ? i : best), places[0] ?? -1);
 }
@@ -51,29 +57,35 @@ function nearest(times: readonly number[], places: readonly number[], secs: numb
 export function Chart({ title, timeline, series, text, empty, isLogarithmic }: ChartProps) {
   const { times, range, marks, cursor, stepSecs } = timeline;
   const id = useId();
-  const [chosen, choose] = useState("");
-  const alone = series.some(({ name }) => name === chosen) ? chosen : "";
+  const [clickedName, choose] = useState("");
+  const isolatedName = series.some(({ name }) => name === clickedName) ? clickedName : "";
   const shown = useMemo(
-    () => series.filter(({ name }) => alone === "" || name === alone),
-    [series, alone],
+    () => series.filter(({ name }) => isolatedName === "" || name === isolatedName),
+    [series, isolatedName],
   );
+
   const { places, scale, summary } = useMemo(() => {
     const places = placesIn(times, range);
-    const known = shown.flatMap(({ values }) => places.flatMap((i) => values[i] ?? []));
+    const visibleValues = shown.flatMap(({ values }) => places.flatMap((i) => values[i] ?? []));
     return {
       places,
-      scale: scaleOf(known, isLogarithmic),
-      summary: summaryOf(shown, times, places, text),
+      scale: scaleOf(visibleValues, isLogarithmic),
+      summary: summariseSeries(shown, times, places, text),
     };
   }, [shown, times, range.from, range.to]);
-  const place = nearest(times, places, cursor?.atSecs ?? range.to);
-  const at = times[place] ?? range.to;
+
+  const place = findNearestPlace(times, places, cursor?.atSecs ?? range.to);
+  const atSecs = times[place] ?? range.to;
   const valueText = ({ values }: Series): string => {
     const value = values[place] ?? null;
     return value === null ? "–" : text(value);
   };
-  const events = eventsNear(marks, cursor?.atSecs ?? at, range, stepSecs);
-  const spoken = [secsText(at), ...shown.map((one) => `${one.name} ${valueText(one)}`)];
+  const events = eventsNear(marks, cursor?.atSecs ?? atSecs, range, stepSecs);
+  const screenReaderTexts = [
+    secsText(atSecs),
+    ...shown.map((line) => `${line.name} ${valueText(line)}`),
+  ];
+
   return (
     <figure class="chart" aria-labelledby={id}>
       <h3 id={id}>{title}</h3>
@@ -85,17 +97,22 @@ export function Chart({ title, timeline, series, text, empty, isLogarithmic }: C
           timeline={timeline}
           places={places}
           place={place}
-          valueText={[...spoken, ...events.map((one) => one.text)].join(", ")}
+          valueText={[...screenReaderTexts, ...events.map((event) => event.text)].join(", ")}
         >
           {summary === "" && <p class="chart-empty">{empty}</p>}
           <Marks marks={marks} range={range} />
           {cursor && place >= 0 && (
-            <Cursor part={partOf(range, at)} shown={shown} place={place} scale={scale} />
+            <Cursor
+              part={fractionOfRange(range, atSecs)}
+              shown={shown}
+              place={place}
+              scale={scale}
+            />
           )}
           {cursor?.chart === title && place >= 0 && (
             <Tip
-              part={partOf(range, at)}
-              at={at}
+              part={fractionOfRange(range, atSecs)}
+              at={atSecs}
               shown={shown}
               place={place}
               valueText={valueText}
@@ -104,22 +121,24 @@ export function Chart({ title, timeline, series, text, empty, isLogarithmic }: C
           )}
         </Surface>
       </div>
-      <Legend series={series} alone={alone} choose={choose} valueText={valueText} />
+      <Legend series={series} alone={isolatedName} choose={choose} valueText={valueText} />
     </figure>
   );
 }
 
-/** For those who cannot see the lines. */
-function summaryOf(
+/** Describes the lowest and highest value of each series, for screen readers. */
+function summariseSeries(
   series: readonly Series[],
   times: readonly number[],
   places: readonly number[],
   text: ChartProps["text"],
 ): string {
   const sentences = series.flatMap(({ name, values }) => {
-    const known = places.filter((i) => values[i] !== null).sort((a, b) => values[a]! - values[b]!);
-    if (known.length === 0) return [];
-    const [low, high] = [known[0]!, known.at(-1)!].map(
+    const placesByValue = places
+      .filter((i) => values[i] !== null)
+      .sort((a, b) => values[a]! - values[b]!);
+    if (placesByValue.length === 0) return [];
+    const [low, high] = [placesByValue[0]!, placesByValue.at(-1)!].map(
       (i) => `${text(values[i]!)} at ${secsText(times[i]!)}`,
     );
     return [`${name}: lowest ${low}, highest ${high}.`];
@@ -134,20 +153,26 @@ interface SurfaceProps extends Pick<ChartProps, "title" | "timeline"> {
   readonly children: ComponentChildren;
 }
 
-/** Follows mouse, finger and keys. Only a mouse zooms by dragging: a finger moves the cursor. */
+/**
+ * The transparent area over the plot that handles mouse, touch and keys. Dragging zooms only with a
+ * mouse; a finger moves the cursor.
+ */
 function Surface({ title, timeline, places, place, valueText, children }: SurfaceProps) {
   const { range, cursor, point, zoom, stepSecs } = timeline;
   const [draggedFrom, setDraggedFrom] = useState<number | null>(null);
+
   const pointAt = (event: PointerEvent): number => {
     const { left, width } = (event.currentTarget as Element).getBoundingClientRect();
-    const part = Math.min(1, Math.max(0, (event.clientX - left) / width));
-    const atSecs = range.from + part * (range.to - range.from);
+    const fraction = Math.min(1, Math.max(0, (event.clientX - left) / width));
+    const atSecs = range.from + fraction * (range.to - range.from);
     point({ atSecs, chart: title });
     return atSecs;
   };
-  const ends = draggedFrom === null || cursor === null ? null : [draggedFrom, cursor.atSecs];
-  const dragged = ends && { from: Math.min(...ends), to: Math.max(...ends) };
-  const part = dragged ? (dragged.to - dragged.from) / (range.to - range.from) : 0;
+
+  const dragEnds = draggedFrom === null || cursor === null ? null : [draggedFrom, cursor.atSecs];
+  const dragged = dragEnds && { from: Math.min(...dragEnds), to: Math.max(...dragEnds) };
+  const draggedFraction = dragged ? (dragged.to - dragged.from) / (range.to - range.from) : 0;
+
   return (
     <div
       class="chart-surface"
@@ -167,19 +192,23 @@ function Surface({ title, timeline, places, place, valueText, children }: Surfac
         setDraggedFrom(atSecs);
       }}
       onPointerUp={() => {
-        if (dragged && part > 0.02 && dragged.to - dragged.from > 2 * stepSecs) zoom(dragged);
+        if (dragged && draggedFraction > 0.02 && dragged.to - dragged.from > 2 * stepSecs)
+          zoom(dragged);
         setDraggedFrom(null);
       }}
       onPointerCancel={() => point(null)}
       onPointerLeave={({ pointerType }) => pointerType === "mouse" && point(null)}
       onBlur={() => cursor?.chart === title && point(null)}
       onDblClick={() => zoom(null)}
-      onKeyDown={(event) => onKey(event, title, timeline, places, place)}
+      onKeyDown={(event) => handleChartKey(event, title, timeline, places, place)}
     >
       {dragged && (
         <span
           class="chart-dragged"
-          style={{ left: percent(partOf(range, dragged.from)), width: percent(part) }}
+          style={{
+            left: percent(fractionOfRange(range, dragged.from)),
+            width: percent(draggedFraction),
+          }}
         />
       )}
       {children}
@@ -187,7 +216,11 @@ function Surface({ title, timeline, places, place, valueText, children }: Surfac
   );
 }
 
-function onKey(
+/**
+ * Arrow keys, Home and End move the cursor, and PageUp and PageDown jump between marks. "+" zooms
+ * in, "-" ends the zoom.
+ */
+function handleChartKey(
   event: KeyboardEvent,
   chart: string,
   { times, range, marks, stepSecs, cursor, point, zoom }: Timeline,
@@ -195,24 +228,26 @@ function onKey(
   place: number,
 ): void {
   if (places.length === 0 || event.ctrlKey || event.metaKey || event.altKey) return;
+
   const [first, last] = [places[0]!, places.at(-1)!];
-  const at = cursor?.atSecs ?? times[place]!;
+  const cursorSecs = cursor?.atSecs ?? times[place]!;
   const stride = event.shiftKey ? 10 : 1;
-  const targets: Record<string, number | undefined> = {
+  const targetSecsByKey: Record<string, number | undefined> = {
     ArrowLeft: times[Math.max(first, place - stride)],
     ArrowRight: times[Math.min(last, place + stride)],
     Home: times[first],
     End: times[last],
-    PageUp: marks.findLast(({ atSecs }) => atSecs < at)?.atSecs ?? at,
-    PageDown: marks.find(({ atSecs }) => atSecs > at)?.atSecs ?? at,
+    PageUp: marks.findLast(({ atSecs }) => atSecs < cursorSecs)?.atSecs ?? cursorSecs,
+    PageDown: marks.find(({ atSecs }) => atSecs > cursorSecs)?.atSecs ?? cursorSecs,
   };
-  const atSecs = targets[event.key];
+
+  const atSecs = targetSecsByKey[event.key];
   if (atSecs !== undefined) point({ atSecs, chart });
   else if (event.key === "Escape") point(null);
   else if (event.key === "-") zoom(null);
   else if (event.key !== "+") return;
   else if (range.to - range.from > 8 * stepSecs)
-    zoom({ from: (range.from + at) / 2, to: (range.to + at) / 2 });
+    zoom({ from: (range.from + cursorSecs) / 2, to: (range.to + cursorSecs) / 2 });
   event.preventDefault();
 }
 
@@ -223,21 +258,21 @@ function Marks({ marks, range }: Pick<Timeline, "marks" | "range">) {
         <span
           key={atSecs}
           class={`chart-mark ${tone}`}
-          style={{ left: percent(partOf(range, atSecs)) }}
+          style={{ left: percent(fractionOfRange(range, atSecs)) }}
         />
       ))}
     </>
   );
 }
 
-interface Pointed {
-  /** From the left of the chart. */
+interface CursorPosition {
+  /** The distance from the left edge, as a fraction of the chart's width. */
   readonly part: number;
   readonly shown: readonly Series[];
   readonly place: number;
 }
 
-function Cursor({ part, shown, place, scale }: Pointed & { scale: Scale }) {
+function Cursor({ part, shown, place, scale }: CursorPosition & { scale: Scale }) {
   return (
     <span class="chart-cursor" style={{ left: percent(part) }}>
       {shown
@@ -255,7 +290,7 @@ function Cursor({ part, shown, place, scale }: Pointed & { scale: Scale }) {
   );
 }
 
-interface TipProps extends Pointed {
+interface TipProps extends CursorPosition {
   readonly at: number;
   readonly valueText: (series: Series) => string;
   readonly events: readonly Event[];
@@ -263,15 +298,17 @@ interface TipProps extends Pointed {
 
 function Tip({ part, at, shown, place, valueText, events }: TipProps) {
   const sorted = shown.toSorted((a, b) => (b.values[place] ?? 0) - (a.values[place] ?? 0));
-  const more = events.length - EVENTS_SHOWN_MAX;
+  const hiddenEvents = events.length - EVENTS_SHOWN_MAX;
+  // The tooltip goes on the side of the cursor that has more room.
   const room = Math.max(part, 1 - part);
   const side = { [part < 0.5 ? "left" : "right"]: percent(1 - room), maxWidth: percent(room) };
+
   return (
     <div class="chart-tip" style={side}>
       <strong>{secsText(at)}</strong>
-      {sorted.map((one) => (
-        <p key={one.name} class="chart-entry">
-          <Entry series={one} value={valueText(one)} />
+      {sorted.map((series) => (
+        <p key={series.name} class="chart-entry">
+          <Entry series={series} value={valueText(series)} />
         </p>
       ))}
       {events.slice(0, EVENTS_SHOWN_MAX).map(({ atSecs, tone, text }, i) => (
@@ -279,7 +316,7 @@ function Tip({ part, at, shown, place, valueText, events }: TipProps) {
           <span class="soft">{secsText(atSecs).slice(-8)}</span> <span class={tone}>{text}</span>
         </p>
       ))}
-      {more > 0 && <p class="soft">and {more} more under Activity</p>}
+      {hiddenEvents > 0 && <p class="soft">and {hiddenEvents} more under Activity</p>}
     </div>
   );
 }
@@ -303,21 +340,21 @@ interface LegendProps extends Pick<TipProps, "valueText"> {
 function Legend({ series, alone, choose, valueText }: LegendProps) {
   return (
     <div class={alone === "" ? "chart-legend" : "chart-legend chart-isolating"}>
-      {series.map((one) =>
+      {series.map((line) =>
         series.length === 1 ? (
-          <p key={one.name} class="chart-entry">
-            <Entry series={one} value={valueText(one)} />
+          <p key={line.name} class="chart-entry">
+            <Entry series={line} value={valueText(line)} />
           </p>
         ) : (
           <button
-            key={one.name}
+            key={line.name}
             type="button"
             class="chart-entry"
-            title={one.name === alone ? "Show all" : `Show only ${one.name}`}
-            aria-pressed={one.name === alone}
-            onClick={() => choose(one.name === alone ? "" : one.name)}
+            title={line.name === alone ? "Show all" : `Show only ${line.name}`}
+            aria-pressed={line.name === alone}
+            onClick={() => choose(line.name === alone ? "" : line.name)}
           >
-            <Entry series={one} value={valueText(one)} />
+            <Entry series={line} value={valueText(line)} />
           </button>
         ),
       )}

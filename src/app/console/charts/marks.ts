@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The events that charts mark: those changes of state that can explain a change of the traffic. */
+/**
+ * Chooses the events that the traffic charts mark: state transitions that can explain a change in
+ * traffic, such as a drain or a failed POP. Events that are close in time share a mark.
+ */
 import type { TransitionDocument } from "../../../state/documents/documents.ts";
 import { capitalised, type Tone } from "../parts/words.ts";
 import type { Range } from "./series.ts";
@@ -14,30 +17,45 @@ export interface Event {
 /** Events that are too close to be drawn apart. */
 export interface Mark {
   readonly atSecs: number;
-  /** That of the worst. */
+  /** The tone of the worst event. */
   readonly tone: Tone;
   readonly events: readonly Event[];
 }
 
-/** Of a chart. */
+/** The most marks in one chart. */
 const MARKS_MAX = 60;
 const WORST_FIRST: readonly Tone[] = ["bad", "warn", "good", ""];
 
 type Change = Pick<TransitionDocument, "at" | "kind" | "subject" | "from" | "to" | "reason">;
 
-/** Null for one that is not marked. */
+/** Converts a state transition to an event. Returns null for one that charts do not mark. */
 export function eventOf(change: Change): Event | null {
-  const words = wordsOf(change);
-  return words && { atSecs: Date.parse(change.at) / 1000, tone: words[0], text: words[1] };
+  const description = describeChange(change);
+  return (
+    description && {
+      atSecs: Date.parse(change.at) / 1000,
+      tone: description[0],
+      text: description[1],
+    }
+  );
 }
 
-/** Those that `wordsOf` knows. Endpoints alone may have a megabyte of changes. */
+/**
+ * The kinds that `describeChange` handles. Only these are requested, because the changes of
+ * endpoints alone may take a megabyte.
+ */
 export const EVENT_KINDS = "pop,forced,server,rollout,anycast";
 
-function wordsOf({ kind, subject, from, to, reason }: Change): readonly [Tone, string] | null {
+function describeChange({
+  kind,
+  subject,
+  from,
+  to,
+  reason,
+}: Change): readonly [Tone, string] | null {
   switch (kind) {
     case "pop":
-      // Each start has the first, and a drain has a mark of its own.
+      // Every start takes POPs from unknown to up, and a drain has its own mark.
       if ((from === "unknown" && to === "up") || to === "draining") return null;
       return [to === "up" ? "good" : to === "down" ? "bad" : "warn", `POP ${subject} is ${to}`];
     case "forced": {
@@ -74,17 +92,21 @@ export function marksOf(events: readonly Event[], { from, to }: Range): readonly
     if (last && event.atSecs - last[0]!.atSecs < (to - from) / MARKS_MAX) last.push(event);
     else groups.push([event]);
   }
+
   return groups.map((group) => ({
     atSecs: group[0]!.atSecs,
-    tone: WORST_FIRST.find((tone) => group.some((one) => one.tone === tone))!,
+    tone: WORST_FIRST.find((tone) => group.some((event) => event.tone === tone))!,
     events: group,
   }));
 }
 
-/** Those of the marks that a pointer at this time means; at least those of its step. */
+/**
+ * Returns the events of the marks near a time: within the spacing of marks, or within one step if
+ * that is longer.
+ */
 export function eventsNear(marks: readonly Mark[], atSecs: number, range: Range, stepSecs: number) {
-  const reach = Math.max((range.to - range.from) / MARKS_MAX, stepSecs);
+  const reachSecs = Math.max((range.to - range.from) / MARKS_MAX, stepSecs);
   return marks
-    .filter((one) => Math.abs(one.atSecs - atSecs) <= reach)
+    .filter((mark) => Math.abs(mark.atSecs - atSecs) <= reachSecs)
     .flatMap(({ events }) => events);
 }

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Draws lines and scales with uPlot. All that follows the pointer lies above it, in chart.tsx. */
+/**
+ * Draws the lines and axes of a chart on a canvas, with uPlot. The cursor, tooltip and zoom are in
+ * chart.tsx.
+ */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 import type { Range, Scale, Series } from "./series.ts";
 
-/** Around the area of the lines. Pixels. */
+/** The margins around the area of the lines, in pixels. */
 export const MARGINS = { top: 10, right: 6, bottom: 24, left: 54 } as const;
 const HEIGHT = 168;
 
@@ -16,53 +19,64 @@ export interface PlotProps {
   readonly text: (value: number) => string;
 }
 
-const dark = matchMedia("(prefers-color-scheme: dark)");
+const darkScheme = matchMedia("(prefers-color-scheme: dark)");
 
 export function Plot({ times, series, range, scale, text }: PlotProps) {
-  const place = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const [width, setWidth] = useState(0);
-  const [isDark, setDark] = useState(dark.matches);
+  const [isDark, setDark] = useState(darkScheme.matches);
+
   useEffect(() => {
-    const observer = new ResizeObserver(() => setWidth(place.current?.clientWidth ?? 0));
-    observer.observe(place.current!);
-    const onScheme = (): void => setDark(dark.matches);
-    dark.addEventListener("change", onScheme);
+    const observer = new ResizeObserver(() => setWidth(container.current?.clientWidth ?? 0));
+    observer.observe(container.current!);
+    const onScheme = (): void => setDark(darkScheme.matches);
+    darkScheme.addEventListener("change", onScheme);
     return () => {
       observer.disconnect();
-      dark.removeEventListener("change", onScheme);
+      darkScheme.removeEventListener("change", onScheme);
     };
   }, []);
-  // It has no state of its own, so it is simply made again.
+
+  // The plot has no state of its own, so every change simply recreates it.
   useLayoutEffect(() => {
     if (width === 0) return;
-    const options = optionsOf({ times, series, range, scale, text }, width, place.current!);
+    const options = buildPlotOptions(
+      { times, series, range, scale, text },
+      width,
+      container.current!,
+    );
     const data = [times, ...series.map(({ values }) => values)] as uPlot.AlignedData;
-    const plot = new uPlot(options, data, place.current!);
+    const plot = new uPlot(options, data, container.current!);
     return () => plot.destroy();
   }, [times, series, range.from, range.to, scale.ticks.join(), text, width, isDark]);
+
   return (
-    <div class="chart-plot" ref={place} style={{ height: `${HEIGHT}px` }} aria-hidden="true" />
+    <div class="chart-plot" ref={container} style={{ height: `${HEIGHT}px` }} aria-hidden="true" />
   );
 }
 
-/** A canvas knows neither variables nor `light-dark()`. */
-function resolve(place: HTMLElement, variable: string): string {
-  place.style.color = `var(${variable})`;
-  return getComputedStyle(place).color;
+/**
+ * Resolves a CSS variable to a colour, because a canvas understands neither variables nor
+ * `light-dark()`.
+ */
+function resolveColour(container: HTMLElement, variable: string): string {
+  container.style.color = `var(${variable})`;
+  return getComputedStyle(container).color;
 }
 
-function optionsOf(props: PlotProps, width: number, place: HTMLElement): uPlot.Options {
+function buildPlotOptions(props: PlotProps, width: number, container: HTMLElement): uPlot.Options {
   const { series, range, scale, text } = props;
   const axis = {
-    stroke: resolve(place, "--soft"),
-    font: `11px ${getComputedStyle(place).fontFamily}`,
+    stroke: resolveColour(container, "--soft"),
+    font: `11px ${getComputedStyle(container).fontFamily}`,
     ticks: { show: false },
     gap: 6,
   };
+
   const lines = series.map(({ colour, values }): uPlot.Series => {
-    const stroke = resolve(place, colour);
-    // A value between two gaps has no line.
-    const alone = [...values.keys()].filter(
+    const stroke = resolveColour(container, colour);
+    // A value between two gaps has no line, so it is drawn as a point.
+    const isolatedIndexes = [...values.keys()].filter(
       (i) => (values[i - 1] ?? values[i + 1] ?? null) === null,
     );
     return {
@@ -71,12 +85,13 @@ function optionsOf(props: PlotProps, width: number, place: HTMLElement): uPlot.O
       ...(series.length === 1 && { fill: stroke.replace("rgb(", "rgba(").replace(")", ", 0.12)") }),
       points: {
         show: false,
-        filter: () => (alone.length > 0 ? alone : null),
+        filter: () => (isolatedIndexes.length > 0 ? isolatedIndexes : null),
         size: 5,
         fill: stroke,
       },
     };
   });
+
   return {
     width,
     height: HEIGHT,
@@ -89,11 +104,11 @@ function optionsOf(props: PlotProps, width: number, place: HTMLElement): uPlot.O
     },
     series: [{}, ...lines],
     axes: [
-      { ...axis, size: MARGINS.bottom, space: 64, grid: { show: false }, values: timeLabels },
+      { ...axis, size: MARGINS.bottom, space: 64, grid: { show: false }, values: formatTimeLabels },
       {
         ...axis,
         size: MARGINS.left,
-        grid: { stroke: resolve(place, "--line"), width: 1 },
+        grid: { stroke: resolveColour(container, "--line"), width: 1 },
         splits: () => [...scale.ticks],
         filter: (_, splits) => splits,
         values: (_, splits) => splits.map((value) => (value === 0 ? "0" : text(value))),
@@ -102,15 +117,16 @@ function optionsOf(props: PlotProps, width: number, place: HTMLElement): uPlot.O
   };
 }
 
-const days = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short" });
-const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+const dayFormat = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short" });
+const clockFormat = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 
-function timeLabels(plot: uPlot, splits: number[], _: number, __: number, stepSecs: number) {
+function formatTimeLabels(plot: uPlot, splits: number[], _: number, __: number, stepSecs: number) {
   return splits.map((secs) => {
-    // It would be cut off.
+    // A label this close to the right edge would be cut off.
     if (plot.valToPos(secs, "x") > plot.width - MARGINS.left - 22) return "";
-    const time = clock.format(secs * 1000);
-    if (time === "00:00:00") return days.format(secs * 1000);
+
+    const time = clockFormat.format(secs * 1000);
+    if (time === "00:00:00") return dayFormat.format(secs * 1000);
     return stepSecs < 60 ? time : time.slice(0, 5);
   });
 }

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The lines of the charts, with their colours and scales. */
+/**
+ * Turns the traffic history from the API into the series (lines) of the charts, and chooses their
+ * colours and scales.
+ */
 import type { TrafficDocument } from "../../../state/documents/documents.ts";
 
 export interface Series {
   readonly name: string;
-  /** A variable of the theme. */
+  /** The name of a CSS variable of the theme. */
   readonly colour: string;
   /** One for each time; null is a gap. */
   readonly values: readonly (number | null)[];
@@ -16,11 +19,14 @@ export interface Range {
   readonly to: number;
 }
 
-const COLOURS = 10;
+const COLOUR_COUNT = 10;
 const TYPES_MAX = 6;
-/** No id of a POP has a space. */
+/**
+ * The name of the series that sums the rest. It cannot clash with a POP, because ids have no
+ * spaces.
+ */
 const OTHERS = "all others";
-/** A server that has just started gets a scale of this length. Seconds. */
+/** The shortest time axis, which applies when a server has just started. */
 const RANGE_MIN_SECS = 180;
 
 const CODE_COLOURS: Readonly<Record<string, string>> = {
@@ -35,62 +41,74 @@ const CODE_COLOURS: Readonly<Record<string, string>> = {
   BADCOOKIE: "--series-4",
 };
 
-const rates = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
+const rateFormat = new Intl.NumberFormat("en", {
+  notation: "compact",
+  maximumSignificantDigits: 3,
+});
 
-/** With three digits, so that a rare answer does not look like none. */
-export const perSecondText = (rate: number): string => `${rates.format(rate)}/s`;
+/** Formats a rate with three significant digits, so that a small rate does not look like zero. */
+export const perSecondText = (rate: number): string => `${rateFormat.format(rate)}/s`;
 
+/** In `column`, the API marks a missing value by a negative number. */
 export function seriesOf(name: string, colour: string, column: readonly number[]): Series {
   return { name, colour, values: column.map((value) => (value < 0 ? null : value)) };
 }
 
 /**
- * Gives each name a colour of its own. `given` remembers them, so a line keeps its colour while others
- * come and go. The order of the names does not matter.
+ * Gives each name a colour of its own, as far as there are colours. `colours` keeps the assignments
+ * between calls, so a line keeps its colour while others come and go. The order of the names does
+ * not matter.
  */
-export function assignColours(given: Map<string, number>, names: readonly string[]): void {
+export function assignColours(colours: Map<string, number>, names: readonly string[]): void {
   const taken = new Set<number>();
-  const lacking = names.toSorted().filter((name) => {
-    const known = given.get(name);
+  const uncoloured = names.toSorted().filter((name) => {
+    const known = colours.get(name);
+    // The size stays the same if an earlier name has taken this colour.
     return known === undefined || taken.size === taken.add(known).size;
   });
-  for (const name of lacking) {
+
+  for (const name of uncoloured) {
     let colour = 0;
-    while (taken.has(colour) && colour < COLOURS - 1) colour += 1;
+    while (taken.has(colour) && colour < COLOUR_COUNT - 1) colour += 1;
     taken.add(colour);
-    given.set(name, colour);
+    colours.set(name, colour);
   }
 }
 
-type Named = TrafficDocument["pops"];
+type NamedColumns = TrafficDocument["pops"];
 
-function withOthers(named: Named, others: readonly number[], given: Map<string, number>): Series[] {
+/** Builds a series for each named column, and one for the sum of all others if there is one. */
+function buildSeriesWithOthers(
+  named: NamedColumns,
+  others: readonly number[],
+  colours: Map<string, number>,
+): Series[] {
   assignColours(
-    given,
+    colours,
     named.map(({ name }) => name),
   );
-  const own = named.map((one) =>
-    seriesOf(one.name, `--series-${given.get(one.name)}`, one.perSecond),
+  const namedSeries = named.map((column) =>
+    seriesOf(column.name, `--series-${colours.get(column.name)}`, column.perSecond),
   );
-  return others.length === 0 ? own : [...own, seriesOf(OTHERS, "--edge", others)];
+  return others.length === 0 ? namedSeries : [...namedSeries, seriesOf(OTHERS, "--edge", others)];
 }
 
 export function popSeries(
   { pops, otherPops }: TrafficDocument,
-  given: Map<string, number>,
+  colours: Map<string, number>,
 ): Series[] {
-  // By name, so that the legend stays as it is while the rates change.
+  // Sorted by name, so that the legend keeps its order while the rates change.
   const sorted = pops.toSorted((a, b) => a.name.localeCompare(b.name));
-  return withOthers(sorted, otherPops, given);
+  return buildSeriesWithOthers(sorted, otherPops, colours);
 }
 
-export function typeSeries({ types }: TrafficDocument, given: Map<string, number>): Series[] {
+export function typeSeries({ types }: TrafficDocument, colours: Map<string, number>): Series[] {
   const largest = types.filter(({ name }) => name !== "other").slice(0, TYPES_MAX);
-  const rest = types.filter((one) => !largest.includes(one));
+  const rest = types.filter((type) => !largest.includes(type));
   const sums = rest[0]?.perSecond.map((first, i) =>
     first < 0 ? first : rest.reduce((sum, { perSecond }) => sum + perSecond[i]!, 0),
   );
-  return withOthers(largest, sums ?? [], given);
+  return buildSeriesWithOthers(largest, sums ?? [], colours);
 }
 
 export function codeSeries({ codes }: TrafficDocument): Series[] {
@@ -99,13 +117,15 @@ export function codeSeries({ codes }: TrafficDocument): Series[] {
   );
 }
 
-/** The span, without the time before the history began. */
+/**
+ * Returns the time range to draw: the requested span, without the time before the history began.
+ */
 export function rangeOf({ fromSecs, toSecs, timesSecs, stepSecs }: TrafficDocument): Range {
   const began = (timesSecs[0] ?? toSecs) - stepSecs;
   return { from: Math.max(fromSecs, Math.min(began, toSecs - RANGE_MIN_SECS)), to: toSecs };
 }
 
-/** The places of the times in a range. */
+/** Returns the indexes of the times that are within a range. */
 export function placesIn(times: readonly number[], { from, to }: Range): number[] {
   return [...times.keys()].filter((i) => times[i]! >= from && times[i]! <= to);
 }
@@ -118,22 +138,25 @@ export interface Scale {
 
 const TICKS_MAX = 5;
 
+/** Chooses a vertical scale with round ticks that covers the values. */
 export function scaleOf(values: readonly number[], isLogarithmic = false): Scale {
   const largest = Math.max(...values) > 0 ? 1.03 * Math.max(...values) : 1;
-  const ticksOf = (last: number, tick: (i: number) => number): Scale => ({
-    ticks: Array.from({ length: Math.max(1, Math.ceil(last)) + 1 }, (_, i) => tick(i)),
+  const buildScale = (lastIndex: number, tick: (i: number) => number): Scale => ({
+    ticks: Array.from({ length: Math.max(1, Math.ceil(lastIndex)) + 1 }, (_, i) => tick(i)),
     isLogarithmic,
   });
+
   if (isLogarithmic) {
     const low = Math.floor(Math.log10(Math.max(1, Math.min(largest, ...values))));
-    return ticksOf(Math.log10(largest) - low, (i) => 10 ** (low + i));
+    return buildScale(Math.log10(largest) - low, (i) => 10 ** (low + i));
   }
+
   const power = 10 ** Math.floor(Math.log10(largest / TICKS_MAX));
   const step = power * [1, 2, 5, 10].find((factor) => factor * power * TICKS_MAX >= largest)!;
-  return ticksOf(largest / step, (i) => i * step);
+  return buildScale(largest / step, (i) => i * step);
 }
 
-/** From 0 at the bottom to 1 at the top. */
+/** Returns the height of a value on a scale, from 0 at the bottom to 1 at the top. */
 export function heightOf({ ticks, isLogarithmic }: Scale, value: number): number {
   const [bottom, top] = [ticks[0]!, ticks.at(-1)!];
   return isLogarithmic ? Math.log(value / bottom) / Math.log(top / bottom) : value / top;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The traffic over time, and what is asked most. */
+/**
+ * The traffic section of the overview: charts of the queries over the last hour, day or week, and
+ * the lists of the busiest zones, names and networks.
+ */
 
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { countedText } from "../../../base/common/coverage-text.ts";
@@ -31,7 +34,7 @@ const SPANS = [
   { value: "day", title: "Day", everyMs: 15_000 },
   { value: "week", title: "Week", everyMs: 60_000 },
 ] as const;
-/** As many as the server keeps. */
+/** As many state transitions as the server keeps. */
 const EVENTS_MAX = 4096;
 
 export function Traffic() {
@@ -52,9 +55,11 @@ function History() {
     apiPath(["traffic"], { span, pop, ...CLUSTER }),
     everyMs,
   );
+
   const events = useEvents();
   const [zoomed, zoom] = useState<Range | null>(null);
   useEffect(() => zoom(null), [span]);
+
   const actions = (
     <>
       {zoomed && (
@@ -74,7 +79,10 @@ function History() {
   );
 }
 
-/** Reads all changes of state once, and then only new ones. */
+/**
+ * Returns the events that the charts mark. It reads all state transitions once, and then only new
+ * ones.
+ */
 function useEvents(): readonly Event[] {
   const [known, setKnown] = useState({ after: 0, events: [] as readonly Event[] });
   const path = apiPath(["transitions"], {
@@ -85,11 +93,15 @@ function useEvents(): readonly Event[] {
   const { data } = useDocument<readonly TransitionDocument[]>(
     useMay()("listTransitions") ? path : null,
   );
+
   useEffect(() => {
-    const news = data?.filter(({ sequence }) => sequence > known.after) ?? [];
-    if (news.length === 0) return;
-    const events = [...known.events, ...news.flatMap((one) => eventOf(one) ?? [])];
-    setKnown({ after: news.at(-1)!.sequence, events: events.slice(-EVENTS_MAX) });
+    const newTransitions = data?.filter(({ sequence }) => sequence > known.after) ?? [];
+    if (newTransitions.length === 0) return;
+    const events = [
+      ...known.events,
+      ...newTransitions.flatMap((transition) => eventOf(transition) ?? []),
+    ];
+    setKnown({ after: newTransitions.at(-1)!.sequence, events: events.slice(-EVENTS_MAX) });
   }, [data]);
   return known.events;
 }
@@ -109,6 +121,7 @@ function Charts({ data, events, zoomed, zoom }: ChartsProps) {
   const marks = useMemo(() => marksOf(events, range), [events, range.from, range.to]);
   const { timesSecs: times, stepSecs, coverage } = data;
   const timeline = { times, stepSecs, range, marks, cursor, point, zoom };
+
   const { queries, pops, codes, types, micros } = useMemo(
     () => ({
       queries: [seriesOf("all queries", "--series-0", data.queriesPerSecond)],
@@ -122,19 +135,28 @@ function Charts({ data, events, zoomed, zoom }: ChartsProps) {
     }),
     [data],
   );
+
   const empty =
     times.length === 0 ? "The first values come in a few seconds." : "No queries in this period.";
-  const rates = { timeline, text: perSecondText, empty };
+  const rateChartProps = { timeline, text: perSecondText, empty };
   return (
     <>
       <div class="chart-row">
-        <Chart title="Queries per second" series={queries} {...rates} />
-        {pops.length > 0 && <Chart title="Steered answers by POP" series={pops} {...rates} />}
+        <Chart title="Queries per second" series={queries} {...rateChartProps} />
+        {pops.length > 0 && (
+          <Chart title="Steered answers by POP" series={pops} {...rateChartProps} />
+        )}
       </div>
       <div class="chart-row chart-row-small">
-        <Chart title="Answers by response code" series={codes} {...rates} />
-        <Chart title="Queries by type" series={types} {...rates} />
-        <Chart title="Time to answer" series={micros} {...rates} text={microsText} isLogarithmic />
+        <Chart title="Answers by response code" series={codes} {...rateChartProps} />
+        <Chart title="Queries by type" series={types} {...rateChartProps} />
+        <Chart
+          title="Time to answer"
+          series={micros}
+          {...rateChartProps}
+          text={microsText}
+          isLogarithmic
+        />
       </div>
       <p class="chart-note">
         {coverage ? `The sum of ${countedText(coverage)}` : "This server alone"}, averaged over{" "}
