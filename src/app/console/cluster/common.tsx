@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Small parts that the tabs share. */
+/** Small components that the tabs of the view Cluster share. */
 
 import type { ComponentChildren } from "preact";
 import type { ClusterDocument } from "../../../state/revision/documents.ts";
@@ -41,6 +41,7 @@ export function RevisionLink({ number }: { number: number }) {
   );
 }
 
+/** Shown on a follower: names the servers whose console has the history and the rollouts. */
 export function WhereToChange({ cluster }: { cluster: ClusterDocument }) {
   const servers = cluster.following?.servers?.join(" or ") ?? "a server of the cluster";
   return (
@@ -50,7 +51,10 @@ export function WhereToChange({ cluster }: { cluster: ClusterDocument }) {
   );
 }
 
-/** `what`: the subject of a sentence in the plural, such as "Rollbacks". */
+/**
+ * Explains that an action needs the role admin. `what` is the plural subject of the sentence, such
+ * as "Rollbacks".
+ */
 export function NeedsAdmin({ what }: { what: string }) {
   return (
     <p class="soft">
@@ -59,7 +63,7 @@ export function NeedsAdmin({ what }: { what: string }) {
   );
 }
 
-/** Lines of the server under a heading; nothing without any. */
+/** Lists messages from the server under a heading. Renders nothing if there are none. */
 export function Findings(props: { tone: Tone; title: string; lines: readonly string[] }) {
   if (props.lines.length === 0) return null;
   return (

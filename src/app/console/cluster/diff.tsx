@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The difference of two revisions: lines for those who may read files, names of files for others. */
+/**
+ * Shows the difference between two revisions of the configuration. Users who may read the files see
+ * the changed lines; others see only the file names.
+ */
 import { useState } from "preact/hooks";
 import type { ChangesDocument } from "../../../state/revision/documents.ts";
 import { useMay } from "../data/caller.ts";
@@ -15,24 +18,25 @@ import { NeedsAdmin } from "./common.tsx";
 
 type ChangedFile = ChangesDocument["files"][number];
 
-const FILES_AT_ONCE = 20;
+const FILES_PER_PAGE = 20;
 
-/** Without `from`: to the revision that `to` has replaced. */
+/** Without `from`, it compares `to` with the revision that `to` replaced. */
 export function Diff({ from, to }: { from?: number | undefined; to: number }) {
-  const hasLines = useMay()("getRevisionDiff");
+  const mayReadLines = useMay()("getRevisionDiff");
   const [find, setFind] = useState("");
   const { cursor, pager } = useCursor(`${from} ${to} ${find}`);
-  const route = ["revisions", String(to), hasLines ? "diff" : "changes"];
-  const path = apiPath(route, { from, find, cursor, limit: FILES_AT_ONCE });
+  const route = ["revisions", String(to), mayReadLines ? "diff" : "changes"];
+  const path = apiPath(route, { from, find, cursor, limit: FILES_PER_PAGE });
   const changes = useDocument<ChangesDocument>(path, Number.POSITIVE_INFINITY);
+
   return (
     <Await of={changes}>
-      {({ files, count, next, from: other }) => (
+      {({ files, count, next, from: baseRevision }) => (
         <div class="stack">
           <div class="row">
             <p class="soft">
               {countText(count, "file differs", "files differ")}
-              {other === 0 ? " from an empty cluster" : ` from revision ${other}`}.
+              {baseRevision === 0 ? " from an empty cluster" : ` from revision ${baseRevision}`}.
             </p>
             {(find !== "" || next !== "" || cursor !== "" || changes.isOutdated) && (
               <div class="actions">
@@ -45,14 +49,16 @@ export function Diff({ from, to }: { from?: number | undefined; to: number }) {
             <File key={file.path} file={file} />
           ))}
           <Pager {...pager(next)} />
-          {!hasLines && count > 0 && <NeedsAdmin what="Files may hold secrets, so their lines" />}
+          {!mayReadLines && count > 0 && (
+            <NeedsAdmin what="Files may hold secrets, so their lines" />
+          )}
         </div>
       )}
     </Await>
   );
 }
 
-const CLASSES: Readonly<Record<string, string>> = {
+const CLASS_BY_SIGN: Readonly<Record<string, string>> = {
   "+": "cl-added",
   "-": "cl-removed",
   "@": "cl-gap",
@@ -60,7 +66,7 @@ const CLASSES: Readonly<Record<string, string>> = {
 
 function File({ file }: { file: ChangedFile }) {
   const { path, change, added = 0, removed = 0, lines = [] } = file;
-  const remark = remarkOf(file);
+  const remark = explainMissingLines(file);
   return (
     <div class="cl-file">
       <div class="row cl-file-head">
@@ -75,7 +81,7 @@ function File({ file }: { file: ChangedFile }) {
         <table class="cl-lines mono" aria-label={`Lines of ${path}`}>
           <tbody>
             {lines.map(({ sign, text, before, after }, i) => (
-              <tr key={i} class={CLASSES[sign]}>
+              <tr key={i} class={CLASS_BY_SIGN[sign]}>
                 <td>{before || ""}</td>
                 <td>{after || ""}</td>
                 <td>{sign === "@" ? "⋯" : sign}</td>
@@ -90,7 +96,8 @@ function File({ file }: { file: ChangedFile }) {
   );
 }
 
-function remarkOf({
+/** Explains why the lines of a file are missing or incomplete. Returns "" if they are all shown. */
+function explainMissingLines({
   shown,
   lines = [],
   sizeBefore = 0,

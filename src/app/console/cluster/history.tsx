@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The tab History, and the page of one revision. */
+/**
+ * The tab "History", which lists the revisions of the cluster's configuration, and the page of a
+ * single revision. Both offer rollbacks.
+ */
 import type { ClusterDocument, RevisionDocument } from "../../../state/revision/documents.ts";
 import { href, useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
@@ -18,7 +21,7 @@ import { inForceOf, isRunning, refusalText, revisionState } from "./standing.ts"
 
 export const useRevisions = () => useDocument<readonly RevisionDocument[]>(apiPath(["revisions"]));
 
-const isTarget = ({ number, rollout }: RevisionDocument, inForce: number): boolean =>
+const isRollbackTarget = ({ number, rollout }: RevisionDocument, inForce: number): boolean =>
   number !== inForce && !(rollout && isRunning(rollout));
 
 function State({ revision, inForce }: { revision: RevisionDocument; inForce: number }) {
@@ -26,7 +29,7 @@ function State({ revision, inForce }: { revision: RevisionDocument; inForce: num
   return state && <Badge tone={state.tone}>{state.text}</Badge>;
 }
 
-/** The revision that is agreed on need not be the one that is served. */
+/** Warns if a server refuses the latest revision, which the cluster has agreed on. */
 function Refused({ cluster }: { cluster: ClusterDocument }) {
   const text = refusalText(cluster);
   if (text === "") return null;
@@ -53,6 +56,7 @@ export function History({ cluster }: { cluster: ClusterDocument }) {
   const inForce = inForceOf(revisions.data ?? []);
   const matches = ({ number, author, reason }: RevisionDocument): boolean =>
     `${number}\n${author}\n${reason}`.toLowerCase().includes(find.toLowerCase());
+
   const columns: readonly (Column<RevisionDocument> | false)[] = [
     {
       title: "Revision",
@@ -70,12 +74,14 @@ export function History({ cluster }: { cluster: ClusterDocument }) {
     mayRollBack && {
       title: "Actions",
       kind: "actions",
-      // A revision that was withdrawn is a bad one to return to; only its own page offers that.
+      // The list offers no rollback to a withdrawn revision, which is probably faulty. Only the
+      // revision's own page does.
       cell: (row) =>
         revisionState(row, inForce) === null && <RollbackButton revision={row.number} isSmall />,
     },
   ];
-  const none = "There is no revision yet. The command azimuth apply makes the first one.";
+
+  const noRevisionText = "There is no revision yet. The command azimuth apply makes the first one.";
   return (
     <Card
       title="Revisions"
@@ -91,7 +97,7 @@ export function History({ cluster }: { cluster: ClusterDocument }) {
             rows={all.filter(matches).reverse()}
             keyOf={({ number }) => String(number)}
             pageSize={25}
-            empty={all.length === 0 ? none : "No revision matches."}
+            empty={all.length === 0 ? noRevisionText : "No revision matches."}
           />
         )}
       </Await>
@@ -113,17 +119,18 @@ export function RevisionPage(props: { number: string; cluster: ClusterDocument |
   const { number, cluster } = props;
   const revisions = useRevisions();
   const inForce = inForceOf(revisions.data ?? []);
-  const revision = revisions.data?.find((one) => String(one.number) === number);
-  const isOffered = useMay()("rollBack") && cluster !== undefined;
+  const revision = revisions.data?.find((candidate) => String(candidate.number) === number);
+  const offersRollback = useMay()("rollBack") && cluster !== undefined;
+
   return (
     <View
       title={`Revision ${shorten(number, 12)}`}
       up={{ title: "History", href: href(["cluster", "history"]) }}
       note={revision && <State revision={revision} inForce={inForce} />}
       actions={
-        isOffered &&
+        offersRollback &&
         revision &&
-        isTarget(revision, inForce) && <RollbackButton revision={revision.number} />
+        isRollbackTarget(revision, inForce) && <RollbackButton revision={revision.number} />
       }
     >
       <Await of={revisions}>
@@ -171,6 +178,7 @@ function Changes({ revision, all }: { revision: number; all: readonly RevisionDo
       title: shorten(`Compare with ${number}${reason && `: ${reason}`}`, 40),
     })),
   ];
+
   const select = <Select label="Compare with" choices={choices} value={from} onChoose={setFrom} />;
   return (
     <Card title="Changes" actions={others.length > 0 && select}>

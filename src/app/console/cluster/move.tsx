@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Promote and abort. A dialog keeps the rollout as it was when it opened, and its request names that one,
- * so it cannot act on a rollout or a stage that has begun since.
+ * The buttons and the dialog that "move" a rollout: promote it to more clients, or abort it. The
+ * dialog keeps the rollout as it was when it opened (`seen`), and its request names that revision
+ * and stage. So it cannot act on a rollout or stage that began later.
  */
 import type { PromotionDocument, RolloutDocument } from "../../../state/revision/documents.ts";
 import { apiPath, Refusal, refusalOf, request } from "../data/client.ts";
@@ -13,8 +14,9 @@ import { Findings } from "./common.tsx";
 import { usePreview } from "./preview.ts";
 import { isRunning } from "./standing.ts";
 
+/** `fails` is true while a guard of the rollout fails. Then the button Abort is emphasised. */
 export function MoveButtons({ rollout, fails }: { rollout: RolloutDocument; fails: boolean }) {
-  const next = rollout.next?.percent ?? 100;
+  const nextPercent = rollout.next?.percent ?? 100;
   const button = (percent: number, text: string, style?: string) => {
     const title = `${percent === 0 ? "Abort the rollout of" : "Promote"} revision ${rollout.revision}`;
     const content = (close: () => void) => <Move seen={rollout} percent={percent} close={close} />;
@@ -24,11 +26,13 @@ export function MoveButtons({ rollout, fails }: { rollout: RolloutDocument; fail
       </button>
     );
   };
+
   return (
     <>
       {button(0, "Abort", fails ? "danger" : undefined)}
       {button(100, "Promote to all")}
-      {next < 100 && button(next, `Promote to ${next} %`, fails ? undefined : "primary")}
+      {nextPercent < 100 &&
+        button(nextPercent, `Promote to ${nextPercent} %`, fails ? undefined : "primary")}
     </>
   );
 }
@@ -36,25 +40,29 @@ export function MoveButtons({ rollout, fails }: { rollout: RolloutDocument; fail
 const clientsText = (percent: number): string =>
   percent === 100 ? "All clients" : `${percent} % of the clients`;
 
+/** `percent` is the share of clients to move to: 0 aborts the rollout, and 100 completes it. */
 function Move({ seen, percent, close }: { seen: RolloutDocument; percent: number; close(): void }) {
   const { revision } = seen;
   const path = percent === 100 ? apiPath(["rollout", "preview"]) : null;
   const review = usePreview<PromotionDocument>("POST", path);
+
   const submit = async ({ reason, force }: Values): Promise<void> => {
     const body = { revision, reason, percent, after: seen.percent, force: force !== undefined };
-    const sent =
+    const pendingRequest =
       percent === 0
         ? change("DELETE", apiPath(["rollout"], { revision, reason }))
         : change("POST", apiPath(["rollout"]), { body });
-    await sent.catch((error) => {
+    await pendingRequest.catch((error) => {
       review.read();
       return explainConflict(error, seen);
     });
+
     close();
     tell(
       `The servers have agreed to ${percent === 0 ? `withdraw revision ${revision}` : `give revision ${revision} to ${percent} % of the clients`}.`,
     );
   };
+
   const effect =
     percent === 100
       ? "The revision is then in force, with its records and all other changes. The guards stop checking it."
@@ -86,26 +94,34 @@ function Move({ seen, percent, close }: { seen: RolloutDocument; percent: number
 }
 
 function Review({ warnings, refusals }: PromotionDocument) {
-  const others = warnings.filter((line) => !refusals.includes(line));
+  const otherWarnings = warnings.filter((line) => !refusals.includes(line));
   return (
     <>
       <Findings tone="bad" title="The revision would do harm" lines={refusals} />
       {refusals.length > 0 && <Check name="force" label="Promote it anyway" />}
-      <Findings tone="warn" title="Warnings" lines={others} />
+      <Findings tone="warn" title="Warnings" lines={otherWarnings} />
     </>
   );
 }
 
+/**
+ * Always throws. If the request failed because the rollout has moved meanwhile, the error explains
+ * how.
+ */
 async function explainConflict(error: unknown, seen: RolloutDocument): Promise<never> {
   if (refusalOf(error).status !== 422) throw error;
-  const { data: now } = await request<RolloutDocument>("GET", apiPath(["rollout"]));
-  if (now.revision === seen.revision && now.percent === seen.percent) throw error;
-  const { revision, percent, author, reason, movedBy, why } = now;
+  const { data: current } = await request<RolloutDocument>("GET", apiPath(["rollout"]));
+  if (current.revision === seen.revision && current.percent === seen.percent) throw error;
+
+  const { revision, percent, author, reason, movedBy, why } = current;
   const moved = percent === 0 ? "withdrawn" : `promoted to ${percent} %`;
-  const what =
+  const whatHappened =
     revision === seen.revision
       ? `Revision ${revision} was ${moved} by ${movedBy || "the servers"} meanwhile${why && `: ${why}`}`
       : `The rollout of revision ${seen.revision} is over, and ${author || "somebody"} has begun that of revision ${revision}${reason && `: ${reason}`}`;
-  const advice = isRunning(now) ? " Close this dialog, and look at the rollout again." : "";
-  throw new Refusal({ status: 422, detail: `${what}. Your request has changed nothing.${advice}` });
+  const advice = isRunning(current) ? " Close this dialog, and look at the rollout again." : "";
+  throw new Refusal({
+    status: 422,
+    detail: `${whatHappened}. Your request has changed nothing.${advice}`,
+  });
 }

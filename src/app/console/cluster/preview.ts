@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A review is read only when asked: it is costly, and must not change unnoticed before it is confirmed. */
+/**
+ * A hook that fetches the preview of a rollback or promotion. It fetches once, and again only on
+ * `read`. A preview is not polled, because it is costly and must not change unnoticed before the
+ * user confirms it.
+ */
 import { useEffect, useState } from "preact/hooks";
 import { request } from "../data/client.ts";
 import { useAction } from "../parts/form.tsx";
@@ -12,6 +16,7 @@ export function usePreview<T>(method: "GET" | "POST", path: string | null) {
     setData(undefined);
     run(async () => setData((await request<T>(method, path, { isCostly: true })).data));
   };
+
   useEffect(read, [path]);
   return { data, error, answer: undefined, isOutdated: false, read };
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The return to an earlier revision: what it would do, and its confirmation. */
+/**
+ * The button and dialog for a rollback to an earlier revision. The dialog shows what the rollback
+ * would change, and asks for confirmation.
+ */
 import type { RevisionDocument, RollbackDocument } from "../../../state/revision/documents.ts";
 import { apiPath, Refusal, refusalOf, request } from "../data/client.ts";
 import { change } from "../data/documents.ts";
@@ -29,6 +32,7 @@ function Rollback({ revision, close }: { revision: number; close(): void }) {
   const path = apiPath(["revisions", String(revision), "rollback"]);
   const preview = usePreview<RollbackDocument>("GET", path);
   const plan = preview.data;
+
   const submit = async ({ reason, force }: Values): Promise<void> => {
     const { inForce, withdraws } = plan!;
     const body = { reason, withdraws: withdraws?.revision, force: force !== undefined };
@@ -39,6 +43,7 @@ function Rollback({ revision, close }: { revision: number; close(): void }) {
       preview.read();
       return explainConflict(error);
     });
+
     close();
     tell(
       data.number === inForce
@@ -46,6 +51,7 @@ function Rollback({ revision, close }: { revision: number; close(): void }) {
         : `Revision ${data.number} is agreed on, with the files of revision ${revision}. The tab Servers shows which servers serve it.`,
     );
   };
+
   return (
     <Form
       submit="Roll back"
@@ -60,9 +66,11 @@ function Rollback({ revision, close }: { revision: number; close(): void }) {
   );
 }
 
+/** Always throws. If another revision was made since the preview, the error names it. */
 async function explainConflict(error: unknown): Promise<never> {
   const { status } = refusalOf(error);
   if (status !== 409 && status !== 412) throw error;
+
   const { data } = await request<readonly RevisionDocument[]>("GET", apiPath(["revisions"]));
   const { number, author, reason } = data.at(-1)!;
   const made = `${author || "Somebody"} has made revision ${number} meanwhile${reason && `: ${reason}`}`;

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The tab Rollout: its stages and guards, or how the last one ended. */
+/**
+ * The tab "Rollout". A rollout gives a new revision to a growing percentage of clients, in stages.
+ * Its guards are checks, such as of the SERVFAIL rate, that withdraw the revision if they keep
+ * failing. The tab shows stages and guards of the running rollout, or how the last one ended.
+ */
 import { Fragment } from "preact";
 import type { ClusterDocument, RolloutDocument } from "../../../state/revision/documents.ts";
 import { href } from "../data/address.ts";
@@ -16,9 +20,9 @@ import { Diff } from "./diff.tsx";
 import { useRevisions } from "./history.tsx";
 import { MoveButtons } from "./move.tsx";
 import { RollbackButton } from "./rollback.tsx";
-import { type GuardRow, guardsOf, inForceOf, isRunning, stagesOf } from "./standing.ts";
+import { type GuardRow, guardsOf, inForceOf, isRunning, type Stage, stagesOf } from "./standing.ts";
 
-const EVERY_MS = 2000;
+const POLL_INTERVAL_MS = 2000;
 const POLICIES_SHOWN = 10;
 
 interface Props {
@@ -27,7 +31,7 @@ interface Props {
 
 export function Rollout({ cluster }: { cluster: ClusterDocument }) {
   const path = cluster.following ? null : apiPath(["rollout"]);
-  const loaded = useDocument<RolloutDocument>(path, EVERY_MS);
+  const loaded = useDocument<RolloutDocument>(path, POLL_INTERVAL_MS);
   if (path === null) {
     const { rollout } = cluster;
     return (
@@ -42,6 +46,7 @@ export function Rollout({ cluster }: { cluster: ClusterDocument }) {
       </Card>
     );
   }
+
   return (
     <Await of={loaded}>
       {(rollout) =>
@@ -70,6 +75,7 @@ function Running({ rollout }: Props) {
   const mayMove = useMay()("promoteRollout");
   const guards = guardsOf(rollout);
   const fails = guards.some(({ guard }) => guard?.holds === false);
+
   return (
     <>
       <Card
@@ -104,7 +110,7 @@ function Running({ rollout }: Props) {
   );
 }
 
-const GUARDS = {
+const GUARD_TITLES = {
   success: "Passed probes",
   latency: "Probe time",
   servfail: "SERVFAIL answers",
@@ -122,21 +128,12 @@ const GUARD_COLUMNS: readonly Column<GuardRow>[] = [
         <Badge tone={guard.holds ? "good" : "bad"}>{guard.holds ? "holds" : "fails"}</Badge>
       ),
   },
-  { title: "Guard", cell: ({ guard }) => guard && GUARDS[guard.guard] },
+  { title: "Guard", cell: ({ guard }) => guard && GUARD_TITLES[guard.guard] },
   { title: "Measured", kind: "long", cell: ({ guard }) => guard?.text ?? "Nothing to compare yet" },
   { title: "Clients", kind: "number", cell: ({ percent }) => `${percent} %` },
 ];
 
 function Stages({ rollout }: Props) {
-  const { next, obstacles } = rollout;
-  const now =
-    next === null
-      ? "until it is promoted"
-      : next.inSecs > 0
-        ? `${durationText(next.inSecs)} left`
-        : obstacles.length > 0
-          ? "waits"
-          : "ends now";
   return (
     <ol class="cl-stages" aria-label="Stages">
       {stagesOf(rollout).map(({ percent, state, passed }) => (
@@ -145,19 +142,23 @@ function Stages({ rollout }: Props) {
             <span style={{ width: `${100 * passed}%` }} />
           </span>
           <strong>{percent} %</strong>
-          <span class="soft">
-            {state === "now"
-              ? `now, ${now}`
-              : percent === 100
-                ? "all clients"
-                : state === "done"
-                  ? "passed"
-                  : "to come"}
-          </span>
+          <span class="soft">{describeStage(rollout, percent, state)}</span>
         </li>
       ))}
     </ol>
   );
+}
+
+function describeStage(rollout: RolloutDocument, percent: number, state: Stage["state"]): string {
+  if (state === "now") return `now, ${describeTimeLeft(rollout)}`;
+  if (percent === 100) return "all clients";
+  return state === "done" ? "passed" : "to come";
+}
+
+function describeTimeLeft({ next, obstacles }: RolloutDocument): string {
+  if (next === null) return "until it is promoted";
+  if (next.inSecs > 0) return `${durationText(next.inSecs)} left`;
+  return obstacles.length > 0 ? "waits" : "ends now";
 }
 
 function About({ rollout }: Props) {
@@ -208,17 +209,18 @@ function Policies({ ids }: { ids: readonly string[] }) {
 
 function Ended({ rollout }: Props) {
   const { revision, percent, obstacles } = rollout;
-  const { data: all = [] } = useRevisions();
+  const { data: revisions = [] } = useRevisions();
   const mayRollBack = useMay()("rollBack");
-  const inForce = inForceOf(all);
-  const before = inForceOf(all.filter(({ number }) => number < revision));
-  const hasWayBack = percent === 100 && inForce === revision && before > 0;
+  const inForce = inForceOf(revisions);
+  const previousInForce = inForceOf(revisions.filter(({ number }) => number < revision));
+  const canReturn = percent === 100 && inForce === revision && previousInForce > 0;
   const isReplaced = inForce > revision || (percent === 0 && inForce > 0);
+
   return (
     <Card
       title={`Revision ${revision} ${percent === 0 ? "was withdrawn" : "has reached all clients"}`}
       tone={percent === 0 && inForce < revision ? "warn" : ""}
-      actions={hasWayBack && mayRollBack && <RollbackButton revision={before} />}
+      actions={canReturn && mayRollBack && <RollbackButton revision={previousInForce} />}
     >
       <Findings tone="warn" title="Not withdrawn everywhere yet" lines={obstacles} />
       {percent === 100 && <Stages rollout={rollout} />}
@@ -228,7 +230,7 @@ function Ended({ rollout }: Props) {
           Revision <RevisionLink number={inForce} /> is in force.
         </p>
       )}
-      {hasWayBack && !mayRollBack && <NeedsAdmin what="Rollbacks" />}
+      {canReturn && !mayRollBack && <NeedsAdmin what="Rollbacks" />}
     </Card>
   );
 }

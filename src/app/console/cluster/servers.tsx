@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The tab Servers: whether changes are possible, and what each server and follower serves. */
+/**
+ * The tab "Servers". It shows whether the cluster can accept changes, and the state and revision of
+ * each member and each follower. A follower is a server that copies the configuration but has no
+ * vote. On a follower, the tab shows that server's own state in place of the members.
+ */
 import type { ComponentChildren, ComponentProps } from "preact";
 import { useRef } from "preact/hooks";
 import { partialRevision } from "../../../base/common/partial-revision.ts";
@@ -39,9 +43,9 @@ export function Servers({ cluster, pager }: Paged) {
   const { trouble, warnings = [], rollout, following, followers } = cluster;
   return (
     <>
-      {trouble !== "" && <Said tone="bad" text={trouble} />}
+      {trouble !== "" && <ServerMessage tone="bad" text={trouble} />}
       {warnings.map((text) => (
-        <Said key={text} tone="warn" text={text} />
+        <ServerMessage key={text} tone="warn" text={text} />
       ))}
       {rollout && (
         <Notice>
@@ -59,7 +63,7 @@ export function Servers({ cluster, pager }: Paged) {
   );
 }
 
-function Said({ tone, text }: { tone: Tone; text: string }) {
+function ServerMessage({ tone, text }: { tone: Tone; text: string }) {
   return (
     <Notice tone={tone}>
       <p>
@@ -74,9 +78,11 @@ function Members({ cluster }: Props) {
   const reached = members.filter(({ role }) => role !== "unreachable").length;
   const isEtcd = hasEtcd(cluster);
   const spare = spareServers(cluster);
-  const margin = spare === 0 ? "No more may fail" : `${spare} more may fail`;
-  const byEtcd = trouble === "" ? "Changes need etcd and one server" : "As last reported by etcd";
-  const lack = reached === members.length ? "" : !isEtcd && spare < 0 ? "bad" : "warn";
+  const marginText = spare === 0 ? "No more may fail" : `${spare} more may fail`;
+  const etcdText = trouble === "" ? "Changes need etcd and one server" : "As last reported by etcd";
+  const missingTone = !isEtcd && spare < 0 ? "bad" : "warn";
+  const reachedTone = reached === members.length ? "" : missingTone;
+
   return (
     <>
       <dl class="cl-tiles">
@@ -87,8 +93,8 @@ function Members({ cluster }: Props) {
         >
           {isEtcd ? "Agreed through etcd" : leader ? `${leader} leads, term ${term}` : "No leader"}
         </Tile>
-        <Tile name="Servers reached" value={`${reached} of ${members.length}`} tone={lack}>
-          {isEtcd ? byEtcd : spare < 0 ? "No majority" : margin}
+        <Tile name="Servers reached" value={`${reached} of ${members.length}`} tone={reachedTone}>
+          {isEtcd ? etcdText : spare < 0 ? "No majority" : marginText}
         </Tile>
         <RevisionTile cluster={cluster} />
         <FollowersTile cluster={cluster} />
@@ -135,6 +141,7 @@ function FollowersTile({ cluster: { followers, revision } }: Props) {
   );
 }
 
+/** Shown on a follower: the server that it follows, and how current its own data is. */
 function Following({ cluster }: Props) {
   const { server, ageSecs, doubted, refused, refusal, generation } = cluster.following!;
   const self = selfOf(cluster);
@@ -197,16 +204,17 @@ function ServerTable(
   props: Props & { label: string; roleTitle: string; servers: readonly Server[] },
 ) {
   const { cluster } = props;
-  const seen = useRef<Sightings>(new Map());
-  const { rows, sightings } = judge(props.servers, cluster, seen.current, useNow(2000));
-  seen.current = sightings;
-  const name = (row: Judged) => (
+  const lastSightings = useRef<Sightings>(new Map());
+  const { rows, sightings } = judge(props.servers, cluster, lastSightings.current, useNow(2000));
+  lastSightings.current = sightings;
+
+  const nameCell = (row: Judged) => (
     <>
       {row.name} {row.name === cluster.name && <span class="cl-aside nowrap">this server</span>}
     </>
   );
   const columns: readonly (Column<Judged> | false)[] = [
-    { title: "Server", kind: "name", cell: name },
+    { title: "Server", kind: "name", cell: nameCell },
     { title: "State", cell: stateCell },
     { title: props.roleTitle, cell: ({ role }) => role },
     { title: "Revision", cell: revisionCell },
@@ -219,6 +227,7 @@ function ServerTable(
     },
     rows.some(({ notes }) => notes.length > 0) && { title: "Notes", kind: "long", cell: notesCell },
   ];
+
   return (
     <Table
       label={props.label}

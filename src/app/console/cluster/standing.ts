@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Judges servers, revisions and rollouts for the view. */
+/**
+ * Derives what the view Cluster displays from the documents of the API: a state and notes for each
+ * server, the revision in force, and the stages and guards of a rollout.
+ */
 import type {
   ClusterDocument,
   ClusterMember,
@@ -11,9 +14,11 @@ import type { Tone } from "../parts/words.ts";
 
 /** A server of the cluster, or a follower. */
 export interface Server extends Omit<ClusterMember, "role"> {
-  /** In words. */
+  /**
+   * The text to display: the role of a member, or the name of the server that a follower follows.
+   */
   readonly role: string;
-  /** A follower that cannot know whether it lacks something. */
+  /** True for a follower that receives no updates, and so cannot know whether it is current. */
   readonly isCutOff?: boolean;
 }
 
@@ -22,16 +27,23 @@ export interface Note {
   readonly text: string;
 }
 
+/** A server with the state and notes that its row displays. */
 export interface Judged extends Server {
   readonly state: Note;
   readonly notes: readonly Note[];
 }
 
-/** After each change servers lag and differ for a moment. Milliseconds. */
+/**
+ * After each change, servers lag and differ for a moment. That is reported only if it lasts this
+ * long.
+ */
 export const LAG_MS = 30_000;
 export const DIFFERENCE_MS = 5000;
 
-/** A `follower` of Raft votes; the console keeps that word for servers that do not. */
+/**
+ * A `follower` in Raft's sense votes, so it is shown as "member". In the console, a follower has no
+ * vote.
+ */
 const ROLES: Readonly<Record<ClusterMember["role"], string>> = {
   leader: "leader",
   follower: "member",
@@ -40,7 +52,7 @@ const ROLES: Readonly<Record<ClusterMember["role"], string>> = {
   unreachable: "member",
 };
 
-const PARTS: Readonly<Record<ComparedPart, string>> = {
+const ADVICE_BY_DIFFERING_PART: Readonly<Record<ComparedPart, string>> = {
   zones: "Its zone data differs from that of the other servers. Compare `azimuth zone dump`.",
   steering:
     "Its pools, endpoints, policies or strategies differ from those of the other servers. Compare the clocks and the strategy files.",
@@ -54,22 +66,28 @@ const PARTS: Readonly<Record<ComparedPart, string>> = {
 };
 
 export function membersOf({ members }: ClusterDocument): readonly Server[] {
-  return members.map((one) => ({ ...one, role: ROLES[one.role] }));
+  return members.map((member) => ({ ...member, role: ROLES[member.role] }));
 }
 
 export function followersOf(cluster: ClusterDocument): readonly Server[] {
   const { subscribers = [], absentSubscribers = [] } = cluster;
   const absent = absentSubscribers.map(({ name, follows, revision, seenAt }): Server => {
-    const last = { revision, since: seenAt, revisionSince: null, reasons: [] };
-    return { name, address: "", role: follows, progress: "unreachable", ...last };
+    const lastKnown = { revision, since: seenAt, revisionSince: null, reasons: [] };
+    return { name, address: "", role: follows, progress: "unreachable", ...lastKnown };
   });
-  const present = subscribers.map((one): Server => {
-    return { ...one, address: "", role: one.follows, since: null, revisionSince: one.since };
+  const present = subscribers.map((subscriber): Server => {
+    return {
+      ...subscriber,
+      address: "",
+      role: subscriber.follows,
+      since: null,
+      revisionSince: subscriber.since,
+    };
   });
   return [...absent, ...present];
 }
 
-/** A follower, as it sees itself. */
+/** On a follower: builds the row for that server itself. */
 export function selfOf({ name, revision, following, trouble }: ClusterDocument): Server {
   const { inForce = revision, reasons = [], report, server } = following!;
   const progress = reasons.length > 0 ? "refuses" : inForce < revision ? "pending" : "serves";
@@ -81,28 +99,44 @@ export function selfOf({ name, revision, following, trouble }: ClusterDocument):
 /** When each lag and difference was first seen, in UNIX milliseconds. */
 export type Sightings = ReadonlyMap<string, number>;
 
-/** Those in trouble come first. */
+/**
+ * Gives each server its state and notes, and sorts those with problems first. The caller keeps the
+ * returned `sightings` and passes them to the next call, so that brief lags and differences can be
+ * ignored.
+ */
 export function judge(
   servers: readonly Server[],
   { revision, members }: ClusterDocument,
-  before: Sightings,
+  previousSightings: Sightings,
   nowMs: number,
 ): { readonly rows: readonly Judged[]; readonly sightings: Sightings } {
   const sightings = new Map<string, number>();
-  const seenAt = (key: string): number => sightings.set(key, before.get(key) ?? nowMs).get(key)!;
-  const servedAt = members.flatMap((one) =>
-    one.revision === revision && one.revisionSince !== null ? Date.parse(one.revisionSince) : [],
+  const noteFirstSeen = (key: string): number =>
+    sightings.set(key, previousSightings.get(key) ?? nowMs).get(key)!;
+
+  // A server's lag counts from when a member began to serve the revision, or from its first
+  // sighting if that is earlier.
+  const servedSinceMs = members.flatMap((member) =>
+    member.revision === revision && member.revisionSince !== null
+      ? Date.parse(member.revisionSince)
+      : [],
   );
-  const rows = servers.map((one): Judged => {
+
+  const rows = servers.map((server): Judged => {
     const isLate =
-      one.progress === "pending" &&
-      nowMs - Math.min(seenAt(`${one.name} ${revision}`), ...servedAt) >= LAG_MS;
-    const differs = (one.differs ?? []).filter(
-      (part) => nowMs - seenAt(`${one.name} ${part}`) >= DIFFERENCE_MS,
+      server.progress === "pending" &&
+      nowMs - Math.min(noteFirstSeen(`${server.name} ${revision}`), ...servedSinceMs) >= LAG_MS;
+    const differs = (server.differs ?? []).filter(
+      (part) => nowMs - noteFirstSeen(`${server.name} ${part}`) >= DIFFERENCE_MS,
     );
-    const judged = { ...one, differs };
-    return { ...judged, state: stateOf(judged, revision, isLate), notes: notesOf(judged) };
+    const assessed = { ...server, differs };
+    return {
+      ...assessed,
+      state: describeServerState(assessed, revision, isLate),
+      notes: listServerNotes(assessed),
+    };
   });
+
   return { rows: rows.sort((a, b) => RANKS[toneOf(a)] - RANKS[toneOf(b)]), sightings };
 }
 
@@ -113,7 +147,7 @@ export function toneOf({ state, notes }: Judged): Tone {
   return tones.includes("bad") ? "bad" : tones.includes("warn") ? "warn" : "";
 }
 
-function stateOf(
+function describeServerState(
   { progress, differs, store, isCutOff }: Server,
   latest: number,
   isLate: boolean,
@@ -128,31 +162,37 @@ function stateOf(
   return { tone: "good", text: "up to date" };
 }
 
-function notesOf({ reasons, differs = [], report, store }: Server): readonly Note[] {
+function listServerNotes({ reasons, differs = [], report, store }: Server): readonly Note[] {
   const { warnings = [], localForced = [], serials = [], cannotAddKeys } = report ?? {};
   const forced = localForced.map(({ subject, state }) => `${subject} ${state}`).join(", ");
-  const ahead = serials.map(({ zone, serial }) => `${zone} ${serial}`).join(", ");
-  const lesser = [
+  const serialsAhead = serials.map(({ zone, serial }) => `${zone} ${serial}`).join(", ");
+  const allWarnings = [
     ...warnings,
     forced && `Forced on this server only: ${forced}.`,
-    ahead && `Keeps its own serials until those of the cluster are higher: ${ahead}.`,
+    serialsAhead && `Keeps its own serials until those of the cluster are higher: ${serialsAhead}.`,
     store?.isShared === false && "Waiting for a copy of the store; changes are refused until then.",
     cannotAddKeys && "Could not save a new DNSSEC key.",
   ];
+
   return [
-    ...[...reasons, ...differs.map((part) => PARTS[part])].map((text) => note("bad", text)),
-    ...lesser.flatMap((text) => (text ? note("warn", text) : [])),
+    ...[...reasons, ...differs.map((part) => ADVICE_BY_DIFFERING_PART[part])].map((text) =>
+      note("bad", text),
+    ),
+    ...allWarnings.flatMap((text) => (text ? note("warn", text) : [])),
   ];
 }
 
 const note = (tone: Tone, text: string): Note => ({ tone, text });
 
-/** Operators know a shared file by its path in the revision, not by that of its copy in a state folder. */
+/**
+ * Shortens the paths of shared files in a message. Operators know such a file by its path in the
+ * revision, not by the path of its copy in a state folder.
+ */
 export function withSharedPaths(text: string): string {
   return text.replace(/(?<!\S)\/\S*\/cluster\/(?:config|staged)\//g, "");
 }
 
-/** Of the latest revision; "" if no server of the cluster refuses it. */
+/** Names the members that refuse the latest revision. Returns "" if none does. */
 export function refusalText({ members }: ClusterDocument): string {
   const names = members.filter(({ progress }) => progress === "refuses").map(({ name }) => name);
   return names.length === 0 ? "" : `Refused by ${names.join(", ")}, whole or in part`;
@@ -161,7 +201,10 @@ export function refusalText({ members }: ClusterDocument): string {
 export const hasEtcd = ({ members }: ClusterDocument): boolean =>
   members.some(({ role }) => role === "member");
 
-/** How many more servers may fail before changes stop; negative without a majority. Servers that join have no vote. */
+/**
+ * Returns how many more servers may fail before changes stop; negative without a majority. Joining
+ * servers have no vote.
+ */
 export function spareServers({ members }: ClusterDocument): number {
   const voters = members.filter(({ role }) => role !== "learner");
   const reached = voters.filter(({ role }) => role !== "unreachable");
@@ -171,12 +214,15 @@ export function spareServers({ members }: ClusterDocument): number {
 export const isRunning = ({ percent }: { readonly percent: number }): boolean =>
   percent > 0 && percent < 100;
 
-/** The last one that all clients get or got; 0 for none. */
+/**
+ * Returns the number of the revision in force: the last one that reached all clients. 0 if there is
+ * none.
+ */
 export function inForceOf(revisions: readonly RevisionDocument[]): number {
   return revisions.findLast(({ rollout }) => (rollout?.percent ?? 100) === 100)?.number ?? 0;
 }
 
-/** Null for one that a later revision has replaced. */
+/** Returns the badge of a revision, or null for one that a later revision has replaced. */
 export function revisionState({ number, rollout }: RevisionDocument, inForce: number): Note | null {
   if (number === inForce) return note("good", "in force");
   if (rollout === undefined || rollout.percent === 100) return null;
@@ -188,18 +234,27 @@ export function revisionState({ number, rollout }: RevisionDocument, inForce: nu
 export interface Stage {
   readonly percent: number;
   readonly state: "done" | "now" | "next";
-  /** How much of its time has passed, as a part of 1. */
+  /** The fraction of its time that has passed. */
   readonly passed: number;
 }
 
-/** With a share that an operator has chosen, and with the end, even if the plan has neither. */
-export function stagesOf({ stages, percent: now, next, stageSecs }: RolloutDocument): Stage[] {
+/**
+ * Lists the stages of a rollout. It adds 100 % and the current percentage, which an operator may
+ * have chosen, if the plan lacks them.
+ */
+export function stagesOf({
+  stages,
+  percent: currentPercent,
+  next,
+  stageSecs,
+}: RolloutDocument): Stage[] {
   const passed = next === null ? 1 : 1 - next.inSecs / Math.max(1, stageSecs);
-  return [...new Set([...stages, now, 100])]
+  return [...new Set([...stages, currentPercent, 100])]
     .sort((a, b) => a - b)
     .map((percent) => {
-      if (percent > now) return { percent, state: "next", passed: 0 };
-      if (percent < now || now === 100) return { percent, state: "done", passed: 1 };
+      if (percent > currentPercent) return { percent, state: "next", passed: 0 };
+      if (percent < currentPercent || currentPercent === 100)
+        return { percent, state: "done", passed: 1 };
       return { percent, state: "now", passed };
     });
 }
@@ -211,7 +266,7 @@ export interface GuardRow {
   readonly guard: RolloutDocument["servers"][number]["guards"][number] | null;
 }
 
-/** Those that fail come first. */
+/** Lists the guards of all servers, the failing ones first. */
 export function guardsOf({ servers }: RolloutDocument): readonly GuardRow[] {
   const holds = ({ guard }: GuardRow): number => Number(guard?.holds ?? true);
   return servers
@@ -221,10 +276,14 @@ export function guardsOf({ servers }: RolloutDocument): readonly GuardRow[] {
     .sort((a, b) => holds(a) - holds(b));
 }
 
-/** A message of the server as a sentence. Names of servers keep their case. */
+/**
+ * Turns a message of the server into a sentence. Only known first words are capitalised, so that
+ * server names keep their case.
+ */
 export function sentence(text: string): string {
-  const begun = text.replace(/^(?:a|no|the|this|revision|changes|cannot|somebody|all) /, (word) =>
-    word.replace(/./, (first) => first.toUpperCase()),
+  const capitalised = text.replace(
+    /^(?:a|no|the|this|revision|changes|cannot|somebody|all) /,
+    (word) => word.replace(/./, (first) => first.toUpperCase()),
   );
-  return begun.endsWith(".") ? begun : `${begun}.`;
+  return capitalised.endsWith(".") ? capitalised : `${capitalised}.`;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The card of the server that the console comes from. */
+/**
+ * The card "This server": status, threads and reload faults of the server that serves the console,
+ * with a button to reload its configuration.
+ */
 import type { StatusDocument } from "../../../state/documents/documents.ts";
 import { useMay } from "../data/caller.ts";
 import { apiPath } from "../data/client.ts";
@@ -24,11 +27,13 @@ export function ThisServer() {
     await change("POST", apiPath(["reload"]));
     tell("The configuration and the zone files were read again, and are in force.");
   };
+
   const button = useMay()("reload") && (
     <button type="button" aria-disabled={isBusy} onClick={() => run(reload)}>
       {isBusy ? "Reloading…" : "Reload"}
     </button>
   );
+
   return (
     <Card title="This server" actions={button}>
       {/* The reasons of a refused reload are among the faults below. */}
@@ -43,7 +48,10 @@ function Status({ status }: { status: StatusDocument }) {
   const reasons = [...new Set([...live.reasons, ...ready.reasons])];
   const warnings = (ready.warnings ?? []).filter((line) => !faults.includes(line));
   const hasErrors = faults.some((line) => /(^| )error [A-Z_]+/.test(line));
-  const odd = threads.filter((one) => one.state !== "running" || one.restarts > 0).length;
+  const troubledThreads = threads.filter(
+    (thread) => thread.state !== "running" || thread.restarts > 0,
+  ).length;
+
   return (
     <>
       <Findings tone="bad" title="Not ready for traffic" lines={reasons} />
@@ -57,7 +65,9 @@ function Status({ status }: { status: StatusDocument }) {
       <details class="cl-threads">
         <summary>
           {countText(threads.length, "thread")}
-          {odd > 0 && <strong class="warn">, {odd} restarted or not running</strong>}
+          {troubledThreads > 0 && (
+            <strong class="warn">, {troubledThreads} restarted or not running</strong>
+          )}
         </summary>
         <Table
           label="Threads"
@@ -82,7 +92,7 @@ const THREAD_COLUMNS: readonly Column<Thread>[] = [
 
 function programFacts(status: StatusDocument, nowMs: number) {
   const { ready, tableOctetsUsed: used, tableOctetsMax: max, endpoints, xdp } = status;
-  const part = used / max;
+  const usedFraction = used / max;
   return {
     Name: status.name,
     State: <Badge tone={ready.ok ? "good" : "bad"}>{ready.ok ? "ready" : "not ready"}</Badge>,
@@ -95,7 +105,7 @@ function programFacts(status: StatusDocument, nowMs: number) {
       endpoints.total > 0 && `${numberText(endpoints.up)} of ${numberText(endpoints.total)} up`,
     "Table memory": (
       <>
-        <Bar part={part} tone={part > 0.9 ? "warn" : ""} />
+        <Bar part={usedFraction} tone={usedFraction > 0.9 ? "warn" : ""} />
         <p class="cl-aside">
           {numberText(used / MIB)} of {numberText(max / MIB)} MiB
         </p>
@@ -107,7 +117,8 @@ function programFacts(status: StatusDocument, nowMs: number) {
 
 function networkFacts({ listen, api, anycast, socketDrops = 0 }: StatusDocument) {
   return {
-    "Listens on": listen.length === 0 ? "nothing" : listen.map((one) => <p key={one}>{one}</p>),
+    "Listens on":
+      listen.length === 0 ? "nothing" : listen.map((listener) => <p key={listener}>{listener}</p>),
     "Certificate of the API": api && (
       <span title={`SHA-256 ${api.certificate.fingerprint}`}>
         expires <Ago at={api.certificate.expiresAt} />

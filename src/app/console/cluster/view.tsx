@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The view Cluster: its tabs, and what a server without a cluster shows. */
+/**
+ * The view Cluster, with the tabs Servers, History and Rollout. A server without a cluster shows
+ * only its own status.
+ */
 import type { ClusterDocument } from "../../../state/revision/documents.ts";
 import { href, useQuery } from "../data/address.ts";
 import { apiPath } from "../data/client.ts";
@@ -12,7 +15,7 @@ import { Rollout } from "./rollout.tsx";
 import { FOLLOWERS_AT_ONCE, Servers } from "./servers.tsx";
 import { ThisServer } from "./this-server.tsx";
 
-const EVERY_MS = 3000;
+const POLL_INTERVAL_MS = 3000;
 
 const TABS = [
   { title: "Servers", href: href(["cluster"]) },
@@ -26,8 +29,9 @@ export function Cluster({ parts: [tab, number] }: { parts: readonly string[] }) 
   const find = current === "Servers" ? typed : "";
   const { cursor, pager } = useCursor(find);
   const path = apiPath(["fleet"], { find, cursor, limit: FOLLOWERS_AT_ONCE });
-  const fleet = useDocument<ClusterDocument>(path, EVERY_MS);
-  // The status is also 404 if the thread of the cluster has failed.
+  const fleet = useDocument<ClusterDocument>(path, POLL_INTERVAL_MS);
+
+  // The error code is tested, because the status is also 404 if the cluster thread has failed.
   if (fleet.error?.code === "no-cluster") {
     return (
       <View title="Cluster">
@@ -39,6 +43,7 @@ export function Cluster({ parts: [tab, number] }: { parts: readonly string[] }) 
       </View>
     );
   }
+
   if (tab === "history" && number !== undefined) {
     return <RevisionPage key={number} number={number} cluster={fleet.data} />;
   }
