@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The address of a view: `#/zones/example.org?find=www`. It is in the fragment, so it also works in
- * a folder of a proxy.
+ * Routing: builds, reads and changes the address of the current view, such as
+ * `#/zones/example.org?find=www`. The address is in the URL fragment, so the console also works
+ * under a path prefix of a proxy.
  */
 import { useEffect, useState } from "preact/hooks";
 import { type Query, queryText } from "./client.ts";
@@ -19,7 +20,7 @@ export function go(parts: readonly string[], query: Query = {}): void {
   location.hash = href(parts, query);
 }
 
-function decoded(part: string): string {
+function decodePathPart(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {
@@ -27,10 +28,10 @@ function decoded(part: string): string {
   }
 }
 
-function addressOf(hash: string): Address {
+function parseAddress(hash: string): Address {
   const [, path = "", query = ""] = /^#\/([^?]*)\??(.*)$/s.exec(hash) ?? [];
   const parts = path.split("/").filter((part) => part !== "");
-  return { parts: parts.map(decoded), query: new URLSearchParams(query) };
+  return { parts: parts.map(decodePathPart), query: new URLSearchParams(query) };
 }
 
 export function useAddress(): Address {
@@ -41,18 +42,18 @@ export function useAddress(): Address {
     addEventListener("hashchange", listener);
     return () => removeEventListener("hashchange", listener);
   }, []);
-  return addressOf(location.hash);
+  return parseAddress(location.hash);
 }
 
-/** Changes values in the query of the address. That is no step for the button Back. */
+/** Changes values in the query of the address, without adding an entry to the browser's history. */
 export function setQuery(values: Query): void {
-  const { parts, query } = addressOf(location.hash);
+  const { parts, query } = parseAddress(location.hash);
   history.replaceState(null, "", href(parts, { ...Object.fromEntries(query), ...values }));
   dispatchEvent(new Event("hashchange"));
 }
 
-/** A value that is kept in the address, such as a filter. */
-export function useQuery(name: string, otherwise = ""): readonly [string, (to: string) => void] {
-  const value = useAddress().query.get(name) ?? otherwise;
-  return [value, (to) => setQuery({ [name]: to === otherwise ? "" : to })];
+/** Like `useState` for a value that is kept in the query of the address, such as a filter. */
+export function useQuery(name: string, defaultValue = ""): readonly [string, (to: string) => void] {
+  const value = useAddress().query.get(name) ?? defaultValue;
+  return [value, (to) => setQuery({ [name]: to === defaultValue ? "" : to })];
 }

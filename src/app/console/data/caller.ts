@@ -1,15 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the token of the reader may do. */
+/**
+ * Gives components the signed-in user (the caller of the API), and checks which operations that
+ * user may call.
+ */
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import type { CallerDocument } from "../../../state/documents/documents.ts";
 
 export const Caller = createContext<CallerDocument | null>(null);
 
-/** The shell draws no view before it knows the caller. */
+/** Never null, because the shell renders no view before the caller is known. */
 export const useCaller = (): CallerDocument => useContext(Caller)!;
 
-/** Tests an `operationId` of the OpenAPI description. */
+/**
+ * Returns a function that checks whether the user may call an operation, named by its `operationId`
+ * in the OpenAPI description.
+ */
 export function useMay(): (operation: string) => boolean {
   const { operations } = useCaller();
   return (operation) => operations.includes(operation);

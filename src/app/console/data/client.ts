@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Requests to the public API of the server that the console comes from. */
+/**
+ * The HTTP client of the console. It sends requests to the public API of the server that served the
+ * page, and turns every failure into a `Refusal`.
+ */
 import type { FieldError, Problem } from "../../../runtime/http/problem.ts";
 
-/** A server that is frozen must not look like a quiet one. */
+/** Reads time out, so that a frozen server does not look like one without news. */
 const READ_TIMEOUT_MS = 15_000;
 const CHANGE_TIMEOUT_MS = 120_000;
 
-/** A reply with another status than 2xx. The status is 0 if there was no reply. */
+/** A failed request: a reply whose status is not 2xx, or no reply at all (status 0). */
 export class Refusal extends Error {
   readonly status: number;
   readonly code: Problem["code"];
@@ -34,13 +37,18 @@ export function refusalOf(error: unknown): Refusal {
 
 export type Query = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
-/** The query of all rates and troubles: in a cluster they count every server. */
+/** The query parameter that makes rates and troubles cover all servers of a cluster. */
 export const CLUSTER = { scope: "cluster" } as const;
 
-/** `?a=1`, without the values that are empty or false; "" if none is left. */
+/**
+ * Builds a query string such as `?a=1`, without values that are empty or false. Returns "" if none
+ * is left.
+ */
 export function queryText(query: Query): string {
-  const given = Object.entries(query).filter(([, one]) => (one ?? "") !== "" && one !== false);
-  const text = new URLSearchParams(given.map(([key, one]) => [key, String(one)])).toString();
+  const nonEmpty = Object.entries(query).filter(
+    ([, value]) => (value ?? "") !== "" && value !== false,
+  );
+  const text = new URLSearchParams(nonEmpty.map(([key, value]) => [key, String(value)])).toString();
   return text === "" ? "" : `?${text}`;
 }
 
@@ -50,8 +58,8 @@ export function apiPath(parts: readonly string[], query: Query = {}): string {
 }
 
 /**
- * Behind a proxy the console may be in a folder, and the API is in the same one. The URL has no name
- * and password, since `fetch` refuses those.
+ * Returns the full URL of an API path. Behind a proxy the console may have a path prefix, which the
+ * API shares. The URL has no user name and password, because `fetch` refuses those.
  */
 export function urlOf(path: string): string {
   return location.origin + location.pathname.replace(/\/[^/]*$/, "") + path;
@@ -63,7 +71,7 @@ export interface Answer<T> {
   readonly text: string;
   /** The ETag; "" if there is none. */
   readonly tag: string;
-  /** The cursor of the next part of a list; "" after the last one. */
+  /** The cursor of the next page of a list; "" on the last page. */
   readonly next: string;
   readonly headers: Headers;
 }
@@ -71,11 +79,11 @@ export interface Answer<T> {
 export interface RequestOptions {
   /** Sent as JSON. */
   readonly body?: unknown;
-  /** The change is made only if what it changes still has this ETag. */
+  /** The change is made only if the resource still has this ETag. */
   readonly ifMatch?: string | undefined;
-  /** The change is made only if the thing does not exist. */
+  /** The change is made only if the resource does not exist yet. */
   readonly ifNew?: boolean;
-  /** A read that may take as long as a change, such as its preview. */
+  /** Gives a read the long timeout of a change, as a preview needs. */
   readonly isCostly?: boolean;
   /** Closes the connection, which ends a long search on the server. */
   readonly signal?: AbortSignal;
@@ -89,30 +97,32 @@ export async function request<T>(
   path: string,
   { body, ifMatch = "", ifNew = false, isCostly = false, signal }: RequestOptions = {},
 ): Promise<Answer<T>> {
-  const sent = new Headers({ accept: "application/json" });
-  if (body !== undefined) sent.set("content-type", "application/json");
-  if (ifMatch !== "") sent.set("if-match", ifMatch);
-  if (ifNew) sent.set("if-none-match", "*");
+  const requestHeaders = new Headers({ accept: "application/json" });
+  if (body !== undefined) requestHeaders.set("content-type", "application/json");
+  if (ifMatch !== "") requestHeaders.set("if-match", ifMatch);
+  if (ifNew) requestHeaders.set("if-none-match", "*");
   const isRead = method === "GET";
-  if (!isRead) sent.set("prefer", "handling=strict, harm=refuse");
+  if (!isRead) requestHeaders.set("prefer", "handling=strict, harm=refuse");
+
   const timeout = AbortSignal.timeout(isRead && !isCostly ? READ_TIMEOUT_MS : CHANGE_TIMEOUT_MS);
   let reply: Response;
   let text: string;
   try {
     reply = await fetch(urlOf(path), {
       method,
-      headers: sent,
+      headers: requestHeaders,
       body: body === undefined ? null : JSON.stringify(body),
       signal: signal ? AbortSignal.any([signal, timeout]) : timeout,
     });
     text = await reply.text();
   } catch {
-    const doubt =
+    const advice =
       isRead || path.includes("dryRun=true")
         ? ""
         : " Check whether the change was made before you repeat it.";
-    throw new Refusal({ detail: `The server does not answer.${doubt}` });
+    throw new Refusal({ detail: `The server does not answer.${advice}` });
   }
+
   const { headers, status } = reply;
   const isJson = text !== "" && headers.get("content-type")?.includes("json") === true;
   const data = isJson ? JSON.parse(text) : text;
@@ -120,7 +130,8 @@ export async function request<T>(
     const problem = isJson ? data : {};
     throw new Refusal({ detail: `The server sent status ${status}.`, ...problem, status });
   }
-  const [, words = ""] = /\?([^>]*)>; rel="next"/.exec(headers.get("link") ?? "") ?? [];
-  const next = new URLSearchParams(words).get("cursor") ?? "";
+
+  const [, nextQuery = ""] = /\?([^>]*)>; rel="next"/.exec(headers.get("link") ?? "") ?? [];
+  const next = new URLSearchParams(nextQuery).get("cursor") ?? "";
   return { data, text, tag: headers.get("etag") ?? "", next, headers };
 }

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the documents of the API up to date while a component shows them.
+ * Polls the documents (JSON replies) of the API while a component shows them. Components read with
+ * `useDocument` and write with `change`.
  *
  * Invariants
- *   D1  Nothing is asked for while the page is hidden, and no document that nothing shows.
+ *   D1  Nothing is requested while the page is hidden, and no document is requested that no
+ *       component shows.
  *   D2  One request at a time for each path, however many components use it. The pause after it is
  *       several times as long as it took, so a slow server gets fewer requests.
  */
@@ -18,77 +20,84 @@ import {
   request,
 } from "./client.ts";
 
-const EVERY_MS = 5000;
+const DEFAULT_INTERVAL_MS = 5000;
 const PAUSE_FACTOR = 4;
-/** Browsers take a longer delay for none. */
+/** `setTimeout` treats a longer delay as zero. */
 const DELAY_MAX_MS = 2 ** 31 - 1;
 
 export interface Loaded<T> {
-  /** Undefined until it has come. It stays while the server does not answer. */
+  /** Undefined until the first reply. It is kept while the server does not answer. */
   readonly data: T | undefined;
   readonly answer: Answer<T> | undefined;
-  /** Of the last request. */
+  /** The error of the last request. */
   readonly error: Refusal | null;
   /** The data belongs to the previous query of the same path. */
   readonly isOutdated: boolean;
 }
 
+/** The state of one polled path, shared by all components that show it. */
 interface Entry {
   answer: Answer<unknown> | undefined;
   error: Refusal | null;
   /** UNIX time of the last answer, milliseconds. */
   answeredAtMs: number;
-  /** Each with the time after which it wants new data. */
+  /** The callback of each component, with its poll interval in milliseconds. */
   readonly listeners: Map<() => void, number>;
   timer: number;
   running: Promise<void> | null;
-  /** A change was made while the request was under way. */
+  /** A reload was requested while a request was under way, so another must follow. */
   isBehind: boolean;
-  /** D1, for the request that is under way. */
+  /** Aborts the running request when no component shows the document any more (D1). */
   readonly unwanted: AbortController;
 }
 
 const entries = new Map<string, Entry>();
 
-function isSame(a: Answer<unknown>, b: Answer<unknown>): boolean {
-  const [total, other] = [a, b].map(({ headers }) => headers.get("x-total-count"));
-  return a.text === b.text && a.tag === b.tag && a.next === b.next && total === other;
+function isSameAnswer(a: Answer<unknown>, b: Answer<unknown>): boolean {
+  const [totalA, totalB] = [a, b].map(({ headers }) => headers.get("x-total-count"));
+  return a.text === b.text && a.tag === b.tag && a.next === b.next && totalA === totalB;
 }
 
-async function ask(path: string, entry: Entry): Promise<void> {
-  const before = [entry.answer, entry.error?.message];
+/** Requests a document once, and calls the listeners if the answer or the error has changed. */
+async function fetchDocument(path: string, entry: Entry): Promise<void> {
+  const [answerBefore, errorBefore] = [entry.answer, entry.error?.message];
   try {
     const answer = await request("GET", path, { signal: entry.unwanted.signal });
-    if (entry.answer === undefined || !isSame(answer, entry.answer)) entry.answer = answer;
+    if (entry.answer === undefined || !isSameAnswer(answer, entry.answer)) entry.answer = answer;
     entry.error = null;
     entry.answeredAtMs = Date.now();
   } catch (error) {
     entry.error = refusalOf(error);
-    // What is gone or forbidden must not stay on the screen.
+    // A document that is gone or forbidden must not stay on the screen.
     if ([403, 404].includes(entry.error.status)) entry.answer = undefined;
   }
-  if (before[0] === entry.answer && before[1] === entry.error?.message) return;
+
+  if (answerBefore === entry.answer && errorBefore === entry.error?.message) return;
   for (const listener of entry.listeners.keys()) listener();
 }
 
+/** Fetches a document, and schedules the next fetch. */
 async function poll(path: string, entry: Entry): Promise<void> {
-  let began: number;
+  let startMs: number;
   do {
     entry.isBehind = false;
-    began = performance.now();
-    await ask(path, entry);
+    startMs = performance.now();
+    await fetchDocument(path, entry);
   } while (entry.isBehind && entry.listeners.size > 0);
+
   entry.running = null;
   if (entry.listeners.size === 0) return;
+
   const hasNoAnswer = entry.error?.status === 0;
-  const everyMs = hasNoAnswer ? EVERY_MS : Math.min(...entry.listeners.values());
-  const busyMs = hasNoAnswer ? 0 : PAUSE_FACTOR * (performance.now() - began);
+  const everyMs = hasNoAnswer ? DEFAULT_INTERVAL_MS : Math.min(...entry.listeners.values());
+  const busyMs = hasNoAnswer ? 0 : PAUSE_FACTOR * (performance.now() - startMs);
   const delayMs = Math.min(Math.max(everyMs, busyMs), DELAY_MAX_MS);
   entry.timer = window.setTimeout(() => {
     if (!document.hidden) void load(path, entry);
   }, delayMs);
 }
 
+/** Fetches a document now, or right after the running request (D2). */
 function load(path: string, entry: Entry): Promise<void> {
   clearTimeout(entry.timer);
   entry.isBehind = entry.running !== null;
@@ -96,13 +105,13 @@ function load(path: string, entry: Entry): Promise<void> {
   return entry.running;
 }
 
-/** Asks again for a document that is shown. */
+/** Fetches one document again, if a component shows it. */
 export function reload(path: string): void {
   const entry = entries.get(path);
   if (entry !== undefined) void load(path, entry);
 }
 
-/** Asks again for all that is shown. */
+/** Fetches all shown documents again. */
 export async function refresh(): Promise<void> {
   await Promise.all([...entries].map(([path, entry]) => load(path, entry)));
 }
@@ -111,7 +120,10 @@ document.addEventListener("visibilitychange", () => {
   if (!document.hidden) void refresh();
 });
 
-/** Sends a change. What is shown is read again, also after a refusal: somebody else may have changed it. */
+/**
+ * Sends a change, and then refreshes all shown documents. It also refreshes after a refusal,
+ * because somebody else may have changed them.
+ */
 export async function change<T>(
   method: Method,
   path: string,
@@ -120,12 +132,13 @@ export async function change<T>(
   try {
     return await request<T>(method, path, options);
   } catch (error) {
-    // Steering and revisions ask in their own dialogs.
-    const harms = refusalOf(error).errors.flatMap(({ field, detail }) =>
+    // If the server refuses a change of a zone as harmful, the user may confirm it and it is sent
+    // with `force`. Steering and revisions have their own dialogs for that.
+    const objections = refusalOf(error).errors.flatMap(({ field, detail }) =>
       field === "force" ? detail : [],
     );
-    const question = `${harms.join("\n")}\n\nMake the change anyway?`;
-    if (harms.length === 0 || !path.startsWith(apiPath(["zones"])) || !confirm(question))
+    const question = `${objections.join("\n")}\n\nMake the change anyway?`;
+    if (objections.length === 0 || !path.startsWith(apiPath(["zones"])) || !confirm(question))
       throw error;
     return await request<T>(method, `${path}${path.includes("?") ? "&" : "?"}force=true`, options);
   } finally {
@@ -134,8 +147,8 @@ export async function change<T>(
 }
 
 function subscribe(path: string, everyMs: number, listener: () => void): () => void {
-  const known = entries.get(path);
-  const entry: Entry = known ?? {
+  const existing = entries.get(path);
+  const entry: Entry = existing ?? {
     answer: undefined,
     error: null,
     answeredAtMs: 0,
@@ -146,11 +159,14 @@ function subscribe(path: string, everyMs: number, listener: () => void): () => v
     unwanted: new AbortController(),
   };
   entries.set(path, entry);
-  const isKeener = everyMs < Math.min(...entry.listeners.values());
+
+  const needsShorterInterval = everyMs < Math.min(...entry.listeners.values());
   entry.listeners.set(listener, everyMs);
-  if (known === undefined || (isKeener && entry.running === null)) void load(path, entry);
-  // The answer may have come between the drawing and this call.
-  if (known !== undefined) listener();
+  if (existing === undefined || (needsShorterInterval && entry.running === null))
+    void load(path, entry);
+  // The answer may have arrived between rendering and this call.
+  if (existing !== undefined) listener();
+
   return () => {
     entry.listeners.delete(listener);
     if (entry.listeners.size > 0) return;
@@ -160,21 +176,27 @@ function subscribe(path: string, everyMs: number, listener: () => void): () => v
   };
 }
 
-/** The document at a path; null asks for nothing. With `Infinity` it is read again only after a change. */
-export function useDocument<T>(path: string | null, everyMs = EVERY_MS): Loaded<T> {
+/**
+ * Returns the document at a path and keeps it up to date. A null path requests nothing. With an
+ * interval of `Infinity`, it is read again only after a change.
+ */
+export function useDocument<T>(path: string | null, everyMs = DEFAULT_INTERVAL_MS): Loaded<T> {
   const [, redraw] = useReducer((count: number, _: null) => count + 1, 0);
   useEffect(
     () => (path === null ? undefined : subscribe(path, everyMs, () => redraw(null))),
     [path, everyMs],
   );
+
+  // While only the query changes, the previous answer stays on the screen until the new one
+  // arrives.
   const last = useRef<{ readonly path: string; readonly answer: Answer<T> | undefined }>(null);
   const entry = path === null ? undefined : entries.get(path);
   const error = entry?.error ?? null;
   let answer = entry?.answer as Answer<T> | undefined;
   const isPending = answer === undefined && error === null;
-  const bare = path?.split("?")[0] ?? "";
-  if (!isPending) last.current = { path: bare, answer };
-  else if (last.current?.path === bare) answer = last.current.answer;
+  const pathWithoutQuery = path?.split("?")[0] ?? "";
+  if (!isPending) last.current = { path: pathWithoutQuery, answer };
+  else if (last.current?.path === pathWithoutQuery) answer = last.current.answer;
   return { data: answer?.data, answer, error, isOutdated: isPending && answer !== undefined };
 }
 

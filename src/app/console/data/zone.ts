@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The status of one zone, which all parts of its page share. */
+/** API paths of a zone, and a hook for the zone's status, which all parts of its page share. */
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
 import { apiPath, type Query } from "./client.ts";
 import { type Loaded, useDocument } from "./documents.ts";
@@ -9,7 +9,7 @@ export function zonePath(zone: string, parts: readonly string[] = [], query: Que
   return apiPath(["zones", zone === "." ? "@" : zone, ...parts], query);
 }
 
-/** Without its steered names, of which there may be a million. */
+/** Polls the status of a zone. Its steered names are left out, because there may be a million. */
 export function useZone(zone: string, everyMs?: number): Loaded<ZoneStatus> {
   return useDocument<ZoneStatus>(zonePath(zone, [], { steeredMax: 0 }), everyMs);
 }
