@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Explains why a client gets its answer. The question is in the address, which can be shared. */
+/**
+ * The tab "Explain", which shows the answer that a given client would get for a name, and why. The
+ * question is kept in the address, so it can be shared as a link. The API's explanation is called
+ * `story` here.
+ */
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { ExplainDocument, FoundName } from "../../../state/documents/documents.ts";
 import { setQuery, useAddress } from "../data/address.ts";
@@ -16,23 +20,27 @@ import { verdictOf } from "./verdict.ts";
 
 const TYPES = ["A", "AAAA", "CNAME", "HTTPS", "MX", "NS", "SOA", "SRV", "TXT"];
 const TRANSPORTS = ["udp", "tcp"].map((value) => ({ value, title: value.toUpperCase() }));
-/** From the last key to the search for names. */
+/** The delay from the last keystroke to the search for names. */
 const TYPING_MS = 250;
 
-const pathOf = (typed: Typed): string => apiPath(["explain"], parametersOf(typed));
+const explainPath = (typed: Typed): string => apiPath(["explain"], parametersOf(typed));
 
-/** A link may name a policy in place of a name. Returns it until a name of it is in the address. */
+/**
+ * A link may give a policy instead of a name. This hook finds a name that uses the policy, and puts
+ * it into the address. Until then it returns the policy.
+ */
 function usePolicyOfLink(query: URLSearchParams) {
   const policy = query.has("name") ? "" : (query.get("policy") ?? "");
   const path = policy === "" ? null : apiPath(["steered-names"], { policy });
   const names = useDocument<readonly FoundName[]>(path, Infinity);
   useEffect(() => {
     const { data = [], isOutdated } = names;
-    const found = data.find(({ name }) => !name.startsWith("*")) ?? data[0];
-    if (found === undefined || isOutdated) return;
-    const type = query.get("type") ?? (found.types.includes("A") ? "" : found.types[0]);
-    setQuery({ policy: "", name: bareName(found.name), type });
+    const firstName = data.find(({ name }) => !name.startsWith("*")) ?? data[0];
+    if (firstName === undefined || isOutdated) return;
+    const type = query.get("type") ?? (firstName.types.includes("A") ? "" : firstName.types[0]);
+    setQuery({ policy: "", name: bareName(firstName.name), type });
   }, [names.data]);
+
   return { policy, names };
 }
 
@@ -40,17 +48,18 @@ export function Explain() {
   const { query } = useAddress();
   const { policy, names } = usePolicyOfLink(query);
   const asked = useMemo(() => typedOf(query), [query.toString()]);
-  const path = asked.name === "" ? null : pathOf(asked);
-  // Not polled: the pick among equal endpoints would change while somebody reads it.
+  const path = asked.name === "" ? null : explainPath(asked);
+  // Not polled: the choice among equal endpoints would change while the user reads it.
   const story = useDocument<ExplainDocument>(path, Infinity);
-  const isAtFields = (story.error?.errors.length ?? 0) > 0;
+  const hasFieldErrors = (story.error?.errors.length ?? 0) > 0;
+
   return (
     <>
       <Question asked={asked} error={story.error} />
       {policy !== "" && (
         <Await of={names}>
-          {(found) =>
-            found.length === 0 && (
+          {(policyNames) =>
+            policyNames.length === 0 && (
               <Empty>
                 No name uses the policy {policy} directly. Enter a name that leads to it.
               </Empty>
@@ -62,10 +71,12 @@ export function Explain() {
         <Empty>Enter a name and a client to see which answer it gets now, and why.</Empty>
       )}
       <div class="explain-result" role="status">
-        {path !== null && !isAtFields && story.data && <Lead story={story.data} />}
+        {path !== null && !hasFieldErrors && story.data && <VerdictNotice story={story.data} />}
       </div>
-      {path !== null && !isAtFields && (
-        <Await of={story}>{(one) => <Details story={one} transport={asked.transport} />}</Await>
+      {path !== null && !hasFieldErrors && (
+        <Await of={story}>
+          {(explanation) => <Details story={explanation} transport={asked.transport} />}
+        </Await>
       )}
     </>
   );
@@ -77,22 +88,23 @@ function useSuggestions(name: string): readonly string[] {
     const timer = setTimeout(() => setFind(name.trim().slice(0, 255)), TYPING_MS);
     return () => clearTimeout(timer);
   }, [name]);
+
   const { data = [] } = useDocument<readonly FoundName[]>(
     apiPath(["steered-names"], { find }),
     Infinity,
   );
-  return [...new Set(data.map((one) => bareName(one.name)))];
+  return [...new Set(data.map((match) => bareName(match.name)))];
 }
 
-/** A country is shown by its name, which the API takes too. */
-const shown = (asked: Typed): Typed =>
+/** Replaces the code of a country by its name, which the API also accepts. */
+const withCountryName = (asked: Typed): Typed =>
   /^[A-Z]{2}\/[A-Z]{2}$/.test(asked.client)
     ? { ...asked, client: regionText(asked.client) }
     : asked;
 
 function Question({ asked, error }: { asked: Typed; error: Refusal | null }) {
-  const [typed, setTyped] = useState(shown(asked));
-  useEffect(() => setTyped(shown(asked)), [asked]);
+  const [typed, setTyped] = useState(withCountryName(asked));
+  useEffect(() => setTyped(withCountryName(asked)), [asked]);
   const names = useSuggestions(typed.name);
   const countries = useMemo(
     () =>
@@ -101,44 +113,47 @@ function Question({ asked, error }: { asked: Typed; error: Refusal | null }) {
         .sort(),
     [],
   );
-  const field = (name: keyof Typed) => ({
+
+  const fieldProps = (name: keyof Typed) => ({
     name,
     value: typed[name],
     onInput: (value: string) => setTyped((old) => ({ ...old, [name]: value })),
     error: (error?.errors ?? [])
-      .filter((one) => fieldOf(one.field, parametersOf(asked), asked) === name)
+      .filter((fieldError) => fieldOf(fieldError.field, parametersOf(asked), asked) === name)
       .map(({ detail }) => detail)
       .join("; "),
   });
+
   const submit = async (): Promise<void> => {
     setQuery({ policy: "", ...parametersOf(typed) });
-    if (pathOf(typed) === pathOf(asked)) await refresh();
+    if (explainPath(typed) === explainPath(asked)) await refresh();
   };
+
   return (
     <div class="card explain-question">
       <Form submit="Explain" onSubmit={submit} isInline>
         <Field
-          {...field("name")}
+          {...fieldProps("name")}
           label="Name"
           placeholder={names[0] ?? "www.example.org"}
           suggestions={names}
           isRequired
         />
-        <Field {...field("type")} label="Type" suggestions={TYPES} />
+        <Field {...fieldProps("type")} label="Type" suggestions={TYPES} />
         <Field
-          {...field("client")}
+          {...fieldProps("client")}
           label="Client"
           placeholder="country, region, address or subnet"
           suggestions={countries}
         />
-        <Field {...field("resolver")} label="Resolver" placeholder="optional" />
-        <Field {...field("transport")} label="Transport" choices={TRANSPORTS} />
+        <Field {...fieldProps("resolver")} label="Resolver" placeholder="optional" />
+        <Field {...fieldProps("transport")} label="Transport" choices={TRANSPORTS} />
       </Form>
     </div>
   );
 }
 
-function Lead({ story }: { story: ExplainDocument }) {
+function VerdictNotice({ story }: { story: ExplainDocument }) {
   const { text, tone } = verdictOf(story);
   return (
     <Notice tone={tone}>

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The steps from a name to its answer. They have all that `azimuth explain` prints. */
+/**
+ * Shows how an answer was chosen, as a list of steps: name, policy, region, POPs, endpoints and
+ * answer. It has all the information that `azimuth explain` prints. `story` is the API's
+ * explanation.
+ */
 import type { ComponentChildren } from "preact";
 import { describeScope } from "../../../base/common/scope-text.ts";
 import type { ExplainDocument, SteeringExplanation } from "../../../state/documents/documents.ts";
@@ -35,7 +39,7 @@ function Link({ kind, id }: { kind: string; id: string }) {
 export function Path({ story, transport }: { story: ExplainDocument; transport: string }) {
   const { question, zone, steering, hints } = story;
   const picks = steering === null ? hints : [{ key: "", steering }, ...hints];
-  const asked = {
+  const questionFacts = {
     Question: `${question.name} ${question.type}`,
     Zone: zone === null ? "none on this server" : <a href={href(["zones", zone])}>{zone}</a>,
     Serial: zone !== null && String(story.serial),
@@ -45,10 +49,11 @@ export function Path({ story, transport }: { story: ExplainDocument; transport: 
     "Client subnet": story.subnet,
     "Table epoch": String(story.epoch),
   };
+
   return (
     <ol class="explain-path">
       <Step title="Name">
-        <Facts facts={asked} />
+        <Facts facts={questionFacts} />
       </Step>
       {picks.length === 0 && zone !== null && story.replyBase64 !== "" && (
         <Step title="Policy">None: the answer comes from the zone.</Step>
@@ -60,40 +65,44 @@ export function Path({ story, transport }: { story: ExplainDocument; transport: 
   );
 }
 
-/** `hint`: the parameter of an HTTPS record that the pick is for, or "". */
+/**
+ * The steps of one steering decision. `hint` is the address hint of an HTTPS record that it was
+ * made for, or "".
+ */
 function Pick({ hint, steering }: { hint: string; steering: Steering }) {
-  const of = hint === "" ? "" : ` for ${hint}`;
+  const titleSuffix = hint === "" ? "" : ` for ${hint}`;
   const picked = steering.candidates.filter(({ picked }) => picked);
   const names = picked.map(({ endpoint, pop }) => (pop ? `${endpoint} (${pop})` : endpoint));
-  const answer = {
+  const answerFacts = {
     Picked:
       names.length === 0 ? <span class="warn">nothing</span> : <strong>{names.join(", ")}</strong>,
     TTL: `${steering.ttlSecs} s`,
     "Scope for caches": steering.map !== "" && describeScope(steering.scope, steering.scopeCause),
     DNSSEC: steering.bundled && "picked from a group of endpoints that is signed in advance",
   };
+
   return (
     <>
-      <Step title={`Policy${of}`}>
+      <Step title={`Policy${titleSuffix}`}>
         <Policy steering={steering} />
       </Step>
       {steering.map !== "" && (
-        <Step title={`Region${of}`}>
+        <Step title={`Region${titleSuffix}`}>
           <Facts facts={regionFacts(steering)} />
         </Step>
       )}
       {isSteered(steering) && (steering.sites.length > 0 || steering.shared) && (
-        <Step title={`POPs${of}`}>
+        <Step title={`POPs${titleSuffix}`}>
           <Sites steering={steering} />
         </Step>
       )}
       {isSteered(steering) && (
-        <Step title={`Endpoints${of}`}>
+        <Step title={`Endpoints${titleSuffix}`}>
           <Endpoints steering={steering} />
         </Step>
       )}
-      <Step title={`Answer${of}`}>
-        <Facts facts={answer} />
+      <Step title={`Answer${titleSuffix}`}>
+        <Facts facts={answerFacts} />
       </Step>
     </>
   );
@@ -103,7 +112,7 @@ function Policy({ steering }: { steering: Steering }) {
   const { policy, branch, machines, planState, planRow, shares = [] } = steering;
   if (steering.map === "") return <p>{policy}</p>;
   const facts = {
-    // The policy of an ALIAS is a description, and has no view.
+    // The policy of an ALIAS is only a description, and has no page to link to.
     Policy: policy.includes(" ") ? policy : <Link kind="policies" id={policy} />,
     Branch: branch,
     Picker: steering.picker,
@@ -121,12 +130,18 @@ function Policy({ steering }: { steering: Steering }) {
 
 const FAMILIES = { partV4: "A", partV6: "AAAA", partOther: "other types" } as const;
 
-/** Families have a column each if they differ. */
+/**
+ * The branches of a policy with their configured and current shares. Address families get a column
+ * each if their current shares differ.
+ */
 function Shares({ shares }: { shares: NonNullable<Steering["shares"]> }) {
-  const exact = (part: number): string => `${Number((100 * part).toFixed(2))} %`;
+  const exactPercent = (part: number): string => `${Number((100 * part).toFixed(2))} %`;
   const keys = Object.keys(FAMILIES) as (keyof typeof FAMILIES)[];
-  const used = keys.filter((key) => shares.some((one) => one[key] > 0));
-  const isAlike = used.every((key) => shares.every((one) => one[key] === one[used[0]!]));
+  const usedFamilies = keys.filter((key) => shares.some((branch) => branch[key] > 0));
+  const isAlike = usedFamilies.every((key) =>
+    shares.every((branch) => branch[key] === branch[usedFamilies[0]!]),
+  );
+
   return (
     <Table
       label="Branches"
@@ -137,11 +152,11 @@ function Shares({ shares }: { shares: NonNullable<Steering["shares"]> }) {
       columns={[
         { title: "Branch", kind: "name", cell: ({ branch }) => branch },
         { title: "Result", cell: ({ picked }) => picked && <Badge tone="good">this client</Badge> },
-        { title: "Share", kind: "number", cell: ({ share }) => exact(share) },
-        ...used.slice(0, isAlike ? 1 : 3).map((key) => ({
+        { title: "Share", kind: "number", cell: ({ share }) => exactPercent(share) },
+        ...usedFamilies.slice(0, isAlike ? 1 : 3).map((key) => ({
           title: isAlike ? "Now" : `Now, ${FAMILIES[key]}`,
           kind: "number" as const,
-          cell: (one: (typeof shares)[number]) => exact(one[key]),
+          cell: (branch: (typeof shares)[number]) => exactPercent(branch[key]),
         })),
         { title: "Why", kind: "long", cell: ({ why }) => why },
       ]}
@@ -169,20 +184,21 @@ function sharedText({ by, pops }: NonNullable<Steering["shared"]>): string {
   return [`Shared by ${by}: ${parts.join(", ")}`, ...notes].join("; ");
 }
 
-/** POPs that are shown behind the last one that serves, before the next page. */
-const SITES_BEHIND = 4;
+/** How many POPs the first page of the table shows after the last serving one. */
+const SITES_AFTER_SERVING = 4;
 
 function Sites({ steering: { sites, shared } }: { steering: Steering }) {
-  const last = sites.findLastIndex(({ serves }) => serves);
-  const isPassed = (site: ExplainedPop): boolean =>
-    !site.serves && site.rank < (sites[last]?.rank ?? 0);
-  const resultOf = (site: ExplainedPop) => {
+  const lastServing = sites.findLastIndex(({ serves }) => serves);
+  const isPassedOver = (site: ExplainedPop): boolean =>
+    !site.serves && site.rank < (sites[lastServing]?.rank ?? 0);
+  const resultBadge = (site: ExplainedPop) => {
     if (site.serves) return <Badge tone="good">serves</Badge>;
     if (site.living === 0) return <Badge tone="bad">down</Badge>;
-    return isPassed(site) ? <Badge tone="warn">passed over</Badge> : <Badge>later</Badge>;
+    return isPassedOver(site) ? <Badge tone="warn">passed over</Badge> : <Badge>later</Badge>;
   };
-  const notesOf = (site: ExplainedPop): string =>
+  const describeNotes = (site: ExplainedPop): string =>
     [site.policy && `policy ${site.policy}`, siteNoteText(site)].filter(Boolean).join(", ");
+
   return (
     <>
       {shared && <p>{sharedText(shared)}.</p>}
@@ -190,19 +206,19 @@ function Sites({ steering: { sites, shared } }: { steering: Steering }) {
         label="POPs in the order in which they are tried"
         rows={sites}
         keyOf={(site) => String(sites.indexOf(site))}
-        toneOf={(site) => (!isPassed(site) ? "" : site.living === 0 ? "bad" : "warn")}
+        toneOf={(site) => (!isPassedOver(site) ? "" : site.living === 0 ? "bad" : "warn")}
         empty=""
-        pageSize={Math.max(last, 0) + 1 + SITES_BEHIND}
+        pageSize={Math.max(lastServing, 0) + 1 + SITES_AFTER_SERVING}
         columns={[
           {
             title: "In order",
             kind: "name",
             cell: ({ pop }) => (pop === null ? "all POPs" : <Link kind="pops" id={pop} />),
           },
-          { title: "Result", cell: resultOf },
+          { title: "Result", cell: resultBadge },
           { title: "Pool", cell: ({ pool }) => <Link kind="pools" id={pool} /> },
           { title: "Endpoints", cell: siteHealthText },
-          sites.some(notesOf) && { title: "Note", cell: notesOf },
+          sites.some(describeNotes) && { title: "Note", cell: describeNotes },
           sites.some(({ latencyMs }) => latencyMs !== undefined) && {
             title: "Latency",
             cell: ({ latencyMs: ms, latencyBy }) => ms !== undefined && `${ms} ms, by ${latencyBy}`,
@@ -219,8 +235,9 @@ function Sites({ steering: { sites, shared } }: { steering: Steering }) {
 }
 
 function Endpoints({ steering: { candidates, dropped } }: { steering: Steering }) {
-  const rankOf = ({ picked, kept }: (typeof candidates)[number]) => (picked ? 0 : kept ? 1 : 2);
-  const results = [
+  const resultIndex = ({ picked, kept }: (typeof candidates)[number]) =>
+    picked ? 0 : kept ? 1 : 2;
+  const resultBadges = [
     <Badge key="0" tone="good">
       in the answer
     </Badge>,
@@ -229,17 +246,18 @@ function Endpoints({ steering: { candidates, dropped } }: { steering: Steering }
       out
     </Badge>,
   ];
+
   return (
     <>
       <Table
         label="Candidates"
-        rows={candidates.toSorted((a, b) => rankOf(a) - rankOf(b))}
+        rows={candidates.toSorted((a, b) => resultIndex(a) - resultIndex(b))}
         keyOf={({ endpoint }) => endpoint}
         empty="The plan has no candidates."
         pageSize={16}
         columns={[
           { title: "Candidate", kind: "name", cell: ({ endpoint }) => endpoint },
-          { title: "Result", cell: (one) => results[rankOf(one)] },
+          { title: "Result", cell: (candidate) => resultBadges[resultIndex(candidate)] },
           { title: "Why", cell: ({ why }) => why },
           { title: "Health", kind: "long", cell: ({ notes }) => notes.join("; ") },
           { title: "POP", cell: ({ pop }) => pop },

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The question of Explain in its two forms. The address has the parameters of the API. The form has
- * one field for the client, which takes an address, a subnet or a region.
+ * Converts the question of the tab Explain between its two forms. The page address holds the
+ * parameters of the API (`Parameters`). The form (`Typed`) has a single field for the client, which
+ * takes an IP address, a subnet or a region.
  */
 import { addressFromText, addressText } from "../../../base/common/address.ts";
 
@@ -28,12 +29,15 @@ export function typedOf(query: URLSearchParams): Typed {
   };
 }
 
-/** A mistyped address is no region: the API then says what is wrong with it. */
+/**
+ * A mistyped address must not be taken for a region, so that the API can report what is wrong with
+ * it.
+ */
 const isAddressLike = (text: string): boolean => /^\d[\d./]*$|^[\da-f]*:/i.test(text);
 
 export function parametersOf(typed: Typed): Parameters {
   const [client, resolver] = [typed.client.trim(), typed.resolver.trim()];
-  const rest = {
+  const common = {
     name: typed.name.trim(),
     type: typed.type.trim().toUpperCase(),
     transport: typed.transport === "udp" ? "" : typed.transport,
@@ -41,23 +45,29 @@ export function parametersOf(typed: Typed): Parameters {
     subnet: "",
     region: "",
   };
-  if (client === "") return rest;
-  if (!isAddressLike(client)) return { ...rest, client: "", region: client };
-  if (!client.includes("/") && resolver === "") return { ...rest, client };
-  return { ...rest, subnet: subnetOf(client) };
+
+  if (client === "") return common;
+  if (!isAddressLike(client)) return { ...common, client: "", region: client };
+  if (!client.includes("/") && resolver === "") return { ...common, client };
+  return { ...common, subnet: hostToSubnet(client) };
 }
 
-/** People type the address of a host. Without a length it is cut as resolvers cut it. */
-function subnetOf(text: string): string {
+/**
+ * Turns a host address into a subnet by clearing its host bits. The default length is /24 or /56,
+ * as resolvers use.
+ */
+function hostToSubnet(text: string): string {
   const [, host = "", length] = /^([^/]*)(?:\/(\d+))?$/.exec(text) ?? [];
   const octets = addressFromText(host);
   if (octets === null) return text;
   const bits = Number(length ?? (octets.length === 4 ? 24 : 56));
-  const cut = octets.map((octet, i) => octet & (0xff00 >> Math.min(8, Math.max(0, bits - 8 * i))));
-  return `${addressText(cut)}/${bits}`;
+  const masked = octets.map(
+    (octet, i) => octet & (0xff00 >> Math.min(8, Math.max(0, bits - 8 * i))),
+  );
+  return `${addressText(masked)}/${bits}`;
 }
 
-/** The field of the form that a parameter has come from. */
+/** Returns the form field that an API parameter came from, so that an error can be shown there. */
 export function fieldOf(parameter: string, { client, subnet }: Parameters, typed: Typed): string {
   if (parameter === "subnet" || parameter === "region") return "client";
   const isResolver = subnet !== "" || client !== typed.client.trim();
