@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The destinations of a policy as one list of regions, in the order in which an operator wants them. */
+/**
+ * Lists the client regions of a policy for the overview, each with the POPs that it is steered to,
+ * and has helpers to search and colour them. A region is "moved" if failure, load or recovery keeps
+ * it from its usual POP.
+ */
 import { stripProvider } from "../../../base/common/provider-region.ts";
 import type { Trouble } from "../../../features/troubles/schemas.ts";
 import type { LearnedRegion } from "../../../state/documents/schema-learning.ts";
@@ -12,26 +16,30 @@ export interface Clients {
   readonly name: string;
   readonly latitude: number | null;
   readonly longitude: number | null;
+  /** Queries per second. */
   readonly rate: number;
   readonly to: Destination;
-  /** "" while they go where the policy wants them. */
+  /** "" unless the region is moved. */
   readonly tone: Tone;
-  /** If its latencies are measured. */
+  /** Present if the region's latencies are measured. */
   readonly learned?: LearnedRegion | undefined;
 }
 
-const TONES: Partial<Record<Destination["why"], Tone>> = {
+const MOVED_TONES: Partial<Record<Destination["why"], Tone>> = {
   "all-down": "bad",
   failover: "warn",
   load: "warn",
   recovering: "warn",
 };
 
-export const movedTone = ({ why }: Pick<Destination, "why">): Tone => TONES[why] ?? "";
+export const movedTone = ({ why }: Pick<Destination, "why">): Tone => MOVED_TONES[why] ?? "";
 
-const rankOf = ({ tone }: Clients): number => (tone === "bad" ? 2 : tone === "warn" ? 1 : 0);
+const urgency = ({ tone }: Clients): number => (tone === "bad" ? 2 : tone === "warn" ? 1 : 0);
 
-/** Moved regions first, then by traffic. Without traffic the server's order stays: the largest first. */
+/**
+ * Lists the regions, moved ones first and then by traffic. Without traffic they keep the server's
+ * order, largest first.
+ */
 export function clientsOf(
   destinations: readonly Destination[],
   measured: readonly LearnedRegion[] = [],
@@ -47,12 +55,15 @@ export function clientsOf(
         return { ...place, rate, to, tone: movedTone(to), ...(learned && { learned }) };
       }),
     )
-    .sort((a, b) => rankOf(b) - rankOf(a) || b.rate - a.rate);
+    .sort((a, b) => urgency(b) - urgency(a) || b.rate - a.rate);
 }
 
-/** The part of a region's clients that a POP gets; of two address families the larger one. */
+/**
+ * Returns the share of a region's clients that a POP gets. If the address families differ, it is
+ * the larger share.
+ */
 export function partAt({ to }: Clients, pop: string): number {
-  return Math.max(0, ...to.pops.filter((one) => one.pop === pop).map(({ part }) => part));
+  return Math.max(0, ...to.pops.filter((target) => target.pop === pop).map(({ part }) => part));
 }
 
 /** Whether the reason of a destination names a POP. */
@@ -65,51 +76,63 @@ export const isCause = (
 export const hasLeft = ({ tone, to }: Clients, pop: string): boolean =>
   tone !== "" && isCause(to, pop);
 
-/** Such as `fra 87 %, lhr 13 %`. */
+/** Lists the POPs of a destination, such as `fra 87 %, lhr 13 %`. */
 export function targetText({ pops }: Pick<Destination, "pops">): string {
   const parts = pops.map(({ pop, part, family }) =>
-    [family, pop, part === 1 ? null : percentText(part)].filter((one) => one !== null).join(" "),
+    [family, pop, part === 1 ? null : percentText(part)].filter((word) => word !== null).join(" "),
   );
   return parts.length === 0 ? "nowhere" : parts.join(", ");
 }
 
 /**
- * The POPs that a trouble or a reason calls full, so that none of them is green. Troubles come some
- * seconds later than reasons, and of many POPs they name only some.
+ * Returns the POPs that a trouble or the cause of a destination reports as full, so that none of
+ * them is shown green. Both sources are used, because troubles come some seconds later and name
+ * only some of many POPs.
  */
 export function fullPops(
   troubles: readonly Trouble[],
   destinations: readonly Destination[] = [],
 ): ReadonlySet<string> {
-  const full = troubles.filter(({ kind }) => kind === "pop-full" || kind === "pop-overloaded");
-  const named = full.flatMap((one) => [one, ...one.examples]).map(({ subject }) => subject.id);
-  const left = destinations
+  const fullTroubles = troubles.filter(
+    ({ kind }) => kind === "pop-full" || kind === "pop-overloaded",
+  );
+  const fromTroubles = fullTroubles
+    .flatMap((trouble) => [trouble, ...trouble.examples])
+    .map(({ subject }) => subject.id);
+  const fromCauses = destinations
     .flatMap(({ causes = [] }) => causes)
     .filter(({ state }) => state === "full")
     .map(({ id }) => id);
-  return new Set([...named, ...left]);
+  return new Set([...fromTroubles, ...fromCauses]);
 }
 
-const fold = (text: string): string => text.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase();
+/** Removes accents and case, for searching. */
+const foldText = (text: string): string =>
+  text.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase();
 
-/** By the name of the region, a part of its path such as `BR`, or a POP that it goes to. */
+/**
+ * Filters regions by their name, by a part of their path such as `BR`, or by a POP that they go to.
+ */
 export function findClients(all: readonly Clients[], text: string): readonly Clients[] {
-  const wanted = fold(text);
+  const wanted = foldText(text);
   if (wanted === "") return all;
   return all.filter(
     ({ name, region, to }) =>
-      fold(name).includes(wanted) ||
-      fold(region) === wanted ||
-      `/${fold(stripProvider(region))}/`.includes(`/${wanted}/`) ||
-      to.pops.some(({ pop }) => fold(pop) === wanted),
+      foldText(name).includes(wanted) ||
+      foldText(region) === wanted ||
+      `/${foldText(stripProvider(region))}/`.includes(`/${wanted}/`) ||
+      to.pops.some(({ pop }) => foldText(pop) === wanted),
   );
 }
 
-/** `BR` of `SA/BR/SP`; "" for other regions. */
+/** Returns the country code of a region: `BR` for `SA/BR/SP`. "" if it has none. */
 export const countryOf = (region: string): string =>
   /^[A-Z]{2}\/([A-Z]{2})(\/|$)/.exec(stripProvider(region))?.[1] ?? "";
 
-/** One town that has moved must not colour its whole country. */
+/**
+ * A country is shaded only if this share of its traffic is affected, so that one moved town does
+ * not colour all of it.
+ */
 const SHADED_PART = 1 / 3;
 
 function findLatencyShade({ learned }: Clients): string {
@@ -118,21 +141,24 @@ function findLatencyShade({ learned }: Clients): string {
 }
 
 /**
- * By country: the tone of its moved clients, or else "gain" or "slow" by measurements. With a POP, only of those
- * that it has or has lost; "own" if they have not moved.
+ * Returns the shade of each country on the map: the tone of its moved regions, or else "gain" or
+ * "slow" from latency measurements. If `pop` is given, only regions that it serves or has lost
+ * count, and those that have not moved are "own".
  */
 export function shadesOf(all: readonly Clients[], pop: string): ReadonlyMap<string, string> {
-  const shadeOf = (one: Clients): string => {
-    if (pop === "") return one.tone || findLatencyShade(one);
-    return hasLeft(one, pop) ? one.tone : partAt(one, pop) > 0 ? one.tone || "own" : "";
+  const shadeOf = (clients: Clients): string => {
+    if (pop === "") return clients.tone || findLatencyShade(clients);
+    if (hasLeft(clients, pop)) return clients.tone;
+    return partAt(clients, pop) > 0 ? clients.tone || "own" : "";
   };
-  // Without traffic all regions count alike.
-  const weightOf = (some: readonly Clients[]) =>
-    some.reduce((sum, { rate }) => sum + rate + 1e-6, 0);
+  // The tiny constant makes all regions count alike when there is no traffic.
+  const sumTraffic = (regions: readonly Clients[]) =>
+    regions.reduce((sum, { rate }) => sum + rate + 1e-6, 0);
+
   const shades = new Map<string, string>();
   for (const [country, regions] of Map.groupBy(all, ({ region }) => countryOf(region))) {
     const shaded = regions.filter(shadeOf);
-    if (country === "" || weightOf(shaded) < SHADED_PART * weightOf(regions)) continue;
+    if (country === "" || sumTraffic(shaded) < SHADED_PART * sumTraffic(regions)) continue;
     shades.set(country, shadeOf(shaded[0]!));
   }
   return shades;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The row of key figures. */
+/**
+ * The row of key figures at the top of the overview: queries per second, POPs, endpoints, zones,
+ * servers and the time to answer.
+ */
 import { countedText } from "../../../base/common/coverage-text.ts";
 import type { HistoryPoint, StatusDocument } from "../../../state/documents/documents.ts";
 import type { Coverage } from "../../../state/documents/survey.ts";
@@ -14,7 +17,7 @@ import { isTrouble, type Pop, type PopState, STATES, servingOf } from "./pop-sta
 interface Figure {
   readonly title: string;
   readonly value: string;
-  /** Smaller, behind the value. */
+  /** Smaller text after the value. */
   readonly rest?: string;
   readonly note: string;
   readonly tone?: Tone;
@@ -22,7 +25,7 @@ interface Figure {
   readonly trend?: readonly number[];
 }
 
-const SLOW_MS = 10_000;
+const POLL_INTERVAL_MS = 10_000;
 
 interface FiguresProps {
   readonly status: StatusDocument;
@@ -32,8 +35,9 @@ interface FiguresProps {
 
 export function Figures({ status, pops, troubles }: FiguresProps) {
   const points =
-    useDocument<readonly HistoryPoint[]>(apiPath(["history"], CLUSTER), SLOW_MS).data ?? [];
-  const fleet = useDocument<ClusterDocument>(apiPath(["fleet"]), SLOW_MS);
+    useDocument<readonly HistoryPoint[]>(apiPath(["history"], CLUSTER), POLL_INTERVAL_MS).data ??
+    [];
+  const fleet = useDocument<ClusterDocument>(apiPath(["fleet"]), POLL_INTERVAL_MS);
   const figures = [
     queriesFigure(points, useTroubles().data?.coverage),
     ...(pops.length === 0 ? [] : [popsFigure(pops), endpointsFigure(status)]),
@@ -41,6 +45,7 @@ export function Figures({ status, pops, troubles }: FiguresProps) {
     serversFigure(fleet),
     timeFigure(points),
   ];
+
   return (
     <ul class="overview-figures" aria-label="Key figures">
       {figures.map(({ title, value, rest, note, tone = "", link, trend }) => (
@@ -57,10 +62,11 @@ export function Figures({ status, pops, troubles }: FiguresProps) {
   );
 }
 
+/** A sparkline. */
 function Trend({ values }: { values: readonly number[] }) {
-  const most = Math.max(...values);
-  if (values.length < 3 || most === 0) return null;
-  const points = values.map((one, i) => `${i / (values.length - 1)},${1 - one / most}`);
+  const peak = Math.max(...values);
+  if (values.length < 3 || peak === 0) return null;
+  const points = values.map((value, i) => `${i / (values.length - 1)},${1 - value / peak}`);
   return (
     <svg viewBox="0 0 1 1" preserveAspectRatio="none" aria-hidden="true">
       <polygon points={`0,1 ${points.join(" ")} 1,1`} />
@@ -71,12 +77,14 @@ function Trend({ values }: { values: readonly number[] }) {
 
 function queriesFigure(points: readonly HistoryPoint[], coverage: Coverage | undefined): Figure {
   const trend = points.map(({ queriesPerSecond }) => queriesPerSecond);
-  const now = trend.at(-1);
+  const latest = trend.at(-1);
   return {
     title: "Queries per second",
-    value: rateText(now === undefined ? null : now < 100 ? now : Math.round(now)).replace("/s", ""),
+    value: rateText(
+      latest === undefined ? null : latest < 100 ? latest : Math.round(latest),
+    ).replace("/s", ""),
     note:
-      now === undefined
+      latest === undefined
         ? "counting"
         : `peak of the hour ${rateText(Math.round(Math.max(...trend)))}`,
     ...(coverage?.missingCount && { note: `only ${countedText(coverage)}`, tone: "warn" }),
@@ -94,7 +102,7 @@ function timeFigure(points: readonly HistoryPoint[]): Figure {
   };
 }
 
-/** Such as `1 down, 2 drained`. */
+/** Lists the counts that are not zero, such as `1 down, 2 drained`. */
 function countsText(counts: Readonly<Record<string, number>>): string {
   return Object.entries(counts)
     .filter(([, count]) => count > 0)
@@ -104,11 +112,12 @@ function countsText(counts: Readonly<Record<string, number>>): string {
 
 function popsFigure(pops: readonly Pop[]): Figure {
   const used = pops.filter(({ state }) => state !== "empty");
-  const count = (state: PopState): number => used.filter((one) => one.state === state).length;
-  const troubles = (Object.keys(STATES) as PopState[]).filter(isTrouble);
+  const count = (state: PopState): number => used.filter((pop) => pop.state === state).length;
+  const troubledStates = (Object.keys(STATES) as PopState[]).filter(isTrouble);
   const note = countsText(
-    Object.fromEntries(troubles.map((one) => [STATES[one].title, count(one)])),
+    Object.fromEntries(troubledStates.map((state) => [STATES[state].title, count(state)])),
   );
+
   return {
     title: "POPs up",
     value: numberText(used.filter(({ endpoints }) => servingOf(endpoints) > 0).length),
@@ -133,16 +142,26 @@ function endpointsFigure({ endpoints }: StatusDocument): Figure {
 }
 
 function zonesFigure({ zones }: StatusDocument, troubles: readonly Trouble[]): Figure {
-  const own = troubles.filter((one) => one.subject.kind === "zone" && one.severity !== "notice");
-  const count = own.reduce((sum, one) => sum + one.count, 0);
+  const zoneTroubles = troubles.filter(
+    (trouble) => trouble.subject.kind === "zone" && trouble.severity !== "notice",
+  );
+  const count = zoneTroubles.reduce((sum, trouble) => sum + trouble.count, 0);
   // The status counts only zones that have data.
-  const failed = own.reduce((sum, one) => sum + (one.kind === "zone-failed" ? one.count : 0), 0);
+  const failed = zoneTroubles.reduce(
+    (sum, trouble) => sum + (trouble.kind === "zone-failed" ? trouble.count : 0),
+    0,
+  );
+
   return {
     title: "Zones",
     value: numberText(zones),
     rest: failed === 0 ? "" : `of ${numberText(zones + failed)}`,
     note: count > 0 ? countText(count, "problem") : zones === 0 ? "none yet" : "no problems",
-    tone: own.some(({ severity }) => severity === "critical") ? "bad" : count > 0 ? "warn" : "",
+    tone: zoneTroubles.some(({ severity }) => severity === "critical")
+      ? "bad"
+      : count > 0
+        ? "warn"
+        : "",
     link: href(["zones"]),
   };
 }
@@ -153,24 +172,27 @@ function serversFigure({ data, error }: Loaded<ClusterDocument>): Figure {
   if (data === undefined) {
     return { ...figure, value: "–", note: error ? "not known" : "", tone: error ? "warn" : "" };
   }
+
   if (data.following) {
     const { server } = data.following;
     const isCutOff = server === null || data.trouble !== "";
     const note = isCutOff ? "receives no updates" : `follows ${server}`;
     return { ...figure, title: "Cluster", value: "Follower", note, tone: isCutOff ? "bad" : "" };
   }
+
   const { members, leader, subscribers = [], absentSubscribers = [] } = data;
   const unreachable = members.filter(({ role }) => role === "unreachable").length;
   const missing = unreachable + absentSubscribers.length;
   const total = members.length + subscribers.length + absentSubscribers.length;
   const followers =
     subscribers.length === 0 ? "" : `, ${countText(subscribers.length, "follower")}`;
-  const calm = leader === "" ? "no leader" : `leader ${leader}${followers}`;
+  const leaderText = leader === "" ? "no leader" : `leader ${leader}${followers}`;
+
   return {
     ...figure,
     value: numberText(total - missing),
     rest: `of ${numberText(total)}`,
-    note: countsText({ "not reachable": missing }) || calm,
+    note: countsText({ "not reachable": missing }) || leaderText,
     tone: leader === "" ? "bad" : missing > 0 ? "warn" : "",
   };
 }

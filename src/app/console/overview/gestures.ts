@@ -1,21 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Moves the camera of the map by mouse, touch and keyboard. */
+/**
+ * Hooks for the world map: they measure its size, and pan and zoom its camera by mouse, touch and
+ * keyboard.
+ */
 import type { RefObject } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type Camera, panned, type Size, zoomed } from "./camera.ts";
 import { distance } from "./labels.ts";
 import type { Point } from "./projection.ts";
 
-/** Null until the element has one. */
+/** Tracks the size of an element. Null until the element has been laid out. */
 export function useSize(element: RefObject<HTMLElement | null>): Size | null {
   const [size, setSize] = useState<Size | null>(null);
   useLayoutEffect(() => {
-    const own = element.current!;
-    const look = (): void => {
-      if (own.clientWidth > 0) setSize({ width: own.clientWidth, height: own.clientHeight });
+    const observed = element.current!;
+    const readSize = (): void => {
+      if (observed.clientWidth > 0)
+        setSize({ width: observed.clientWidth, height: observed.clientHeight });
     };
-    const observer = new ResizeObserver(look);
-    observer.observe(own);
+    const observer = new ResizeObserver(readSize);
+    observer.observe(observed);
     return () => observer.disconnect();
   }, []);
   return size;
@@ -28,8 +32,9 @@ export function pixelOf({ clientX, clientY, currentTarget }: MouseEvent): Point 
   return { x: clientX - left, y: clientY - top };
 }
 
-/** Pixels that a pointer moves before a click becomes a drag, and that an arrow key moves. */
+/** Pixels that a pointer must move before a click becomes a drag. */
 const DRAG_MIN = 4;
+/** Pixels that an arrow key pans. */
 const KEY_STEP = 60;
 const ARROWS: Readonly<Record<string, readonly [number, number]>> = {
   ArrowLeft: [KEY_STEP, 0],
@@ -39,10 +44,15 @@ const ARROWS: Readonly<Record<string, readonly [number, number]>> = {
 };
 const ZOOMS: Readonly<Record<string, number>> = { "+": 2, "=": 2, "-": 0.5 };
 
-/** The handlers of the picture. `onPoint` gets a pointer that moves without dragging. */
+/**
+ * Returns the event handlers for the map's SVG element. `onPoint` is called when a pointer goes
+ * down, or moves without dragging.
+ */
 export function useGestures(size: Size, move: Move, onPoint: (event: PointerEvent) => void) {
+  // The last position of each pressed pointer, by id.
   const pointers = useRef(new Map<number, Point>()).current;
   const release = ({ pointerId }: PointerEvent): void => void pointers.delete(pointerId);
+
   return {
     onPointerDown(event: PointerEvent) {
       if (event.button === 0) pointers.set(event.pointerId, pixelOf(event));
@@ -54,11 +64,14 @@ export function useGestures(size: Size, move: Move, onPoint: (event: PointerEven
       if (event.buttons === 0) release(event);
       const [before, now] = [pointers.get(event.pointerId), pixelOf(event)];
       if (before === undefined) return onPoint(event);
+
       const picture = event.currentTarget as Element;
       if (!picture.hasPointerCapture(event.pointerId) && distance(before, now) < DRAG_MIN) return;
-      // With the capture, the end of a drag is no click on a mark.
+      // Capturing the pointer keeps the end of a drag from counting as a click on a mark.
       picture.setPointerCapture(event.pointerId);
       pointers.set(event.pointerId, now);
+
+      // One pointer pans, and two pinch to zoom.
       const other = [...pointers].find(([id]) => id !== event.pointerId)?.[1];
       if (other === undefined) {
         return move((camera) => panned(camera, size, now.x - before.x, now.y - before.y));
@@ -67,7 +80,8 @@ export function useGestures(size: Size, move: Move, onPoint: (event: PointerEven
       move((camera) => zoomed(camera, size, factor, other));
     },
     onWheel(event: WheelEvent) {
-      // The plain wheel scrolls the page. A pinch on a touchpad comes with Ctrl.
+      // The plain wheel scrolls the page. Browsers report a pinch on a touchpad as a wheel event
+      // with Ctrl.
       if (!event.ctrlKey && !event.metaKey) return;
       event.preventDefault();
       const [pixel, turn] = [pixelOf(event), Math.max(-50, Math.min(50, event.deltaY))];

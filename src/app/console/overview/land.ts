@@ -3,5 +3,8 @@
 
 declare const LAND: Readonly<Record<string, string>>;
 
-/** SVG paths by the code of the country; "" if it is too small. Land of no country has the code "". */
+/**
+ * SVG paths by country code. The path is "" if a country is too small to draw. Land of no country
+ * has the code "".
+ */
 export const outlines = LAND;

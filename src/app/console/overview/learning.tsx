@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What measured latencies gain for the policy on the map, region by region. */
+/**
+ * The overview's card of measured latencies. For each region of the selected policy it compares the
+ * POP that the map chooses with the fastest measured one.
+ */
 import { describeRegion, formatMs } from "../../../base/common/learning-text.ts";
 import type { LearnedRegion, Learning } from "../../../state/documents/schema-learning.ts";
 import { apiPath } from "../data/client.ts";
@@ -8,12 +11,18 @@ import { Card } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { regionText } from "../parts/words.ts";
 
-const EVERY_MS = 15_000;
+const POLL_INTERVAL_MS = 15_000;
 
-/** Undefined if nothing was measured for the policy. Of a policy with shares, its first measured branch. */
+/**
+ * Polls the measurements of a policy; undefined if there are none. For a policy with shares, it
+ * returns those of the first measured branch.
+ */
 export function useLearning(policy: string): Learning | undefined {
   const path = policy === "" ? null : apiPath(["learning"], { policy });
-  const { data, isOutdated } = useDocument<{ policies: readonly Learning[] }>(path, EVERY_MS);
+  const { data, isOutdated } = useDocument<{ policies: readonly Learning[] }>(
+    path,
+    POLL_INTERVAL_MS,
+  );
   return isOutdated ? undefined : data?.policies.find(({ regions }) => regions.length > 0);
 }
 
@@ -37,6 +46,7 @@ export function LearningCard({ learning }: { learning: Learning }) {
     },
     { title: "Note", cell: (region) => describeRegion(region, isInForce) },
   ];
+
   return (
     <Card title={`Measured latencies of ${policy}`}>
       {popsWithoutAgent.length > 0 && (

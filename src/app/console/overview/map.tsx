@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The map: countries, the ways of their clients, and the POPs. The tables below it say the same. */
+/**
+ * The interactive world map of the overview. It draws the countries, the POPs, and "ways": lines
+ * from each client region to the POPs that serve it. The tables below the map hold the same
+ * information.
+ */
 import { useMemo, useRef, useState } from "preact/hooks";
 import { type Camera, fit, type Size, toPixels, toUnits, within, zoomed } from "./camera.ts";
 import { type Clients, countryOf, hasLeft, shadesOf } from "./clients.ts";
@@ -13,15 +17,15 @@ import { ClientsTip, PopsTip, Tip } from "./tip.tsx";
 import { bundlesOf, WAYS_MAX, type Way, waysOf } from "./ways.ts";
 
 interface MapProps {
-  /** Those that have a place. */
+  /** The POPs that have coordinates. */
   readonly pops: readonly Pop[];
   readonly clients: readonly Clients[];
-  /** A POP, or "". */
+  /** The id of the selected POP, or "". */
   readonly chosen: string;
   readonly onChoose: (pop: string) => void;
 }
 
-/** What the pointer or the focus is on. */
+/** The mark or region that is under the pointer or has the focus. It gets a tooltip. */
 type Pointed = { readonly mark: string } | { readonly region: string; readonly at: Point } | null;
 
 export function WorldMap(props: MapProps) {
@@ -34,33 +38,44 @@ export function WorldMap(props: MapProps) {
   );
 }
 
-const placeOf = ({ latitude, longitude }: Pop): Point => project(latitude, longitude);
+const projectPop = ({ latitude, longitude }: Pop): Point => project(latitude, longitude);
 
 function Picture({ pops, clients, chosen, onChoose, size }: MapProps & { size: Size }) {
-  const [moved, setMoved] = useState<Camera | null>(null);
+  // Null until the user pans or zooms; until then the map is fitted to the POPs.
+  const [userCamera, setUserCamera] = useState<Camera | null>(null);
   const [pointed, setPointed] = useState<Pointed>(null);
-  const places = useMemo(() => new Map(pops.map((one) => [one.pop, placeOf(one)])), [pops]);
+  const places = useMemo(() => new Map(pops.map((pop) => [pop.pop, projectPop(pop)])), [pops]);
   const fitted = useMemo(() => fit([...places.values()], size), [places, size]);
-  const camera = useMemo(() => (moved ? within(moved, size) : fitted), [moved, fitted]);
+  const camera = useMemo(
+    () => (userCamera ? within(userCamera, size) : fitted),
+    [userCamera, fitted],
+  );
   const marks = useMemo(() => marksOf(pops, chosen, camera, size), [pops, chosen, camera]);
   const ways = useMemo(() => waysOf(clients, places), [clients, places]);
+
   const move: Move = (change) => {
     setPointed((old) => (old !== null && "mark" in old ? old : null));
-    setMoved((old) => change(old ? within(old, size) : fitted));
+    setUserCamera((old) => change(old ? within(old, size) : fitted));
   };
   const gestures = useGestures(size, move, (event) =>
-    setPointed(pointedAt(event, clients, camera, size)),
+    setPointed(findPointedAt(event, clients, camera, size)),
   );
+  // A click selects a single POP, or zooms in on a group.
   const press = (mark: PopMark): void => {
-    const members = mark.spots.map(({ pop }) => placeOf(pop));
+    const members = mark.spots.map(({ pop }) => projectPop(pop));
     if (members.length === 1) onChoose(keyOf(mark) === chosen ? "" : keyOf(mark));
     else move(({ scale }) => fit(members, size, size.height / scale / 12));
   };
-  const mark = pointed && "mark" in pointed && marks.find((one) => keyOf(one) === pointed.mark);
+
+  const mark =
+    pointed && "mark" in pointed && marks.find((candidate) => keyOf(candidate) === pointed.mark);
   const region =
-    pointed && "region" in pointed && clients.find((one) => one.region === pointed.region);
-  const shown = mark && mark.spots.length === 1 ? keyOf(mark) : chosen;
+    pointed &&
+    "region" in pointed &&
+    clients.find((candidate) => candidate.region === pointed.region);
+  const highlightedPop = mark && mark.spots.length === 1 ? keyOf(mark) : chosen;
   const origin = toPixels(camera, size, { x: 0, y: 0 });
+
   return (
     <>
       <svg
@@ -73,8 +88,8 @@ function Picture({ pops, clients, chosen, onChoose, size }: MapProps & { size: S
         onKeyUp={({ key }) => key === "Escape" && (pointed ? setPointed(null) : onChoose(""))}
       >
         <g transform={`translate(${origin.x} ${origin.y}) scale(${camera.scale})`}>
-          <Land clients={clients} pop={shown} />
-          <Ways ways={ways} pop={shown} camera={camera} size={size} />
+          <Land clients={clients} pop={highlightedPop} />
+          <Ways ways={ways} pop={highlightedPop} camera={camera} size={size} />
           {region && <Lines ways={ways.filter((way) => way.clients === region)} isLit />}
         </g>
         <Marks
@@ -84,7 +99,7 @@ function Picture({ pops, clients, chosen, onChoose, size }: MapProps & { size: S
           onFocus={(key) => setPointed(key === null ? null : { mark: key })}
         />
       </svg>
-      <Buttons size={size} move={move} onFit={() => setMoved(null)} />
+      <Buttons size={size} move={move} onFit={() => setUserCamera(null)} />
       {mark && (
         <Tip at={mark} size={size}>
           <PopsTip pops={mark.spots.map(({ pop }) => pop)} clients={clients} />
@@ -99,25 +114,34 @@ function Picture({ pops, clients, chosen, onChoose, size }: MapProps & { size: S
   );
 }
 
-/** Pixels around the beginning of a line. */
-const NEAR = 7;
+/** Within this many pixels of the start of its line, a region counts as pointed at. */
+const NEAR_PIXELS = 7;
 
-/** A mark, or else the nearest region: of the country under the pointer, or any that is very near. */
-function pointedAt(event: PointerEvent, all: readonly Clients[], camera: Camera, size: Size) {
+/**
+ * Returns the mark under the pointer, or else the nearest region that is very near or in the
+ * country under the pointer.
+ */
+function findPointedAt(event: PointerEvent, all: readonly Clients[], camera: Camera, size: Size) {
   const target = (event.target as Element).closest<SVGElement>("[data-mark], [data-country]");
   const { mark, country } = target?.dataset ?? {};
-  // A finger chooses the POP, and the panel then says the same as the card.
+  // A touch selects the POP, and the panel then shows what the tooltip would.
   if (mark !== undefined) return event.pointerType === "touch" ? null : { mark };
+
   const at = pixelOf(event);
   const point = toUnits(camera, size, at);
-  let [region, least] = ["", Infinity];
-  for (const one of all) {
-    if (one.latitude === null || one.longitude === null || !one.region.includes("/")) continue;
-    const away = distance(project(one.latitude, one.longitude), point) * camera.scale;
-    if (away < least && (away < NEAR || (country && countryOf(one.region) === country))) {
-      [region, least] = [one.region, away];
+  let [region, nearestPixels] = ["", Infinity];
+  for (const clients of all) {
+    if (clients.latitude === null || clients.longitude === null || !clients.region.includes("/"))
+      continue;
+    const pixels = distance(project(clients.latitude, clients.longitude), point) * camera.scale;
+    if (
+      pixels < nearestPixels &&
+      (pixels < NEAR_PIXELS || (country && countryOf(clients.region) === country))
+    ) {
+      [region, nearestPixels] = [clients.region, pixels];
     }
   }
+
   return region === "" ? null : { region, at };
 }
 
@@ -135,7 +159,10 @@ function Land({ clients, pop }: { clients: readonly Clients[]; pop: string }) {
   }, [clients, pop]);
 }
 
-/** Of a small part of the world only the clients in it are shown: lines from everywhere would hide it. */
+/**
+ * When zoomed in, only visible and moved regions get lines, because lines from everywhere would
+ * hide the map.
+ */
 function Ways(props: { ways: readonly Way[]; pop: string; camera: Camera; size: Size }) {
   const { ways, pop, camera, size } = props;
   const isWide = size.width / camera.scale > MAP_WIDTH / 2;
@@ -146,7 +173,8 @@ function Ways(props: { ways: readonly Way[]; pop: string; camera: Camera; size: 
         ? isWide || way.clients.tone !== "" || isInside(toPixels(camera, size, way.from))
         : way.pop === pop || hasLeft(way.clients, pop);
     const shown = ways.filter(isShown);
-    // Of too many silent regions none is drawn: the first ones would seem to be all.
+    // If there are too many lines, all without traffic are left out: drawing only some would
+    // suggest that there are no others.
     const matters = ({ width, clients }: Way) => width > 0 || clients.tone !== "";
     return <Lines ways={shown.length > WAYS_MAX ? shown.filter(matters) : shown} />;
   }, [ways, pop, isWide || camera]);
@@ -176,6 +204,7 @@ function Buttons({ size, move, onFit }: { size: Size; move: Move; onFit: () => v
       () => move(() => fit([], size)),
     ],
   ] as const;
+
   return (
     <div class="map-buttons">
       {buttons.map(([title, icon, press]) => (

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The marks of POPs with their names. They are drawn in pixels, so they keep their size. */
+/**
+ * Draws the marks (symbols) of POPs on the map, with their labels. labels.ts finds their positions.
+ * They are drawn in pixels, so zooming does not change their size.
+ */
 import { percentText, rateText, shorten } from "../parts/words.ts";
 import { type Camera, type Size, toPixels } from "./camera.ts";
 import { distance, type Mark, type Measures, placeMarks, type Spot } from "./labels.ts";
@@ -16,7 +19,7 @@ import { project } from "./projection.ts";
 
 export interface PopSpot extends Spot {
   readonly pop: Pop;
-  /** Points to a POP that is outside the picture; "" if it is inside. */
+  /** An arrow character that points to a POP outside the picture; "" if the POP is inside. */
   readonly arrow: string;
 }
 
@@ -24,38 +27,45 @@ export type PopMark = Mark<PopSpot>;
 
 const NAME_MAX = 16;
 const ARROWS = "→↘↓↙←↖↑↗";
-/** Narrower pictures have smaller marks. */
+/** Pictures narrower than this many pixels have smaller marks. */
 const NARROW = 520;
 /** The corner that the buttons cover. */
 const BUTTONS = { width: 136, height: 42 };
 
-/** POPs in trouble that are outside the picture stay at its edge. */
+/**
+ * Lays out the marks for a camera. POPs outside the picture are left out, but troubled or selected
+ * ones stay at its edge.
+ */
 export function marksOf(pops: readonly Pop[], chosen: string, camera: Camera, size: Size) {
   const spots = pops.flatMap((pop): PopSpot[] => {
-    const at = toPixels(camera, size, project(pop.latitude, pop.longitude));
-    const x = Math.max(0, Math.min(size.width, at.x));
-    const y = Math.max(0, Math.min(size.height, at.y));
+    const pixel = toPixels(camera, size, project(pop.latitude, pop.longitude));
+    const x = Math.max(0, Math.min(size.width, pixel.x));
+    const y = Math.max(0, Math.min(size.height, pixel.y));
     const isUrgent = isTrouble(pop.state) || pop.pop === chosen;
-    const isOutside = x !== at.x || y !== at.y;
+    const isOutside = x !== pixel.x || y !== pixel.y;
     if (isOutside && !isUrgent) return [];
-    const turn = Math.round((4 * Math.atan2(at.y - y, at.x - x)) / Math.PI);
+
+    const octant = Math.round((4 * Math.atan2(pixel.y - y, pixel.x - x)) / Math.PI);
     const kind = pop.pop === chosen ? "chosen" : isUrgent ? pop.state : "up";
-    return [{ x, y, kind, isUrgent, pop, arrow: isOutside ? ARROWS.at(turn)! : "" }];
+    return [{ x, y, kind, isUrgent, pop, arrow: isOutside ? ARROWS.at(octant)! : "" }];
   });
-  // Not by traffic: names must not jump with each poll.
+
+  // Sorted by state and not by traffic, so that labels do not jump with each poll.
   spots.sort((a, b) => rankOf(a.pop.state) - rankOf(b.pop.state));
-  const most = Math.max(1, ...pops.map(({ answersPerSecond }) => answersPerSecond ?? 0));
+
+  const peakRate = Math.max(1, ...pops.map(({ answersPerSecond }) => answersPerSecond ?? 0));
   const factor = size.width < NARROW || spots.length > 30 ? 0.75 : 1;
   const buttons = { ...BUTTONS, x: size.width - BUTTONS.width / 2, y: BUTTONS.height / 2 };
-  return placeMarks(spots, size, (own) => measure(own, most, factor), [buttons]);
+  return placeMarks(spots, size, (group) => measureMark(group, peakRate, factor), [buttons]);
 }
 
-function measure(spots: readonly PopSpot[], most: number, factor: number): Measures {
+/** Returns the sizes of a mark and its label. The mark of a healthy POP grows with its traffic. */
+function measureMark(spots: readonly PopSpot[], peakRate: number, factor: number): Measures {
   const { state, answersPerSecond } = spots[0]!.pop;
-  const quiet =
-    spots.length > 1 ? 10 : factor * (6 + 5 * Math.sqrt((answersPerSecond ?? 0) / most));
-  const width = widthOf(labelOf(spots));
-  if (!isTrouble(state)) return { radius: Math.round(quiet), width: width + 4, height: 15 };
+  const healthyRadius =
+    spots.length > 1 ? 10 : factor * (6 + 5 * Math.sqrt((answersPerSecond ?? 0) / peakRate));
+  const width = measureTextWidth(buildLabel(spots));
+  if (!isTrouble(state)) return { radius: Math.round(healthyRadius), width: width + 4, height: 15 };
   // Labels of dead POPs have larger letters.
   if (state === "down")
     return { radius: factor < 1 ? 13 : 16, width: 1.09 * width + 16, height: 22 };
@@ -63,41 +73,44 @@ function measure(spots: readonly PopSpot[], most: number, factor: number): Measu
 }
 
 const widths = new Map<string, number>();
-let pen: CanvasRenderingContext2D | undefined;
+let canvasContext: CanvasRenderingContext2D | undefined;
 
-function widthOf(text: string): number {
-  if (pen === undefined) {
-    pen = document.createElement("canvas").getContext("2d")!;
-    pen.font = `650 12px ${getComputedStyle(document.body).fontFamily}`;
+function measureTextWidth(text: string): number {
+  if (canvasContext === undefined) {
+    canvasContext = document.createElement("canvas").getContext("2d")!;
+    canvasContext.font = `650 12px ${getComputedStyle(document.body).fontFamily}`;
   }
-  if (!widths.has(text)) widths.set(text, Math.ceil(pen.measureText(text).width));
+  if (!widths.has(text)) widths.set(text, Math.ceil(canvasContext.measureText(text).width));
   return widths.get(text)!;
 }
 
-function labelOf(spots: readonly PopSpot[]): string {
+function buildLabel(spots: readonly PopSpot[]): string {
   const { pop, arrow } = spots[0]!;
   const state =
     spots.length === 1 || !isTrouble(pop.state) ? stateText(pop) : STATES[pop.state].title;
-  const all = spots.map((one) => one.pop.pop).join(", ");
-  const isNamed = spots.length === 1 || (isTrouble(pop.state) && all.length <= NAME_MAX);
+  const allNames = spots.map((spot) => spot.pop.pop).join(", ");
+  const isNamed = spots.length === 1 || (isTrouble(pop.state) && allNames.length <= NAME_MAX);
   const more = isNamed ? "" : `+${spots.length - 1}`;
-  const name = shorten(isNamed ? all : pop.pop, NAME_MAX) + (/^\d/.test(state) ? ":" : "");
-  return [name, more, state, arrow].filter((one) => one !== "").join(" ");
+  const name = shorten(isNamed ? allNames : pop.pop, NAME_MAX) + (/^\d/.test(state) ? ":" : "");
+  return [name, more, state, arrow].filter((word) => word !== "").join(" ");
 }
 
 export const keyOf = ({ spots }: PopMark): string => spots[0]!.pop.pop;
 
-/** It begins with the label, by which people with voice control name it. */
+/**
+ * The text for screen readers. It begins with the visible label, because users of voice control
+ * name the mark by it.
+ */
 function spokenText({ spots }: PopMark): string {
   const { endpoints, fullRatio, answersPerSecond } = spots[0]!.pop;
   if (spots.length > 1) {
-    return `${labelOf(spots)}: zoom in to ${spots.map(({ pop }) => pop.pop).join(", ")}`;
+    return `${buildLabel(spots)}: zoom in to ${spots.map(({ pop }) => pop.pop).join(", ")}`;
   }
   const load = fullRatio === null ? "" : `, load ${percentText(fullRatio)}`;
-  return `${labelOf(spots)}: ${endpointsText(endpoints)}, ${rateText(answersPerSecond)}${load}`;
+  return `${buildLabel(spots)}: ${endpointsText(endpoints)}, ${rateText(answersPerSecond)}${load}`;
 }
 
-/** In a circle of radius 10. Each state has a shape of its own. */
+/** SVG paths within a circle of radius 10. States differ in shape, not only in colour. */
 const DISC = "M0-10a10 10 0 1 0 .01 0Z";
 const SIGNS: Readonly<Record<PopState, readonly [shape: string, sign?: string]>> = {
   down: [DISC, "M-3.8-3.8l7.6 7.6m0-7.6-7.6 7.6"],
@@ -119,7 +132,7 @@ function Sign({ state, radius }: { state: PopState; radius: number }) {
   );
 }
 
-/** The sign of a state beside text that says the same. */
+/** The symbol of a state, for use beside text. Screen readers skip it. */
 export function Icon({ state }: { state: PopState }) {
   return (
     <svg class="map-icon" viewBox="-12 -12 24 24" aria-hidden="true">
@@ -136,10 +149,11 @@ interface MarksProps {
 }
 
 export function Marks({ marks, ...props }: MarksProps) {
-  // By name: an element that moves in the document loses the focus.
+  // Sorted by name, because an element that moves in the document loses the focus.
   const sorted = marks.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
   const dead = sorted.filter(({ spots }) => spots[0]!.pop.state === "down");
   const groups = sorted.filter(({ spots }) => spots.length > 1 && !spots[0]!.isUrgent);
+
   return (
     <>
       <g>
@@ -147,7 +161,7 @@ export function Marks({ marks, ...props }: MarksProps) {
           <circle key={keyOf(mark)} class="map-halo" cx={mark.x} cy={mark.y} r={2 * mark.radius} />
         ))}
       </g>
-      <path class="map-leaders" d={marks.map(leaderOf).join("")} />
+      <path class="map-leaders" d={marks.map(buildLeaderPath).join("")} />
       <g>
         {sorted.map((mark) => (
           <OneMark key={keyOf(mark)} mark={mark} {...props} />
@@ -164,12 +178,15 @@ export function Marks({ marks, ...props }: MarksProps) {
   );
 }
 
-/** From the true place to the mark, and from the mark to the nearest point of its label. */
-function leaderOf(mark: PopMark): string {
+/**
+ * Returns the SVG path of a mark's leader lines: to its true position, and to the nearest point of
+ * its label.
+ */
+function buildLeaderPath(mark: PopMark): string {
   const { x, y, home, label, hasLine, radius } = mark;
-  const near = (at: number, middle: number, length: number): number =>
-    Math.max(middle - length / 2, Math.min(middle + length / 2, at));
-  const end = `${near(x, label.x, label.width)} ${near(y, label.y, label.height - 4)}`;
+  const clampToSpan = (position: number, middle: number, length: number): number =>
+    Math.max(middle - length / 2, Math.min(middle + length / 2, position));
+  const end = `${clampToSpan(x, label.x, label.width)} ${clampToSpan(y, label.y, label.height - 4)}`;
   const aside = distance(home, mark) > radius ? `M${x} ${y}L${home.x} ${home.y}` : "";
   return aside + (hasLine ? `M${x} ${y}L${end}` : "");
 }
@@ -182,13 +199,14 @@ function OneMark({
 }: Omit<MarksProps, "marks"> & { mark: PopMark }) {
   const { x, y, radius, spots, label } = mark;
   const { pop, state, fullRatio } = spots[0]!.pop;
-  const [isGroup, isLoud] = [spots.length > 1, isTrouble(state)];
-  const hasRing = !isGroup && !isLoud && fullRatio !== null;
+  const [isGroup, isTroubled] = [spots.length > 1, isTrouble(state)];
+  const hasRing = !isGroup && !isTroubled && fullRatio !== null;
   const { width, height } = label;
+
   return (
     // biome-ignore lint/a11y/useSemanticElements: SVG has no buttons.
     <g
-      class={`map-mark map-mark-${isLoud ? state : "quiet"}`}
+      class={`map-mark map-mark-${isTroubled ? state : "quiet"}`}
       role="button"
       tabindex={0}
       data-mark={pop}
@@ -205,7 +223,7 @@ function OneMark({
     >
       <g transform={`translate(${x} ${y})`}>
         <circle class="map-touch" r={radius + 3} />
-        {isGroup && !isLoud ? (
+        {isGroup && !isTroubled ? (
           <circle class="map-group" r={radius - 1} />
         ) : (
           <Sign state={state} radius={hasRing ? radius - 2.5 : radius - 1} />
@@ -221,7 +239,7 @@ function OneMark({
       </g>
       <g class="map-label" transform={`translate(${label.x} ${label.y})`}>
         <rect x={-width / 2} y={-height / 2} width={width} height={height} rx={4} />
-        <text>{labelOf(spots)}</text>
+        <text>{buildLabel(spots)}</text>
       </g>
     </g>
   );

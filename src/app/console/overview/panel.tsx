@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Beside the map: the clients that have moved, or the busiest ones, or those of the chosen POP. */
+/**
+ * The panel beside the map. It lists the client regions of the selected POP. Without a selection it
+ * lists the regions that failure or load has moved to other POPs, or else the busiest ones.
+ */
 import type { ForcedStatus } from "../../../state/documents/documents.ts";
 import { href } from "../data/address.ts";
 import { Badge } from "../parts/values.tsx";
@@ -8,13 +11,13 @@ import { ForceButton } from "../preview/force.tsx";
 import { type Clients, hasLeft, partAt, targetText } from "./clients.ts";
 import { endpointsText, type Pop, STATES } from "./pop-state.ts";
 
-/** What the parts of the view share. */
+/** The steering data that map, panel and tables of the overview share. */
 export interface Steered {
-  /** "" if there is none. */
+  /** The selected policy; "" if there is none. */
   readonly policy: string;
   readonly pops: readonly Pop[];
   readonly clients: readonly Clients[];
-  /** By subject. */
+  /** Drains and forced states, by subject such as `pop:fra`. */
   readonly forced: ReadonlyMap<string, ForcedStatus>;
 }
 
@@ -27,7 +30,10 @@ export function ExplainLink({ policy, clients }: { policy: string; clients: Clie
   );
 }
 
-/** What the configuration or an agent forces cannot be ended here. */
+/**
+ * The button that drains a POP or ends its drain. It cannot end a state that the configuration or
+ * an agent has forced.
+ */
 export function Force({ pop, forced }: { pop: string; forced: Steered["forced"] }) {
   const subject = `pop:${pop}`;
   return <ForceButton subject={subject} isForced={forced.get(subject)?.source === "verb"} />;
@@ -65,8 +71,12 @@ export function Panel({
 
 function Chosen({ steered, pop, onClose }: { steered: Steered; pop: Pop; onClose: () => void }) {
   const { policy, clients, forced } = steered;
-  const own = clients.filter((one) => partAt(one, pop.pop) > 0).sort((a, b) => b.rate - a.rate);
-  const left = clients.filter((one) => hasLeft(one, pop.pop) && partAt(one, pop.pop) === 0);
+  const served = clients
+    .filter((region) => partAt(region, pop.pop) > 0)
+    .sort((a, b) => b.rate - a.rate);
+  const movedAway = clients.filter(
+    (region) => hasLeft(region, pop.pop) && partAt(region, pop.pop) === 0,
+  );
   return (
     <>
       <div class="map-panel-head">
@@ -85,9 +95,14 @@ function Chosen({ steered, pop, onClose }: { steered: Steered; pop: Pop; onClose
         {endpointsText(pop.endpoints)} · {rateText(pop.answersPerSecond)}
         {pop.fullRatio !== null && ` · load ${percentText(pop.fullRatio)}`}
       </p>
-      <List title="Moved away" policy={policy} clients={left} most={4} />
-      <List title="Its clients" policy={policy} clients={own} most={left.length > 0 ? 6 : 10} />
-      {policy !== "" && own.length === 0 && (
+      <List title="Moved away" policy={policy} clients={movedAway} most={4} />
+      <List
+        title="Its clients"
+        policy={policy}
+        clients={served}
+        most={movedAway.length > 0 ? 6 : 10}
+      />
+      {policy !== "" && served.length === 0 && (
         <p class="soft">It has no clients of policy {policy}.</p>
       )}
     </>
@@ -104,28 +119,32 @@ interface ListProps {
 const popsText = ({ to }: Clients): string =>
   [...new Set(to.pops.map(({ pop }) => pop))].join(", ");
 
-/** Lines that fit beside the map. */
+/** The number of lines that fit beside the map. */
 const LINES = 12;
 
-/** Each of the first reasons gets some of the lines, so that a large one does not hide the others. */
-function reasonsOf(clients: readonly Clients[], lines: number) {
+/**
+ * Groups regions by the reason for their move, and decides how many of each group to show
+ * (`count`). The lines are dealt out in turn, so that a large group does not hide the others.
+ */
+function allotLinesByReason(clients: readonly Clients[], lines: number) {
   const groups = Map.groupBy(clients, ({ tone, to }) => (tone === "" ? "" : whyText(to)));
   const shown = [...groups]
     .slice(0, Math.max(1, Math.floor(lines / 2.5)))
     .map(([why, alike]) => ({ why, alike, count: 1 }));
-  let left = lines - 2 * shown.length;
+
+  // Each group starts with two lines: its reason and one region.
+  let linesLeft = lines - 2 * shown.length;
   for (let round = 0; round < lines; round += 1) {
-    for (const one of shown
-      .filter(({ alike, count }) => count < alike.length)
-      .slice(0, Math.max(0, left))) {
-      one.count += 1;
-      left -= 1;
+    const incomplete = shown.filter(({ alike, count }) => count < alike.length);
+    for (const group of incomplete.slice(0, Math.max(0, linesLeft))) {
+      group.count += 1;
+      linesLeft -= 1;
     }
   }
   return shown;
 }
 
-/** A reason is said once, above the moved regions that have it. */
+/** Lists regions. Each reason is shown once, above the moved regions that have it. */
 function List({ title, policy, clients, most = LINES }: ListProps) {
   if (clients.length === 0) return null;
   const total = clients.reduce((sum, { rate }) => sum + rate, 0);
@@ -138,7 +157,7 @@ function List({ title, policy, clients, most = LINES }: ListProps) {
           {total > 0 && `, ${rateText(total)}`}
         </span>
       </div>
-      {reasonsOf(clients, most).map(({ why, alike, count }) => (
+      {allotLinesByReason(clients, most).map(({ why, alike, count }) => (
         <div key={why} class={`map-reason-${alike[0]!.tone || "usual"}`}>
           {why !== "" && (
             <p class={alike[0]!.tone}>
@@ -146,13 +165,13 @@ function List({ title, policy, clients, most = LINES }: ListProps) {
             </p>
           )}
           <ul>
-            {alike.slice(0, count).map((one) => (
-              <li key={one.region}>
-                <ExplainLink policy={policy} clients={one} />
-                <span title={targetText(one.to)}>
-                  → {one.to.pops.length > 1 ? popsText(one) : targetText(one.to)}
+            {alike.slice(0, count).map((region) => (
+              <li key={region.region}>
+                <ExplainLink policy={policy} clients={region} />
+                <span title={targetText(region.to)}>
+                  → {region.to.pops.length > 1 ? popsText(region) : targetText(region.to)}
                 </span>
-                {total > 0 && <span class="soft">{rateText(one.rate)}</span>}
+                {total > 0 && <span class="soft">{rateText(region.rate)}</span>}
               </li>
             ))}
           </ul>

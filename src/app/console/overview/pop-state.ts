@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The one word for the state of a POP, which the map, the table and the key figures share. */
+/**
+ * Sums up the endpoints and load of a POP in one state, such as "degraded". The map, the table and
+ * the key figures all use it.
+ */
 import type { PopStatus } from "../../../state/documents/documents.ts";
 import { percentText, type Tone } from "../parts/words.ts";
 
@@ -26,10 +29,13 @@ export const rankOf = (state: PopState): number => ORDER.indexOf(state);
 
 export const isTrouble = (state: PopState): boolean => state !== "up" && state !== "empty";
 
-/** Degraded endpoints still answer. */
+/** Counts the endpoints that serve. Degraded ones still do. */
 export const servingOf = ({ up, degraded }: PopStatus["endpoints"]): number => up + degraded;
 
-/** `shedsClients`: it sends clients to other POPs, which keeps its load below its capacity. */
+/**
+ * `shedsClients` means that steering sends some of the POP's clients elsewhere to keep its load
+ * below capacity. It then counts as full.
+ */
 export function stateOf(
   { endpoints, fullRatio }: Pick<PopStatus, "endpoints" | "fullRatio">,
   shedsClients = false,
@@ -44,7 +50,7 @@ export function stateOf(
   return down + degraded > 0 ? "degraded" : "up";
 }
 
-/** What follows the name on the map; "" if all is well. */
+/** Returns the text after the POP's name on the map; "" if it has no problem. */
 export function stateText({ state, endpoints, fullRatio }: Pop): string {
   const lost = `${endpoints.down} of ${endpoints.total} down`;
   if (state === "full" && endpoints.down > 0) return `full, ${lost}`;
@@ -53,7 +59,7 @@ export function stateText({ state, endpoints, fullRatio }: Pop): string {
   return isTrouble(state) ? STATES[state].title : "";
 }
 
-/** Such as `4 of 6 up, 2 down`. */
+/** Counts endpoints by state, such as `4 of 6 up, 2 down`. */
 export function endpointsText({ total, up, ...others }: PopStatus["endpoints"]): string {
   const kinds = ["down", "degraded", "draining", "unknown"] as const;
   const rest = kinds
@@ -62,6 +68,8 @@ export function endpointsText({ total, up, ...others }: PopStatus["endpoints"]):
   return total === 0 ? "none" : [`${up} of ${total} up`, ...rest].join(", ");
 }
 
-/** An import from another server writes 0, 0 for a POP without a place. */
+/**
+ * Whether a POP has coordinates. An import from another server writes 0, 0 for one that has none.
+ */
 export const isPlaced = ({ latitude, longitude }: PopStatus): boolean =>
   latitude !== 0 || longitude !== 0;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Places on the map: the Natural Earth projection, a compromise between true areas and true shapes.
+ * Converts latitude and longitude to points on the map. It uses the Natural Earth projection, a
+ * compromise between true areas and true shapes.
  *
  * The land outline is drawn by `scripts/gen/world.ts` with the same function, so that POPs are at
  * the right position.
@@ -8,11 +9,12 @@
  * B. Šavrič and others, A polynomial equation for the Natural Earth projection, 2011.
  */
 
-/** Units of the map, and the part of the world that it shows: without Antarctica. */
+/** The size of the map in its own units. It leaves out Antarctica. */
 export const MAP_WIDTH = 2000;
 export const MAP_HEIGHT = 870;
 
 const RADIUS = MAP_WIDTH / 2 / (0.8707 * Math.PI);
+/** The latitude of the top edge. */
 const NORTH = 84;
 
 export interface Point {

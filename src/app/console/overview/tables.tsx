@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The table of POPs, and the table of where clients go. */
+/**
+ * The two tables below the map of the overview: the POPs with their health and load, and the client
+ * regions with the POPs that they are steered to.
+ */
 import { useMemo, useState } from "preact/hooks";
 import type { ForcedStatus } from "../../../state/documents/documents.ts";
 import { href, useQuery } from "../data/address.ts";
@@ -12,12 +15,12 @@ import { type Clients, findClients, targetText } from "./clients.ts";
 import { ExplainLink, Force, type Steered } from "./panel.tsx";
 import { endpointsText, isTrouble, type Pop, rankOf, STATES } from "./pop-state.ts";
 
-const PAGE = 10;
+const ROWS_PER_PAGE = 10;
 
 function forcedText({ state, author, reason, until }: ForcedStatus): string {
-  const what = state === "draining" ? "drained" : `forced ${state}`;
+  const stateWords = state === "draining" ? "drained" : `forced ${state}`;
   const end = until === null ? "" : `, until ${timeText(until)}`;
-  return `${what}${author && ` by ${author}`}${reason && `: ${reason}`}${end}`;
+  return `${stateWords}${author && ` by ${author}`}${reason && `: ${reason}`}${end}`;
 }
 
 function popColumns({ pops, forced }: Steered): readonly (Column<Pop> | false)[] {
@@ -31,12 +34,12 @@ function popColumns({ pops, forced }: Steered): readonly (Column<Pop> | false)[]
     {
       title: "Health",
       cell({ pop, state, endpoints }) {
-        const order = forced.get(`pop:${pop}`);
+        const forcedState = forced.get(`pop:${pop}`);
         return (
           <>
             <Badge tone={STATES[state].tone}>{STATES[state].title}</Badge>{" "}
             {endpoints.total > 0 && <span class="overview-note">{endpointsText(endpoints)}</span>}
-            {order && <p class="overview-note">{forcedText(order)}</p>}
+            {forcedState && <p class="overview-note">{forcedText(forcedState)}</p>}
           </>
         );
       },
@@ -64,17 +67,21 @@ export function PopTable({ steered }: { steered: Steered }) {
   const { pops } = steered;
   const [find, setFind] = useState("");
   const rows = useMemo(() => {
-    // The busiest are on the first page, but by name: rows that change places cannot be read.
-    const busy = pops.toSorted((a, b) => (b.answersPerSecond ?? 0) - (a.answersPerSecond ?? 0));
-    const first = new Set(busy.slice(0, PAGE));
-    const order = (one: Pop): number => 2 * rankOf(one.state) + (first.has(one) ? 0 : 1);
+    // Sorted by state, with the busiest POPs of each state first. Otherwise the order by name
+    // stays, because rows that keep changing places cannot be read.
+    const byTraffic = pops.toSorted(
+      (a, b) => (b.answersPerSecond ?? 0) - (a.answersPerSecond ?? 0),
+    );
+    const busiest = new Set(byTraffic.slice(0, ROWS_PER_PAGE));
+    const order = (pop: Pop): number => 2 * rankOf(pop.state) + (busiest.has(pop) ? 0 : 1);
     return pops
       .filter(({ pop, state }) => `${pop} ${state}`.toLowerCase().includes(find.toLowerCase()))
       .sort((a, b) => order(a) - order(b));
   }, [pops, find]);
+
   const search = <Search label="Find a POP or state" value={find} onSearch={setFind} />;
   return (
-    <Card title="POPs" actions={(pops.length > PAGE || find !== "") && search}>
+    <Card title="POPs" actions={(pops.length > ROWS_PER_PAGE || find !== "") && search}>
       <Table
         key={find}
         label="POPs"
@@ -83,13 +90,13 @@ export function PopTable({ steered }: { steered: Steered }) {
         keyOf={({ pop }) => pop}
         toneOf={({ state }) => (isTrouble(state) ? STATES[state].tone : "")}
         empty="No POP matches."
-        pageSize={PAGE}
+        pageSize={ROWS_PER_PAGE}
       />
     </Card>
   );
 }
 
-/** A line breaks only between two POPs. */
+/** Lists the POPs of a region so that a line breaks only between two POPs. */
 function Targets({ to }: Pick<Clients, "to">) {
   return (
     <>
@@ -105,7 +112,7 @@ function clientColumns(policy: string): readonly Column<Clients>[] {
     {
       title: "Region",
       kind: "name",
-      cell: (one) => <ExplainLink policy={policy} clients={one} />,
+      cell: (clients) => <ExplainLink policy={policy} clients={clients} />,
       sortBy: ({ name }) => name,
     },
     { title: "Goes to", cell: ({ to }) => <Targets to={to} />, sortBy: ({ to }) => targetText(to) },
@@ -119,7 +126,10 @@ function clientColumns(policy: string): readonly Column<Clients>[] {
   ];
 }
 
-/** `regions`: how many the policy has. Of a large map the server lists only some. */
+/**
+ * `regions` is the number of regions that the policy has. For a large map the server lists only
+ * some of them.
+ */
 export function ClientTable({ steered, regions }: { steered: Steered; regions: number }) {
   const { policy, clients } = steered;
   const [find, setFind] = useQuery("find");
@@ -130,6 +140,7 @@ export function ClientTable({ steered, regions }: { steered: Steered; regions: n
       <a href={href(["steering", "explain"], { policy, region: find })}>Try it in Explain</a>
     </>
   );
+
   return (
     <Card
       title="Where clients go"
@@ -143,7 +154,7 @@ export function ClientTable({ steered, regions }: { steered: Steered; regions: n
         keyOf={({ region }) => region}
         toneOf={({ tone }) => (tone === "bad" ? tone : "")}
         empty={empty}
-        pageSize={PAGE}
+        pageSize={ROWS_PER_PAGE}
       />
       {regions > clients.length && (
         <p class="hint">

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The card under the pointer or the focus: who goes where, and why. */
+/**
+ * The tooltips of the world map. That of a POP shows its health and its clients; that of a region
+ * shows where its clients go, and why.
+ */
 import type { ComponentChildren } from "preact";
 import { formatMs } from "../../../base/common/learning-text.ts";
 import type { LearnedRegion } from "../../../state/documents/schema-learning.ts";
@@ -10,11 +13,14 @@ import { type Clients, hasLeft, partAt, targetText } from "./clients.ts";
 import { endpointsText, type Pop, STATES } from "./pop-state.ts";
 import type { Point } from "./projection.ts";
 
-/** Pixels: its width in style.css, and its distance from the point. */
+/**
+ * In pixels: the width of a tooltip in style.css, and its distance from the point that it
+ * describes.
+ */
 const WIDTH = 256;
 const GAP = 20;
 
-/** On the side of the point that has more room. */
+/** Positions a tooltip on the side of the point that has more room. */
 export function Tip({
   at,
   size,
@@ -26,28 +32,28 @@ export function Tip({
 }) {
   const beside = at.x > size.width / 2 ? at.x - GAP - WIDTH : at.x + GAP;
   const left = `${Math.max(0, Math.min(size.width - WIDTH, beside))}px`;
-  const place =
+  const vertical =
     at.y > size.height / 2
       ? { bottom: `${size.height - at.y + GAP / 2}px` }
       : { top: `${at.y + GAP / 2}px` };
   return (
-    <div class="map-tip" role="tooltip" style={{ left, ...place }}>
+    <div class="map-tip" role="tooltip" style={{ left, ...vertical }}>
       {children}
     </div>
   );
 }
 
-/** The first of some names, and how many more there are. */
-export function namesText(names: readonly string[], most: number, separator = ", "): string {
-  const more = names.length > most ? ` and ${numberText(names.length - most)} more` : "";
-  return names.slice(0, most).join(separator) + more;
+/** Joins the first names, and adds how many more there are. */
+export function namesText(names: readonly string[], maxShown: number, separator = ", "): string {
+  const more = names.length > maxShown ? ` and ${numberText(names.length - maxShown)} more` : "";
+  return names.slice(0, maxShown).join(separator) + more;
 }
 
 export function PopsTip({ pops, clients }: { pops: readonly Pop[]; clients: readonly Clients[] }) {
   const { pop, state, endpoints, fullRatio, answersPerSecond } = pops[0]!;
   const badge = <Badge tone={STATES[state].tone}>{STATES[state].title}</Badge>;
   if (pops.length > 1) {
-    const names = pops.map((one) => one.pop);
+    const names = pops.map((member) => member.pop);
     return (
       <>
         <p class="row">
@@ -58,7 +64,8 @@ export function PopsTip({ pops, clients }: { pops: readonly Pop[]; clients: read
       </>
     );
   }
-  const own = clients.filter((one) => partAt(one, pop) > 0);
+
+  const served = clients.filter((region) => partAt(region, pop) > 0);
   return (
     <>
       <p class="row">
@@ -68,10 +75,10 @@ export function PopsTip({ pops, clients }: { pops: readonly Pop[]; clients: read
         {endpointsText(endpoints)} · {rateText(answersPerSecond)}
         {fullRatio !== null && ` · load ${percentText(fullRatio)}`}
       </p>
-      {[...Map.groupBy(own, ({ to }) => whyText(to))].slice(0, 3).map(([why, alike]) => (
+      {[...Map.groupBy(served, ({ to }) => whyText(to))].slice(0, 3).map(([why, alike]) => (
         <Reason key={why} why={why} alike={alike} />
       ))}
-      <Left pop={pop} clients={clients} />
+      <MovedAway pop={pop} clients={clients} />
     </>
   );
 }
@@ -85,9 +92,9 @@ function Reason({ why, alike }: { why: string; alike: readonly Clients[] }) {
   );
 }
 
-function Left({ pop, clients }: { pop: string; clients: readonly Clients[] }) {
+function MovedAway({ pop, clients }: { pop: string; clients: readonly Clients[] }) {
   const moves = clients
-    .filter((one) => hasLeft(one, pop))
+    .filter((region) => hasLeft(region, pop))
     .map(({ name, to }) => `${name}\u00a0→\u00a0${targetText(to)}`);
   return moves.length === 0 ? null : <p class="warn">Moved away: {namesText(moves, 3, "; ")}</p>;
 }

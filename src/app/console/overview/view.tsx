@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The view Overview: key figures, the map, POPs, where clients go, and traffic. */
+/**
+ * The view Overview, the start page. It loads status, POPs and policies, and arranges the key
+ * figures, the world map, the tables and the traffic charts.
+ */
 
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import { describeGain } from "../../../base/common/learning-text.ts";
@@ -31,10 +34,13 @@ import { isPlaced, STATES, stateOf } from "./pop-state.ts";
 import { ClientTable, PopTable } from "./tables.tsx";
 import { namesText } from "./tip.tsx";
 
-/** The destinations of a policy with more regions are large, and are read less often. */
+/**
+ * The destinations of a policy with more regions than this are a large document, which is polled
+ * less often.
+ */
 const REGIONS_FEW = 500;
-const OFTEN_MS = 5000;
-const SELDOM_MS = 30_000;
+const FAST_POLL_MS = 5000;
+const SLOW_POLL_MS = 30_000;
 
 const collator = new Intl.Collator("en", { numeric: true });
 
@@ -43,21 +49,24 @@ export function Overview(_: { parts: readonly string[] }) {
   const pops = useDocument<readonly PopStatus[]>(apiPath(["pops"], CLUSTER));
   const policies = useDocument<readonly PolicyStatus[]>(
     apiPath(["policies"], CLUSTER),
-    2 * OFTEN_MS,
+    2 * FAST_POLL_MS,
   );
   const note = status.data && (
     <span class="soft">
       Server started <Ago at={status.data.startedAt} /> · table revision {status.data.revision}
     </span>
   );
+
   return (
     <View title="Overview" actions={note}>
       <Await of={status}>
-        {(state) => (
+        {(statusData) => (
           <Await of={pops}>
-            {(all) => (
+            {(popList) => (
               <Await of={policies}>
-                {(list) => <Content status={state} pops={all} policies={list} />}
+                {(policyList) => (
+                  <Content status={statusData} pops={popList} policies={policyList} />
+                )}
               </Await>
             )}
           </Await>
@@ -73,52 +82,63 @@ interface ContentProps {
   readonly policies: readonly PolicyStatus[];
 }
 
-/** The one in the address, or else the one that was busiest when the view was opened. */
+/**
+ * Returns the policy that the address names, or else the one that was busiest when the view was
+ * opened.
+ */
 function usePolicy(policies: readonly PolicyStatus[]): PolicyStatus | undefined {
   const [wanted] = useQuery("policy");
   const busiest = useRef("");
   const find = (id: string) => policies.find(({ policy }) => policy === id);
-  const rateOf = (one: PolicyStatus): number => one.queriesPerSecond ?? 0;
-  const usual = find(busiest.current) ?? policies.toSorted((a, b) => rateOf(b) - rateOf(a))[0];
-  busiest.current = usual?.policy ?? "";
-  return find(wanted) ?? usual;
+  const rateOf = (policy: PolicyStatus): number => policy.queriesPerSecond ?? 0;
+  const defaultPolicy =
+    find(busiest.current) ?? policies.toSorted((a, b) => rateOf(b) - rateOf(a))[0];
+  busiest.current = defaultPolicy?.policy ?? "";
+  return find(wanted) ?? defaultPolicy;
 }
 
+/** Polls the destinations of a policy: the POPs that each client region is steered to. */
 function useDestinations(policy: PolicyStatus | undefined, pops: readonly PopStatus[]) {
   const path = policy ? apiPath(["policies", policy.policy, "destinations"], CLUSTER) : null;
   const isLarge = (policy?.regions ?? 0) > REGIONS_FEW;
-  // Clients must not be shown at a POP that has failed since.
+
+  // A change of health triggers a refresh, so that clients are not shown at a POP that has failed.
   const health = pops.map(({ endpoints }) => endpoints.up).join();
-  const known = useRef(health);
+  const lastHealth = useRef(health);
   useEffect(() => {
-    if (known.current !== health) void refresh();
-    known.current = health;
+    if (lastHealth.current !== health) void refresh();
+    lastHealth.current = health;
   }, [health]);
-  return useDocument<readonly Destination[]>(path, isLarge ? SELDOM_MS : OFTEN_MS);
+
+  return useDocument<readonly Destination[]>(path, isLarge ? SLOW_POLL_MS : FAST_POLL_MS);
 }
 
-function Content({ status, pops: given, policies }: ContentProps) {
+function Content({ status, pops: popStatuses, policies }: ContentProps) {
   const policy = usePolicy(policies);
-  const destinations = useDestinations(given.length === 0 ? undefined : policy, given);
+  const destinations = useDestinations(popStatuses.length === 0 ? undefined : policy, popStatuses);
   const learning = useLearning(policy?.policy ?? "");
   const clients = useMemo(
     () => clientsOf(destinations.data ?? [], learning?.regions),
     [destinations.data, learning],
   );
+
   const troubles = useTroubles().data?.troubles ?? [];
   const full = fullPops(troubles, destinations.data ?? []);
   const pops = useMemo(
     () =>
-      given
-        .map((one) => ({ ...one, state: stateOf(one, full.has(one.pop)) }))
+      popStatuses
+        .map((pop) => ({ ...pop, state: stateOf(pop, full.has(pop.pop)) }))
         .sort((a, b) => collator.compare(a.pop, b.pop)),
-    [given, [...full].join()],
+    [popStatuses, [...full].join()],
   );
-  const forced = new Map(status.forced.map((one) => [one.subject, one]));
+
+  const forced = new Map(status.forced.map((state) => [state.subject, state]));
   const welcome = pops.length === 0 && <Welcome hasZones={status.zones > 0} />;
-  // A server with many zones and no steering is meant to be like that.
+  // Only a new server shows the welcome at the top. One with many zones probably lacks steering on
+  // purpose.
   const isNew = status.zones <= 1 && troubles.length === 0;
   const steered = { policy: policy?.policy ?? "", pops, clients, forced };
+
   return (
     <>
       {isNew && welcome}
@@ -129,8 +149,11 @@ function Content({ status, pops: given, policies }: ContentProps) {
           <PopTable steered={steered} />
           {policy && (
             <Await of={destinations}>
-              {(all) => (
-                <ClientTable steered={steered} regions={all.reduce((n, one) => n + one.count, 0)} />
+              {(list) => (
+                <ClientTable
+                  steered={steered}
+                  regions={list.reduce((sum, destination) => sum + destination.count, 0)}
+                />
               )}
             </Await>
           )}
@@ -154,8 +177,10 @@ function MapCard({ steered, policies, learning }: MapCardProps) {
   const [wanted, choose] = useQuery("pop");
   const chosen = pops.find(({ pop }) => pop === wanted);
   const placed = useMemo(() => pops.filter(isPlaced), [pops]);
-  const unplaced = pops.filter((one) => !isPlaced(one)).map(({ pop }) => pop);
+  const unplaced = pops.filter((pop) => !isPlaced(pop)).map(({ pop }) => pop);
+
   const choices = policies.map(({ policy }) => ({ value: policy, title: idText(policy) }));
+  // Buttons side by side if their titles are short enough, else a drop-down list.
   const Chooser = choices.map(({ title }) => title).join("    ").length > 36 ? Select : Switch;
   const chooser = choices.length > 0 && (
     <>
@@ -168,6 +193,7 @@ function MapCard({ steered, policies, learning }: MapCardProps) {
       />
     </>
   );
+
   return (
     <Card title="Clients and POPs" actions={chooser}>
       <div class="overview-map">
