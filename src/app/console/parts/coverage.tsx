@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Names the servers that a figure of the cluster lacks. */
+/** A warning below a cluster-wide figure that names the servers whose data is missing from it. */
 import { missingText } from "../../../base/common/coverage-text.ts";
 import type { Coverage } from "../../../state/documents/survey.ts";
 

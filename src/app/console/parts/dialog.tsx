@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The one modal dialog, and the messages after a change. The shell draws both, so they stay when the
- * row that opened them is redrawn or goes away.
+ * The single modal dialog, and the messages that confirm a change. Any code can show them with
+ * `openDialog` and `tell`. The shell renders both, so they stay when the row that opened them is
+ * redrawn or removed.
  */
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
@@ -15,10 +16,11 @@ export interface DialogInput {
   readonly content: (close: () => void) => ComponentChildren;
 }
 
+/** The state setter of the mounted `Dialogs` component. */
 let setDialog: (dialog: (DialogInput & { readonly id: number }) | null) => void = () => {};
 let lastId = 0;
 
-/** It takes the place of one that is open. */
+/** Opens a dialog, replacing any that is open. */
 export function openDialog(dialog: DialogInput): void {
   lastId += 1;
   setDialog({ ...dialog, id: lastId });
@@ -28,20 +30,24 @@ export function Dialogs() {
   const [dialog, set] = useState<Parameters<typeof setDialog>[0]>(null);
   setDialog = set;
   const element = useRef<HTMLDialogElement>(null);
+
   useLayoutEffect(() => {
-    const own = element.current!;
-    if (dialog === null) return own.close();
-    if (!own.open) own.showModal();
-    own.querySelector<HTMLElement>("input, select, textarea, .buttons button")?.focus();
+    const dialogElement = element.current!;
+    if (dialog === null) return dialogElement.close();
+    if (!dialogElement.open) dialogElement.showModal();
+    dialogElement.querySelector<HTMLElement>("input, select, textarea, .buttons button")?.focus();
   }, [dialog]);
+
   useEffect(() => {
-    // Filters send a plain event; a link that is followed leaves the view.
-    const leave = (event: Event) => event instanceof HashChangeEvent && set(null);
-    addEventListener("hashchange", leave);
-    return () => removeEventListener("hashchange", leave);
+    // Following a link closes the dialog. A changed filter does not: `setQuery` sends a plain
+    // `Event`.
+    const closeOnNavigation = (event: Event) => event instanceof HashChangeEvent && set(null);
+    addEventListener("hashchange", closeOnNavigation);
+    return () => removeEventListener("hashchange", closeOnNavigation);
   }, []);
+
   // A slow request of an earlier dialog must not close this one.
-  const close = (): void => set((now) => (now === dialog ? null : now));
+  const close = (): void => set((current) => (current === dialog ? null : current));
   return (
     <dialog
       ref={element}
@@ -64,7 +70,10 @@ export function Dialogs() {
   );
 }
 
-/** One that only opens a preview returns "asked", and calls `done` if that is confirmed. */
+/**
+ * Undoes a change. If it only opens a preview, it returns "asked" and calls `done` once the user
+ * has confirmed.
+ */
 type Undo = (done: () => void) => Promise<unknown>;
 
 interface Message {
@@ -78,7 +87,10 @@ const MESSAGE_MS = 8000;
 
 let setMessages: (change: (all: readonly Message[]) => readonly Message[]) => void = () => {};
 
-/** Says what was done. With `undo` it has that button, and stays until it is dismissed or pushed out. */
+/**
+ * Shows a message about a completed change. With `undo` it has an Undo button, and stays until it
+ * is dismissed or newer messages push it out.
+ */
 export function tell(text: string, undo?: Undo, stays = undo !== undefined): void {
   lastId += 1;
   const message = { id: lastId, text, undo };
@@ -87,7 +99,7 @@ export function tell(text: string, undo?: Undo, stays = undo !== undefined): voi
 }
 
 function dismiss(message: Message): void {
-  setMessages((all) => all.filter((one) => one !== message));
+  setMessages((all) => all.filter((other) => other !== message));
 }
 
 export function Messages() {
@@ -105,7 +117,7 @@ export function Messages() {
 function OneMessage({ message }: { message: Message }) {
   const { run, isBusy, error } = useAction();
   const { text, undo } = message;
-  const takeBack = async (): Promise<void> => {
+  const runUndo = async (): Promise<void> => {
     const done = (): void => dismiss(message);
     if ((await undo?.(done)) !== "asked") done();
   };
@@ -113,7 +125,7 @@ function OneMessage({ message }: { message: Message }) {
     <div class="message">
       <p>{text}</p>
       {undo && (
-        <button type="button" class="small" aria-disabled={isBusy} onClick={() => run(takeBack)}>
+        <button type="button" class="small" aria-disabled={isBusy} onClick={() => run(runUndo)}>
           Undo
         </button>
       )}

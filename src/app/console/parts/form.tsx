@@ -1,21 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Forms that show a refusal of the API at the field that it names. */
+/**
+ * Forms, fields and other inputs that all views share. When the API refuses a form, each error is
+ * shown at the field that it names.
+ */
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type Refusal, refusalOf } from "../data/client.ts";
 import { Problem } from "./problem.tsx";
 
 export interface Action {
-  /** Does nothing while another one runs, so a double click is one change. */
+  /** Starts `work`, unless earlier work is still running. So a double click makes one change. */
   run(work: () => Promise<unknown>): void;
   readonly isBusy: boolean;
   readonly error: Refusal | null;
 }
 
+/**
+ * Runs the asynchronous action of a button or form, and tracks whether it is running and how it
+ * failed.
+ */
 export function useAction(): Action {
   const running = useRef(false);
   const [state, setState] = useState({ isBusy: false, error: null as Refusal | null });
-  const finish = async (work: () => Promise<unknown>): Promise<void> => {
+
+  const runToEnd = async (work: () => Promise<unknown>): Promise<void> => {
     let error: Refusal | null = null;
     try {
       await work();
@@ -25,34 +33,38 @@ export function useAction(): Action {
     running.current = false;
     setState({ isBusy: false, error });
   };
+
   const run = (work: () => Promise<unknown>): void => {
     if (running.current) return;
     running.current = true;
     setState({ isBusy: true, error: null });
-    void finish(work);
+    void runToEnd(work);
   };
+
   return { ...state, run };
 }
 
+/** Passes the error of a form's last submission to its fields. */
 const LastRefusal = createContext<Refusal | null>(null);
 
-/** By the names of the fields. A box that is not ticked is missing. */
+/** The values of a form, by field name. An unticked checkbox is missing. */
 export type Values = Readonly<Record<string, string>>;
 
 export function valuesOf(form: HTMLFormElement): Values {
-  return Object.fromEntries([...new FormData(form)].map(([name, one]) => [name, String(one)]));
+  return Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value)]));
 }
 
 export interface FormProps {
-  /** The text of its button. */
+  /** The text of the submit button. */
   readonly submit: string;
   /** A `Refusal` that it throws is shown. */
   readonly onSubmit: (values: Values) => Promise<unknown>;
   readonly onChange?: (values: Values) => void;
   readonly onCancel?: () => void;
-  /** The text of that button. */
+  /** The text of the cancel button. */
   readonly cancel?: string;
   readonly isDangerous?: boolean;
+  /** Prevents submitting. */
   readonly isBlocked?: boolean;
   /** Fields and button side by side. */
   readonly isInline?: boolean;
@@ -62,16 +74,21 @@ export interface FormProps {
 export function Form(props: FormProps) {
   const { run, isBusy, error } = useAction();
   const form = useRef<HTMLFormElement>(null);
-  const [isAtFields, setAtFields] = useState(false);
+  // If the fields show all reasons of an error, the notice below them leaves the reasons out.
+  const [fieldsShowErrors, setFieldsShowErrors] = useState(false);
+
   useLayoutEffect(() => {
     const element = form.current!;
-    // A field inside another component is drawn after the form.
+    // Waits for a microtask, because a field inside another component is rendered after the form.
     queueMicrotask(() => {
-      const wrong = element.querySelectorAll<HTMLElement>("[aria-invalid=true]");
-      if (error !== null) wrong[0]?.focus();
-      setAtFields(wrong.length > 0 && wrong.length >= (error?.reasons.length ?? 0));
+      const invalidFields = element.querySelectorAll<HTMLElement>("[aria-invalid=true]");
+      if (error !== null) invalidFields[0]?.focus();
+      setFieldsShowErrors(
+        invalidFields.length > 0 && invalidFields.length >= (error?.reasons.length ?? 0),
+      );
     });
   }, [error]);
+
   return (
     <form
       ref={form}
@@ -84,7 +101,7 @@ export function Form(props: FormProps) {
       }}
     >
       <LastRefusal.Provider value={error}>{props.children}</LastRefusal.Provider>
-      <Problem error={error} isBrief={isAtFields} />
+      <Problem error={error} isBrief={fieldsShowErrors} />
       <div class="buttons">
         {props.onCancel && (
           <button type="button" onClick={props.onCancel}>
@@ -112,11 +129,11 @@ export interface FieldProps {
   readonly label: string;
   /** Its key in the values. Errors of the API about this field, or about a part of it, are shown here. */
   readonly name: string;
-  /** In place of that: whether an error about `field` belongs here. */
+  /** Replaces matching by `name`: decides whether an error about `field` is shown here. */
   readonly owns?: (field: string) => boolean;
-  /** An error that was found without the form's own request. */
+  /** An error to show that does not come from submitting the form. */
   readonly error?: string;
-  /** What it has at first. With `value` the parent decides at all times. */
+  /** The initial text. If `value` is given, the parent controls the text instead. */
   readonly initial?: string;
   readonly value?: string;
   readonly onInput?: (value: string) => void;
@@ -134,24 +151,27 @@ export interface FieldProps {
 export function Field(props: FieldProps) {
   const { name, hint, suggestions } = props;
   const id = useId();
-  const [own, setOwn] = useState(props.initial);
+  const [typedValue, setTypedValue] = useState(props.initial);
+
   const owns = props.owns ?? ((field: string) => field === name || field.startsWith(`${name}.`));
-  const found = useContext(LastRefusal)?.errors.filter(({ field }) => owns(field)) ?? [];
-  const error = props.error || found.map(({ detail }) => detail).join("; ");
-  const choices = props.choices?.map(choiceOf);
+  const apiErrors = useContext(LastRefusal)?.errors.filter(({ field }) => owns(field)) ?? [];
+  const error = props.error || apiErrors.map(({ detail }) => detail).join("; ");
+
+  const choices = props.choices?.map(toChoice);
   const common = {
     id,
     name,
-    value: props.value ?? own ?? choices?.[0]?.value ?? "",
+    value: props.value ?? typedValue ?? choices?.[0]?.value ?? "",
     required: props.isRequired === true,
     "aria-invalid": error !== "",
     "aria-describedby": `${id}-note`,
     onInput({ currentTarget: { value } }: { currentTarget: { value: string } }) {
-      setOwn(value);
+      setTypedValue(value);
       props.onInput?.(value);
     },
   };
-  const typed = { ...common, ...LITERAL, placeholder: props.placeholder };
+  const textProps = { ...common, ...NO_AUTOCORRECT, placeholder: props.placeholder };
+
   return (
     <div class="field">
       <label for={id}>{props.label}</label>
@@ -164,11 +184,11 @@ export function Field(props: FieldProps) {
           ))}
         </select>
       )}
-      {props.rows !== undefined && <textarea {...typed} rows={props.rows} />}
-      {!choices && props.rows === undefined && <input {...typed} list={`${id}-list`} />}
+      {props.rows !== undefined && <textarea {...textProps} rows={props.rows} />}
+      {!choices && props.rows === undefined && <input {...textProps} list={`${id}-list`} />}
       {suggestions && (
         <datalist id={`${id}-list`}>
-          {suggestions.map(choiceOf).map(({ value, title }) => (
+          {suggestions.map(toChoice).map(({ value, title }) => (
             <option key={value} value={value} label={title} />
           ))}
         </datalist>
@@ -181,11 +201,11 @@ export function Field(props: FieldProps) {
   );
 }
 
-const choiceOf = (one: string | Choice): Choice =>
-  typeof one === "string" ? { value: one, title: one } : one;
+const toChoice = (choice: string | Choice): Choice =>
+  typeof choice === "string" ? { value: choice, title: choice } : choice;
 
-/** Names and addresses are no words: a phone must not correct them. */
-const LITERAL = { autocomplete: "off", autocapitalize: "none", spellcheck: false } as const;
+/** Keeps a phone from correcting names and addresses as if they were words. */
+const NO_AUTOCORRECT = { autocomplete: "off", autocapitalize: "none", spellcheck: false } as const;
 
 interface CheckProps {
   readonly label: ComponentChildren;
@@ -208,7 +228,7 @@ export function Check({ label, name, initial = false, onInput }: CheckProps) {
   );
 }
 
-/** From the last key to the search. */
+/** The delay from the last keystroke to the search. */
 const TYPING_MS = 200;
 
 interface SearchProps {
@@ -217,9 +237,13 @@ interface SearchProps {
   readonly onSearch: (text: string) => void;
 }
 
+/** A search box that calls `onSearch` once the user pauses typing. */
 export function Search({ label, value, onSearch }: SearchProps) {
   const [typed, setTyped] = useState(value);
+  // The last text passed to `onSearch`. When it comes back as `value`, it must not overwrite newer
+  // typing.
   const sent = useRef(value);
+
   useEffect(() => {
     if (value !== sent.current) setTyped(value);
     sent.current = value;
@@ -229,9 +253,10 @@ export function Search({ label, value, onSearch }: SearchProps) {
     const timer = setTimeout(() => onSearch((sent.current = typed.trim())), TYPING_MS);
     return () => clearTimeout(timer);
   }, [typed]);
+
   return (
     <input
-      {...LITERAL}
+      {...NO_AUTOCORRECT}
       type="search"
       aria-label={label}
       placeholder={label}
@@ -252,14 +277,14 @@ interface SwitchProps {
 export function Switch({ label, choices, value, onChoose }: SwitchProps) {
   return (
     <fieldset class="switch" aria-label={label}>
-      {choices.map((one) => (
+      {choices.map((choice) => (
         <button
-          key={one.value}
+          key={choice.value}
           type="button"
-          aria-pressed={one.value === value}
-          onClick={() => onChoose(one.value)}
+          aria-pressed={choice.value === value}
+          onClick={() => onChoose(choice.value)}
         >
-          {one.title}
+          {choice.title}
         </button>
       ))}
     </fieldset>
@@ -274,9 +299,9 @@ export function Select({ label, choices, value, onChoose }: SwitchProps) {
       value={value}
       onInput={({ currentTarget }) => onChoose(currentTarget.value)}
     >
-      {choices.map((one) => (
-        <option key={one.value} value={one.value}>
-          {one.title}
+      {choices.map((choice) => (
+        <option key={choice.value} value={choice.value}>
+          {choice.title}
         </option>
       ))}
     </select>

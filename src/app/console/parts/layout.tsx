@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The frame of a view: title, tabs, cards, lists of facts. */
+/**
+ * Layout components that all views share: the page heading, tabs, cards, notices and lists of
+ * facts.
+ */
 import type { ComponentChildren } from "preact";
 import { useEffect, useId } from "preact/hooks";
 import type { Tone } from "./words.ts";
@@ -15,14 +18,14 @@ export interface Link {
 
 interface ViewProps extends Parent {
   readonly title: string;
-  /** The view above this one. */
+  /** A link to the parent view. */
   readonly up?: Link;
   /** Beside the title, such as a state. */
   readonly note?: ComponentChildren;
   readonly actions?: ComponentChildren;
 }
 
-/** Each address draws one of these. */
+/** The frame of a page. It announces its title to the shell by the event "view". */
 export function View({ title, up, note, actions, children }: ViewProps) {
   useEffect(() => {
     document.dispatchEvent(new CustomEvent("view", { detail: title }));
@@ -76,12 +79,14 @@ export function Card({ title, actions, tone = "", children }: CardProps) {
   );
 }
 
-/** Names with values. Those without a value are left out. */
+/** A list of names and values. Entries without a value are left out. */
 export function Facts({ facts }: { facts: Readonly<Record<string, ComponentChildren>> }) {
-  const given = Object.entries(facts).filter(([, one]) => (one ?? "") !== "" && one !== false);
+  const nonEmpty = Object.entries(facts).filter(
+    ([, value]) => (value ?? "") !== "" && value !== false,
+  );
   return (
     <dl class="facts">
-      {given.map(([name, value]) => (
+      {nonEmpty.map(([name, value]) => (
         <div key={name}>
           <dt>{name}</dt>
           <dd>{value}</dd>

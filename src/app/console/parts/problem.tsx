@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is shown in place of a document that has not come, and after a refusal. */
+/**
+ * Components for failed and pending requests. `Problem` shows an error of the API. `Await` shows a
+ * placeholder or an error until a document has loaded, and then its content.
+ */
 import type { ComponentChildren } from "preact";
 import type { Refusal } from "../data/client.ts";
 import type { Loaded } from "../data/documents.ts";
 
+/** With `isBrief` it leaves out the list of reasons. */
 export function Problem({ error, isBrief = false }: { error: Refusal | null; isBrief?: boolean }) {
   if (error === null) return null;
   const reasons = isBrief ? [] : [...new Set(error.reasons)];
@@ -30,11 +34,11 @@ export function Await<T>({ of: { data, error }, children }: AwaitProps<T>) {
   if (data === undefined) {
     return error === null ? <p class="empty loading">Loading…</p> : <Problem error={error} />;
   }
-  // The shell says once for all that the server does not answer.
-  const own = error?.status === 0 ? null : error;
+  // If the server does not answer at all, the shell shows one notice for the whole page.
+  const shownError = error?.status === 0 ? null : error;
   return (
     <>
-      <Problem error={own} />
+      <Problem error={shownError} />
       {children(data)}
     </>
   );

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Offers the provider, and explains how to get a token: the browser's own question for a password has no
- * room for that. Nobody is sent to the provider without a click, since it may be down.
+ * The sign-in dialog and page. They offer the identity provider, if one is configured, and explain
+ * how to get a token, for which the browser's own password prompt has no room. The user is never
+ * sent to the provider without a click, because it may be down.
  */
 import { useCaller } from "../data/caller.ts";
 import { queryText } from "../data/client.ts";
@@ -10,8 +11,9 @@ import { openDialog } from "./dialog.tsx";
 export function SignIn({ asAdmin = false }: { asAdmin?: boolean }) {
   const { server, follows, signInUrl, session } = useCaller();
   const title = asAdmin ? "Sign in as admin" : "Sign in";
-  // The provider would give the same user the same role again.
+  // A user with a session is not offered the provider, which would grant the same role again.
   const providerUrl = session === undefined ? signInUrl : undefined;
+
   const content = () => (
     <>
       <p>
@@ -36,6 +38,7 @@ export function SignIn({ asAdmin = false }: { asAdmin?: boolean }) {
       </div>
     </>
   );
+
   return (
     <button type="button" class="link" onClick={() => openDialog({ title, content })}>
       {title}
@@ -43,7 +46,7 @@ export function SignIn({ asAdmin = false }: { asAdmin?: boolean }) {
   );
 }
 
-/** In place of the console, while the server does not know the reader. */
+/** The sign-in page, shown in place of the console while the user is not authenticated. */
 export function Entrance({ url, hasEnded }: { url: string; hasEnded: boolean }) {
   return (
     <main class="entrance">
@@ -67,9 +70,9 @@ export function Entrance({ url, hasEnded }: { url: string; hasEnded: boolean }) 
 }
 
 function ProviderButton({ url }: { url: string }) {
-  const leave = () => location.assign(url + queryText({ view: location.hash }));
+  const goToProvider = () => location.assign(url + queryText({ view: location.hash }));
   return (
-    <button type="button" class="primary" onClick={leave}>
+    <button type="button" class="primary" onClick={goToProvider}>
       Sign in with your account
     </button>
   );

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tables that draw one page of their rows. In a narrow place each row becomes a block. */
+/**
+ * A sortable table that shows its rows page by page, and a pager for lists that the server pages.
+ * On a narrow screen each row becomes a block.
+ */
 import type { ComponentChildren } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { Empty } from "./layout.tsx";
@@ -8,55 +11,64 @@ import { numberText, type Tone } from "./words.ts";
 export interface Column<T> {
   readonly title: string;
   readonly cell: (row: T) => ComponentChildren;
-  /** `name` heads its row. `actions` has buttons, and a title for screen readers alone. */
+  /**
+   * Selects the style. `name` is the heading of its row. `actions` holds buttons, and only screen
+   * readers get its title.
+   */
   readonly kind?: "name" | "number" | "long" | "actions";
-  /** Makes the title a button that sorts by this value: numbers downwards, text upwards. */
+  /** Makes the title a button that sorts by this value: numbers descending, text ascending. */
   readonly sortBy?: (row: T) => number | string;
 }
 
 export interface TableProps<T> {
   readonly label: string;
+  /** `false` entries are skipped, so a column can be written as `condition && column`. */
   readonly columns: readonly (Column<T> | false)[];
   readonly rows: readonly T[];
   readonly keyOf: (row: T) => string;
   readonly toneOf?: (row: T) => Tone;
-  /** Said in place of a table without rows. */
+  /** Shown in place of a table without rows. */
   readonly empty: ComponentChildren;
   readonly pageSize?: number;
 }
 
-interface Order {
+interface SortOrder {
   readonly title: string;
   readonly isReversed: boolean;
 }
 
 const collator = new Intl.Collator("en", { numeric: true });
 
-function sorted<T>(rows: readonly T[], column: Column<T> | undefined, isReversed: boolean) {
+function sortRows<T>(rows: readonly T[], column: Column<T> | undefined, isReversed: boolean) {
   const sortBy = column?.sortBy;
   if (sortBy === undefined) return rows;
-  const list = rows.toSorted((one, other) => {
-    const [a, b] = [sortBy(one), sortBy(other)];
+  const list = rows.toSorted((rowA, rowB) => {
+    const [a, b] = [sortBy(rowA), sortBy(rowB)];
     return typeof a === "number" ? Number(b) - a : collator.compare(a, String(b));
   });
   return isReversed ? list.reverse() : list;
 }
 
-/** A new `key` returns it to the first page, as after a change of a filter. */
+/** Change its `key` to go back to the first page, as after a change of a filter. */
 export function Table<T>(props: TableProps<T>) {
   const { label, keyOf, toneOf, pageSize = 50 } = props;
   const columns = props.columns.filter((column) => column !== false);
-  const [order, setOrder] = useState<Order>({ title: "", isReversed: false });
-  const [wanted, setPage] = useState(0);
-  const by = columns.find(({ title }) => title === order.title);
-  const rows = useMemo(() => sorted(props.rows, by, order.isReversed), [props.rows, order]);
+  const [order, setOrder] = useState<SortOrder>({ title: "", isReversed: false });
+  const [wantedPage, setPage] = useState(0);
+  const sortColumn = columns.find(({ title }) => title === order.title);
+  const rows = useMemo(
+    () => sortRows(props.rows, sortColumn, order.isReversed),
+    [props.rows, order],
+  );
   if (rows.length === 0) return <Empty>{props.empty}</Empty>;
-  const page = Math.min(wanted, Math.ceil(rows.length / pageSize) - 1);
+
+  const page = Math.min(wantedPage, Math.ceil(rows.length / pageSize) - 1);
   const [first, end] = [page * pageSize, Math.min(rows.length, (page + 1) * pageSize)];
   const sort = (title: string): void => {
     setOrder({ title, isReversed: title === order.title && !order.isReversed });
     setPage(0);
   };
+
   return (
     <div class={columns.length > 3 ? "table stacks" : "table"}>
       <table aria-label={label}>
@@ -88,11 +100,16 @@ export function Table<T>(props: TableProps<T>) {
   );
 }
 
-function Title<T>(props: { column: Column<T>; order: Order; row: T; sort(title: string): void }) {
+function Title<T>(props: {
+  column: Column<T>;
+  order: SortOrder;
+  row: T;
+  sort(title: string): void;
+}) {
   const { column, order } = props;
   const { title, kind, sortBy } = column;
-  const falls = (typeof sortBy?.(props.row) === "number") !== order.isReversed;
-  const direction = falls ? "descending" : "ascending";
+  const isDescending = (typeof sortBy?.(props.row) === "number") !== order.isReversed;
+  const direction = isDescending ? "descending" : "ascending";
   return (
     <th
       scope="col"
@@ -112,11 +129,16 @@ function Title<T>(props: { column: Column<T>; order: Order; row: T; sort(title: 
 
 interface PagerProps {
   readonly text: string;
+  /** Goes to the previous page; false on the first. */
   readonly back: false | (() => void);
+  /** Goes to the next page; false on the last. */
   readonly on: false | (() => void);
 }
 
-/** Nothing if there is one page. Its buttons are never `disabled`, which would lose the focus. */
+/**
+ * Renders nothing if there is only one page. Its buttons use `aria-disabled`, because `disabled`
+ * would lose the focus.
+ */
 export function Pager({ text, back, on }: PagerProps) {
   if (!back && !on) return null;
   return (
@@ -132,13 +154,16 @@ export function Pager({ text, back, on }: PagerProps) {
   );
 }
 
-/** For a list that the server sends in parts. It begins anew when `filter` changes. */
+/**
+ * Tracks the cursors of a list that the server sends in pages. It returns to the first page when
+ * `filter` changes.
+ */
 export function useCursor(filter: string) {
   const [state, setState] = useState({ filter, cursors: [] as readonly string[] });
   const cursors = state.filter === filter ? state.cursors : [];
   return {
     cursor: cursors.at(-1) ?? "",
-    /** The properties of a `Pager`, given `next` of the part that is shown. */
+    /** Returns the properties of a `Pager`, given the cursor that follows the shown page. */
     pager: (next: string): PagerProps => ({
       text: `Page ${numberText(cursors.length + 1)}`,
       back: cursors.length > 0 && (() => setState({ filter, cursors: cursors.slice(0, -1) })),

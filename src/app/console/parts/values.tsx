@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Single values: states, times, bars, and text to copy. */
+/** Small components that each show one value: a badge, a relative time, a bar, or text to copy. */
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { agoText, percentText, type Tone, timeText } from "./words.ts";
@@ -8,7 +8,9 @@ export function Badge({ tone = "", children }: { tone?: Tone; children: Componen
   return <span class={`badge ${tone && `badge-${tone}`}`}>{children}</span>;
 }
 
-/** UNIX time in milliseconds; the component is drawn again as it passes. */
+/**
+ * Returns the current UNIX time in milliseconds, and renders the component again at each interval.
+ */
 export function useNow(everyMs = 10_000): number {
   const [, setNow] = useState(0);
   useEffect(() => {
@@ -18,7 +20,7 @@ export function useNow(everyMs = 10_000): number {
   return Date.now();
 }
 
-/** `3 min ago` or `in 2 h`, with the exact time under the pointer. */
+/** Shows a time as `3 min ago` or `in 2 h`, with the exact time as a tooltip. */
 export function Ago({ at }: { at: string }) {
   return (
     <time dateTime={at} title={timeText(at)}>
@@ -27,7 +29,10 @@ export function Ago({ at }: { at: string }) {
   );
 }
 
-/** `part` may be above 1. The text is its percentage unless given. */
+/**
+ * A bar filled to the fraction `part`, which may exceed 1. Its text is the percentage, unless
+ * children are given.
+ */
 export function Bar(props: { part: number; tone?: Tone; children?: ComponentChildren }) {
   const { part, tone = "", children = percentText(part) } = props;
   return (
@@ -40,31 +45,35 @@ export function Bar(props: { part: number; tone?: Tone; children?: ComponentChil
   );
 }
 
-/** Text with code between backticks, as the API describes itself. */
+/** Renders text from the API, in which backticks enclose code. */
 export function Marked({ text }: { text: string }) {
   return (
     <>{text.split("`").map((part, i) => (i % 2 === 1 ? <code key={i}>{part}</code> : part))}</>
   );
 }
 
-/** `name` says what it is: "DS record". */
+/**
+ * Text with a button that copies it. `name` describes the text for screen readers, such as "DS
+ * record".
+ */
 export function Copy({ text, name }: { text: string; name: string }) {
   const code = useRef<HTMLElement>(null);
-  const [said, say] = useState("");
+  const [statusText, setStatusText] = useState("");
   const copy = async (): Promise<void> => {
     try {
       await navigator.clipboard.writeText(text);
-      say("Copied");
+      setStatusText("Copied");
     } catch {
-      // Browsers have no clipboard for plain HTTP to another machine.
+      // Browsers offer no clipboard to a page that came by plain HTTP from another machine.
       getSelection()?.selectAllChildren(code.current!);
-      say("Selected: press Ctrl+C");
+      setStatusText("Selected: press Ctrl+C");
     }
   };
+
   return (
     <div class="copy">
       <code ref={code}>{text}</code>
-      <span role="status">{said}</span>
+      <span role="status">{statusText}</span>
       <button type="button" class="small" aria-label={`Copy ${name}`} onClick={() => void copy()}>
         Copy
       </button>

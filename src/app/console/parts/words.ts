@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Formats numbers, names of regions and states. */
+/**
+ * Text formatting that all views share: numbers, times, region names, the health of POPs, and the
+ * reasons of steering. It also defines `Tone`, the colour of a state.
+ */
 import {
   type AbsentServers,
   describeLate,
@@ -11,17 +14,20 @@ import { isStagedId, plainId } from "../../../base/common/staged-id.ts";
 import type { ExplainDocument } from "../../../state/documents/documents.ts";
 import type { Destination, EndpointCounts } from "../../../steering/planning/report-shapes.ts";
 
-const plain = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
-const short = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
+const plainFormat = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
+const compactFormat = new Intl.NumberFormat("en", {
+  notation: "compact",
+  maximumFractionDigits: 1,
+});
 
-export const numberText = (value: number): string => plain.format(value);
+export const numberText = (value: number): string => plainFormat.format(value);
 
 export function rateText(perSecond: number | null): string {
   if (perSecond === null) return "–";
-  return `${(perSecond < 10_000 ? plain : short).format(perSecond)}/s`;
+  return `${(perSecond < 10_000 ? plainFormat : compactFormat).format(perSecond)}/s`;
 }
 
-const clock = new Intl.DateTimeFormat("en-GB", {
+const timeFormat = new Intl.DateTimeFormat("en-GB", {
   day: "numeric",
   month: "short",
   hour: "2-digit",
@@ -29,8 +35,8 @@ const clock = new Intl.DateTimeFormat("en-GB", {
   second: "2-digit",
 });
 
-/** In the time zone of the reader. */
-export const timeText = (at: string): string => clock.format(new Date(at));
+/** Formats a time in the browser's time zone. */
+export const timeText = (at: string): string => timeFormat.format(new Date(at));
 
 const UNITS = [
   [86_400, "d"],
@@ -38,36 +44,43 @@ const UNITS = [
   [60, "min"],
 ] as const;
 
-/** Rounded to one unit: `45 s`, `90 min`, `3 d`. */
+/** Formats a duration in one unit: `45 s`, `90 min`, `3 d`. Hours and days are used from two on. */
 export function durationText(secs: number): string {
-  const [size, unit] = UNITS.find(([one]) => secs >= (one === 60 ? 1 : 2) * one) ?? [1, "s"];
-  return `${plain.format(Math.round(secs / size))} ${unit}`;
+  const [size, unit] = UNITS.find(([unitSecs]) => secs >= (unitSecs === 60 ? 1 : 2) * unitSecs) ?? [
+    1,
+    "s",
+  ];
+  return `${plainFormat.format(Math.round(secs / size))} ${unit}`;
 }
 
-/** Of a time that is `ms` from now. */
+/** Describes a time that is `ms` from now; negative is in the past. */
 export function agoText(ms: number): string {
   if (Math.abs(ms) < 5000) return "just now";
   return ms < 0 ? `${durationText(-ms / 1000)} ago` : `in ${durationText(ms / 1000)}`;
 }
 
 /** `1 zone`, `2,000 zones`. */
-export function countText(count: number, one: string, many = `${one}s`): string {
-  return `${plain.format(count)} ${count === 1 ? one : many}`;
+export function countText(count: number, singular: string, plural = `${singular}s`): string {
+  return `${plainFormat.format(count)} ${count === 1 ? singular : plural}`;
 }
 
-/** Sentences about the servers that do not serve a change yet, each after a space. */
+/**
+ * Returns sentences about the servers that do not serve a change yet, each with a leading space.
+ */
 export function absentText(servers: AbsentServers): string {
   const unreachable = describeUnreachable(listUnreachable(servers)).map((text) => `${text}.`);
   return ["", ...unreachable, ...describeLate(servers)].join(" ");
 }
 
 export function microsText(micros: number): string {
-  return micros < 1000 ? `${plain.format(micros)} µs` : `${plain.format(micros / 1000)} ms`;
+  return micros < 1000
+    ? `${plainFormat.format(micros)} µs`
+    : `${plainFormat.format(micros / 1000)} ms`;
 }
 
 export const percentText = (part: number): string => `${Math.round(100 * part)} %`;
 
-/** Class of a state, for its colour. */
+/** The CSS class that colours a state; "" is neutral. */
 export type Tone = "good" | "warn" | "bad" | "";
 
 const TONES: Readonly<Record<string, Tone>> = {
@@ -85,7 +98,7 @@ const TONES: Readonly<Record<string, Tone>> = {
 
 export const toneOf = (state: string): Tone => TONES[state] ?? "";
 
-/** The health of a POP; `mark` shows it without a colour. */
+/** The health of a POP. `mark` is a symbol that shows it without relying on colour. */
 export interface Health {
   readonly tone: Tone;
   readonly mark: "" | "!" | "–" | "×" | "?";
@@ -94,22 +107,24 @@ export interface Health {
 
 export function healthOf({ total, up, draining, down, unknown }: EndpointCounts): Health {
   if (total === 0) return { tone: "", mark: "", text: "no endpoints" };
-  const text = [
+
+  const counts = [
     `${up} of ${total} up`,
     draining > 0 ? `${draining} draining` : "",
     down > 0 ? `${down} down` : "",
   ];
-  const words = text.filter((one) => one !== "").join(", ");
-  if (up === total) return { tone: "good", mark: "", text: words };
-  if (up > 0) return { tone: "warn", mark: "!", text: words };
-  if (draining > 0) return { tone: "warn", mark: "–", text: words };
+  const text = counts.filter((count) => count !== "").join(", ");
+
+  if (up === total) return { tone: "good", mark: "", text };
+  if (up > 0) return { tone: "warn", mark: "!", text };
+  if (draining > 0) return { tone: "warn", mark: "–", text };
   if (unknown > 0) return { tone: "warn", mark: "?", text: `${unknown} not confirmed` };
-  return { tone: "bad", mark: "×", text: words };
+  return { tone: "bad", mark: "×", text };
 }
 
 type ExplainedPop = NonNullable<ExplainDocument["steering"]>["sites"][number];
 
-/** Such as `3 of 3 draining`. */
+/** Describes the endpoints of a POP in an explanation, such as `3 of 3 draining`. */
 export function siteHealthText({
   living,
   endpoints,
@@ -127,7 +142,7 @@ export function siteNoteText(site: Partial<ExplainedPop>): string {
     site.standby ? "standby" : "",
     site.otherRow ? "last resort" : "",
   ];
-  return notes.filter((one) => one !== "").join(", ");
+  return notes.filter((note) => note !== "").join(", ");
 }
 
 const CONTINENTS: Readonly<Record<string, string>> = {
@@ -141,7 +156,7 @@ const CONTINENTS: Readonly<Record<string, string>> = {
 };
 const countries = new Intl.DisplayNames("en", { type: "region", fallback: "code" });
 
-/** `EU/DE/BE` as `Germany, BE`. */
+/** Turns the path of a region into a name: `EU/DE/BE` becomes `Germany, BE`. */
 export function regionText(region: string): string {
   const place = stripProvider(region);
   if (place !== region) return `${regionText(place)},${region.slice(place.length)}`;
@@ -156,7 +171,7 @@ export function regionText(region: string): string {
   return [country, ...rest].join(", ");
 }
 
-const WHY: Readonly<Record<Destination["why"], string>> = {
+const REASON_WORDS: Readonly<Record<Destination["why"], string>> = {
   nearest: "nearest",
   weight: "shared by weight",
   load: "shared by load",
@@ -166,32 +181,33 @@ const WHY: Readonly<Record<Destination["why"], string>> = {
   "all-down": "",
 };
 
+/** Explains in a few words why a region's clients go to their POPs. */
 export function whyText({
   why,
   detail,
   causes,
   byShares,
 }: Pick<Destination, "why" | "detail" | "causes" | "byShares">): string {
-  if (why === "wish") return `${WHY.wish} ${detail}`;
+  if (why === "wish") return `${REASON_WORDS.wish} ${detail}`;
   if (byShares) return detail;
-  // Without a cause no place is passed over, as when only drained endpoints are left.
+  // A failover without a cause skips no POP or pool, as when only drained endpoints are left.
   if (why === "failover" && causes?.length === 0) return detail;
   if (why === "failover" && causes?.[0]?.kind === "pool") return `next pool: ${detail}`;
-  return [WHY[why], detail].filter((one) => one !== "").join(": ");
+  return [REASON_WORDS[why], detail].filter((text) => text !== "").join(": ");
 }
 
-/** At most `most` characters, whatever somebody has typed. */
-export function shorten(text: string, most: number): string {
+/** Truncates text to `maxLength` code points, the ellipsis included. */
+export function shorten(text: string, maxLength: number): string {
   const characters = [...text];
-  return characters.length <= most ? text : `${characters.slice(0, most - 1).join("")}…`;
+  return characters.length <= maxLength ? text : `${characters.slice(0, maxLength - 1).join("")}…`;
 }
 
-/** The id of a policy, pool or endpoint, which may be the version of a rollout. */
+/** Formats the id of a policy, pool or endpoint, marking the version that belongs to a rollout. */
 export function idText(id: string): string {
   return isStagedId(id) ? `${plainId(id)} (rollout)` : id;
 }
 
-/** Without the final dot, which the root keeps. */
+/** Removes the final dot of a domain name, unless it is the root. */
 export const bareName = (name: string): string => name.replace(/(.)\.$/s, "$1");
 
 export const capitalised = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
