@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Shows what an order would do, and carries it out.
+ * The form that previews an "order" and then carries it out. An order drains a POP, pool, endpoint
+ * or machine (its subject), forces it up or down, or ends such a forced state. The preview is a dry
+ * run that shows which clients would move.
  *
  * Invariants
  *   C1  Only the order whose preview is shown can be confirmed.
- *   C2  It is made only if the forced states are still those of the preview.
+ *   C2  It is carried out only if the forced states are still those of the preview.
  */
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
@@ -39,59 +41,74 @@ interface ConfirmProps {
   readonly order: Order;
   readonly close: () => void;
   readonly onDone?: () => void;
-  /** What stands above the preview. It shows the errors about the fields `for` and `rate`. */
+  /**
+   * Renders the content above the preview. It must show the errors about the fields `for` and
+   * `rate`.
+   */
   readonly children: (preview: Preview | null, error: Refusal | null) => ComponentChildren;
 }
 
-/** Traffic and health go on changing while the dialog is open. */
+/**
+ * An older preview is fetched again before confirming, because traffic and health keep changing.
+ */
 const PREVIEW_AGE_MS_MAX = 120_000;
 
 export function Confirm({ subject, order, close, onDone, children }: ConfirmProps) {
   const { preview, error, isCurrent, ask } = usePreview(subject, order);
-  const [news, setNews] = useState("");
-  /** The preview for which the box is ticked. */
+  const [staleNotice, setStaleNotice] = useState("");
+  /** The preview for which the user has ticked "Do it anyway". */
   const [forcedFor, setForcedFor] = useState<Preview | null>(null);
+
   const shown = preview?.action === order.action ? preview : null;
-  const own = ownState(preview?.states ?? [], subject);
+  const ownForced = ownState(preview?.states ?? [], subject);
+  // The order would leave a policy without endpoints in service.
   const needsForce = shown !== null && shown.result.lastLiving.length > 0;
+
   const submit = async (): Promise<void> => {
     const { states, tag, atMs } = shown!;
-    setNews("");
+    setStaleNotice("");
     if (Date.now() - atMs > PREVIEW_AGE_MS_MAX) {
-      if (await ask()) setNews("The preview was out of date.");
+      if (await ask()) setStaleNotice("The preview was out of date.");
       return;
     }
+
     try {
       const path = orderPath(subject, order, { reason: order.reason, force: needsForce });
       const { data } = await change<ForcedResult>("POST", path, { ifMatch: tag });
       close();
       onDone?.();
+
       const undo = async (done: () => void) => {
-        openUndo(subject, own, isMachine(subject) ? null : data.forced, done);
+        openUndo(subject, ownForced, isMachine(subject) ? null : data.forced, done);
         return "asked";
       };
-      tell(doneText(order.action, own, data), canUndo(order, states, data) ? undo : undefined);
+      tell(
+        doneText(order.action, ownForced, data),
+        canUndo(order, states, data) ? undo : undefined,
+      );
     } catch (thrown) {
       const { status } = refusalOf(thrown);
-      // After a refusal for lost endpoints, the new preview has the box.
+      // 412: the forced states have changed (C2). 422: the order may need `force` by now, and a new
+      // preview has the checkbox for that.
       const next = status === 412 || status === 422 ? await ask() : null;
       if (status !== 412) throw thrown;
-      if (next !== null) setNews(changesText(states, next.states));
+      if (next !== null) setStaleNotice(changesText(states, next.states));
     }
   };
-  const isAtField = error?.errors.some(({ field }) => ["for", "rate"].includes(field));
+
+  const isFieldError = error?.errors.some(({ field }) => ["for", "rate"].includes(field));
   return (
     <Form
-      submit={orderText(order.action, own, subject)}
+      submit={orderText(order.action, ownForced, subject)}
       onSubmit={submit}
       onCancel={close}
       isDangerous={needsForce || order.action === "down"}
       isBlocked={!isCurrent || (needsForce && forcedFor !== shown)}
     >
-      {news !== "" && <News text={news} />}
+      {staleNotice !== "" && <StaleNotice text={staleNotice} />}
       {children(preview, error)}
-      {!isAtField && <Problem error={error} />}
-      {error !== null && !isAtField && error.status !== 422 && (
+      {!isFieldError && <Problem error={error} />}
+      {error !== null && !isFieldError && error.status !== 422 && (
         <p>
           <button type="button" onClick={() => void ask()}>
             Try again
@@ -101,7 +118,7 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
       {shown === null && error === null && (
         <p class="empty loading force-waiting">Checking which clients would move…</p>
       )}
-      {shown && (error === null || isAtField) && (
+      {shown && (error === null || isFieldError) && (
         <Outlook result={shown.result}>
           {needsForce && (
             <Check
@@ -117,18 +134,22 @@ export function Confirm({ subject, order, close, onDone, children }: ConfirmProp
   );
 }
 
-/** The end of a machine's drain is its undo only if none of its endpoints had a state before. */
+/**
+ * Whether an order can be undone. For a machine, only a drain can, and only if none of its
+ * endpoints had a forced state before.
+ */
 function canUndo({ action }: Order, before: readonly ForcedStatus[], { endpoints }: ForcedResult) {
   if (endpoints === undefined) return action !== "resume";
   return action === "drain" && endpoints.every((id) => ownState(before, id) === undefined);
 }
 
-/** The button that was pressed may be far below. */
-const reveal = (element: HTMLElement | null): void => element?.scrollIntoView({ block: "nearest" });
+/** Scrolls a notice into view, because the pressed button may be far below it. */
+const scrollIntoView = (element: HTMLElement | null): void =>
+  element?.scrollIntoView({ block: "nearest" });
 
-function News({ text }: { text: string }) {
+function StaleNotice({ text }: { text: string }) {
   return (
-    <div class="notice notice-warn" role="alert" ref={reveal}>
+    <div class="notice notice-warn" role="alert" ref={scrollIntoView}>
       <p>
         <strong>Nothing was changed.</strong> {text} This is what would move now.
       </p>
@@ -139,6 +160,7 @@ function News({ text }: { text: string }) {
 const LOSSES_MAX = 5;
 const ENDPOINTS_MAX = 10;
 
+/** The result of the dry run: endangered policies, warnings, and the clients that would move. */
 function Outlook({ result, children }: { result: ForcedResult; children: ComponentChildren }) {
   const { lastLiving, warnings, impact, moves, endpoints } = result;
   return (
@@ -157,9 +179,9 @@ function Outlook({ result, children }: { result: ForcedResult; children: Compone
       )}
       {warnings.length > 0 && (
         <Notice tone="warn">
-          {warnings.map((one) => (
-            <p key={one}>
-              <Marked text={sentenceOf(one)} />
+          {warnings.map((warning) => (
+            <p key={warning}>
+              <Marked text={sentenceOf(warning)} />
             </p>
           ))}
         </Notice>
@@ -172,28 +194,38 @@ function Outlook({ result, children }: { result: ForcedResult; children: Compone
   );
 }
 
-/** `made`: the state that the change has left. */
+/**
+ * Opens the dialog that undoes an order. `former` is the subject's forced state before the order,
+ * and `resulting` the one after it.
+ */
 function openUndo(
   subject: string,
   former: ForcedStatus | undefined,
-  made: ForcedStatus | null,
+  resulting: ForcedStatus | null,
   onDone: () => void,
 ) {
   const order: Order = isMachine(subject)
     ? { action: "undrain", terms: {}, reason: "" }
     : restoring(former, Date.now());
+
   const name = capitalised(nameOf(subject));
-  const again = former === undefined || order.action === "auto" ? null : former;
-  const details = [again?.reason, again?.until && `until ${timeText(again.until)}`].filter(Boolean);
+  const restored = former === undefined || order.action === "auto" ? null : former;
+  const details = [restored?.reason, restored?.until && `until ${timeText(restored.until)}`].filter(
+    Boolean,
+  );
   const text =
-    again === null
+    restored === null
       ? `${name} will have no forced state of its own again.`
-      : `${name} will be ${STATE_WORDS[again.state]} again${details.length > 0 ? ` (${details.join(", ")})` : ""}.`;
-  const others = (states: readonly ForcedStatus[]) => {
-    const now = states.filter((one) => one.subject === subject);
-    if (isSameState(now[0], made)) return null;
-    return <Notice tone="warn">{changesText(made === null ? [] : [made], now)}</Notice>;
+      : `${name} will be ${STATE_WORDS[restored.state]} again${details.length > 0 ? ` (${details.join(", ")})` : ""}.`;
+
+  const warnOfLaterChanges = (states: readonly ForcedStatus[]) => {
+    const current = states.filter((state) => state.subject === subject);
+    if (isSameState(current[0], resulting)) return null;
+    return (
+      <Notice tone="warn">{changesText(resulting === null ? [] : [resulting], current)}</Notice>
+    );
   };
+
   openDialog({
     title: `Undo the change of ${nameOf(subject)}`,
     isWide: true,
@@ -202,7 +234,7 @@ function openUndo(
         {(preview) => (
           <>
             <p>{text}</p>
-            {preview && others(preview.states)}
+            {preview && warnOfLaterChanges(preview.states)}
           </>
         )}
       </Confirm>

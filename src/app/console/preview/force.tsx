@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The button and the dialog that drain a POP, a pool, an endpoint or a machine, force it, or end that. */
+/**
+ * The button and the dialog that drain a POP, pool, endpoint or machine, force it up or down, or
+ * end such a state. The user chooses the action and its terms here; confirm.tsx previews and sends
+ * it.
+ */
 import { useState } from "preact/hooks";
 import { plainId } from "../../../base/common/staged-id.ts";
 import type { ForcedStatus } from "../../../state/documents/documents.ts";
@@ -24,26 +28,31 @@ import {
 import { Present } from "./present.tsx";
 import { FORCED_PATH } from "./use-preview.ts";
 
-/** The words of the button rarely change while `isForced` stays. */
-const EVERY_MS = 30_000;
+/** Polling is slow, because the button's text rarely changes while `isForced` stays the same. */
+const POLL_INTERVAL_MS = 30_000;
 
 export function ForceButton(props: { subject: string; isForced: boolean }) {
   const isAllowed = useMay()("drain");
   const subject = plainId(props.subject.replace(/^endpoint:/, ""));
   const path = isAllowed && props.isForced ? FORCED_PATH : null;
-  const { data = [] } = useDocument<ForcedStatus[]>(path, EVERY_MS);
+  const { data = [] } = useDocument<ForcedStatus[]>(path, POLL_INTERVAL_MS);
   if (!isAllowed) return null;
-  const own = ownState(data, subject);
-  const action = own === undefined ? "drain" : "auto";
-  const isOthers = props.isForced && own === undefined;
+
+  const ownForced = ownState(data, subject);
+  const action = ownForced === undefined ? "drain" : "auto";
+  const isForcedElsewhere = props.isForced && ownForced === undefined;
   return (
     <button
       type="button"
       class="small force-button"
-      aria-label={isOthers ? `Change state of ${nameOf(subject)}` : orderText(action, own, subject)}
+      aria-label={
+        isForcedElsewhere
+          ? `Change state of ${nameOf(subject)}`
+          : orderText(action, ownForced, subject)
+      }
       onClick={() => openForce(subject)}
     >
-      {isOthers ? "Change state" : actionText(action, own)}…
+      {isForcedElsewhere ? "Change state" : actionText(action, ownForced)}…
     </button>
   );
 }
@@ -66,24 +75,29 @@ function ForceDialog(props: DialogProps) {
   return <Await of={states}>{(first) => <ForceForm {...props} first={first} />}</Await>;
 }
 
-type Typed = Readonly<Record<"for" | "rate" | "reason", string>>;
+type TypedTerms = Readonly<Record<"for" | "rate" | "reason", string>>;
 
-function orderOf(action: Action, typed: Typed): Order {
+function buildOrder(action: Action, typed: TypedTerms): Order {
   if (endsState(action) || action === "resume") return { action, terms: {}, reason: "" };
   const terms = { for: typed.for.trim(), rate: action === "drain" ? typed.rate.trim() : "" };
   return { action, terms, reason: typed.reason.trim() };
 }
 
+/**
+ * `first` holds the forced states as they were read for the dialog. They are used until a preview
+ * arrives.
+ */
 function ForceForm({ subject, close, first }: DialogProps & { first: readonly ForcedStatus[] }) {
   const [action, setAction] = useState<Action>(ownState(first, subject) ? "auto" : "drain");
-  const [typed, setTyped] = useState<Typed>({ for: "", rate: "", reason: "" });
+  const [typed, setTyped] = useState<TypedTerms>({ for: "", rate: "", reason: "" });
   return (
-    <Confirm subject={subject} order={orderOf(action, typed)} close={close}>
+    <Confirm subject={subject} order={buildOrder(action, typed)} close={close}>
       {(preview, error) => {
-        const own = ownState(preview?.states ?? first, subject);
+        const ownForced = ownState(preview?.states ?? first, subject);
         const { present = [], waiting = 0 } = preview?.result ?? {};
+
         const offered = {
-          auto: own !== undefined,
+          auto: ownForced !== undefined,
           resume: waiting > 0,
           drain: true,
           undrain: isMachine(subject),
@@ -91,13 +105,18 @@ function ForceForm({ subject, close, first }: DialogProps & { first: readonly Fo
           up: !isMachine(subject),
         };
         const choices = (Object.keys(offered) as Action[])
-          .filter((one) => offered[one] || one === action)
-          .map((value) => ({ value, title: actionText(value, own) }));
-        const others = present.filter((one) => one.subject !== own?.subject);
-        const isRepeated = own?.state === (action === "drain" ? "draining" : action);
+          .filter((candidate) => offered[candidate] || candidate === action)
+          .map((value) => ({ value, title: actionText(value, ownForced) }));
+
+        const others = present.filter((state) => state.subject !== ownForced?.subject);
+        const isRepeated = ownForced?.state === (action === "drain" ? "draining" : action);
         return (
           <>
-            <Present subject={subject} states={own ? [own, ...others] : others} open={openForce} />
+            <Present
+              subject={subject}
+              states={ownForced ? [ownForced, ...others] : others}
+              open={openForce}
+            />
             <div class="force-choice">
               <Switch
                 label="What to do"
@@ -123,33 +142,39 @@ function ForceForm({ subject, close, first }: DialogProps & { first: readonly Fo
 
 interface TermsProps {
   readonly action: Action;
-  readonly typed: Typed;
-  readonly setTyped: (typed: Typed) => void;
+  readonly typed: TypedTerms;
+  readonly setTyped: (typed: TypedTerms) => void;
   readonly error: Refusal | null;
-  /** The subject has this state already, and keeps what is not given. */
+  /** The subject has this state already, so an empty field keeps its present value. */
   readonly isRepeated: boolean;
 }
 
 function Terms({ action, typed, setTyped, error, isRepeated }: TermsProps) {
   if (endsState(action) || action === "resume") return null;
-  const fieldOf = (name: keyof Typed) => ({
+  const fieldProps = (name: keyof TypedTerms) => ({
     name,
     value: typed[name],
     onInput: (value: string) => setTyped({ ...typed, [name]: value }),
     error: error?.errors.find(({ field }) => field === name)?.detail ?? "",
   });
+
   return (
     <div class="force-terms">
       <Field
-        {...fieldOf("for")}
+        {...fieldProps("for")}
         label="Duration"
         placeholder={isRepeated ? "unchanged" : "no end"}
         hint="Such as 30m or 2h"
       />
       {action === "drain" && (
-        <Field {...fieldOf("rate")} label="Rate" placeholder="all at once" hint="Such as 5%/min" />
+        <Field
+          {...fieldProps("rate")}
+          label="Rate"
+          placeholder="all at once"
+          hint="Such as 5%/min"
+        />
       )}
-      <Field {...fieldOf("reason")} label="Reason" placeholder={isRepeated ? "unchanged" : ""} />
+      <Field {...fieldProps("reason")} label="Reason" placeholder={isRepeated ? "unchanged" : ""} />
     </div>
   );
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a drain or a change would move, and how full the receivers would be. */
+/**
+ * Shows the predicted impact of a drain or a steering change: which clients would move where, and
+ * the traffic and load of POPs and endpoints before and after.
+ */
 import { queriesText } from "../../../base/common/coverage-text.ts";
 import type { Impact } from "../../../state/documents/documents.ts";
 import { Missing } from "../parts/coverage.tsx";
@@ -20,11 +23,11 @@ import {
   sumText,
 } from "./words.ts";
 
-/** Draws nothing for a reply without the field. */
+/** Renders nothing if the reply has no impact. */
 export function ImpactView({ impact }: { impact: Impact | undefined }) {
   if (impact === undefined) return null;
-  const { lost, pops, endpoints, moves, queriesPerSecond: all } = impact;
-  const full = pops.filter((one) => isFuller(one) && one.after.fullRatio! >= 1);
+  const { lost, pops, endpoints, moves, queriesPerSecond: totalRate } = impact;
+  const overloaded = pops.filter((pop) => isFuller(pop) && pop.after.fullRatio! >= 1);
   return (
     <section class="impact" aria-label="What moves">
       <p class="impact-summary" role="status">
@@ -33,26 +36,29 @@ export function ImpactView({ impact }: { impact: Impact | undefined }) {
       {lost.regions > 0 && impact.moved.regions > 0 && (
         <Notice tone="bad">
           <p>
-            <strong>No endpoint in service is left</strong> for {sumText(lost, all)}.
+            <strong>No endpoint in service is left</strong> for {sumText(lost, totalRate)}.
           </p>
         </Notice>
       )}
-      {full.length > 0 && (
+      {overloaded.length > 0 && (
         <Notice tone="bad">
           <p>
             <strong>Over capacity:</strong>{" "}
-            {full.map(({ pop, after }) => `${pop} (${percentText(after.fullRatio!)})`).join(", ")}.
+            {overloaded
+              .map(({ pop, after }) => `${pop} (${percentText(after.fullRatio!)})`)
+              .join(", ")}
+            .
           </p>
         </Notice>
       )}
       <Receivers
         kind="POP"
-        rows={pops.map((one) => ({ ...one, name: one.pop }))}
+        rows={pops.map((pop) => ({ ...pop, name: pop.pop }))}
         more={impact.morePops}
       />
       <Receivers
         kind="Endpoint"
-        rows={endpoints.map((one) => ({ ...one, name: one.endpoint }))}
+        rows={endpoints.map((endpoint) => ({ ...endpoint, name: endpoint.endpoint }))}
         more={impact.moreEndpoints}
       />
       {moves.length > 0 && <Moves impact={impact} />}
@@ -62,6 +68,7 @@ export function ImpactView({ impact }: { impact: Impact | undefined }) {
   );
 }
 
+/** Explains which traffic figures the prediction is based on. */
 function sourceText(impact: Impact): string {
   const { moves, pops, endpoints } = impact;
   if (moves.length + pops.length + endpoints.length === 0) return "";
@@ -75,26 +82,36 @@ function sourceText(impact: Impact): string {
 type Figure = "queriesPerSecond" | "fullRatio";
 type Row = Sides & { readonly name: string };
 
+/**
+ * A table of POPs or endpoints with their figures before and after. `more` counts those that the
+ * server left out.
+ */
 function Receivers({ kind, rows, more }: { kind: string; rows: readonly Row[]; more: number }) {
   const has = (key: Figure): boolean =>
     rows.some(({ before, after }) => (before[key] ?? after[key]) !== null);
   const [hasRate, hasLoad] = [has("queriesPerSecond"), has("fullRatio")];
   if (!hasRate && !hasLoad) return null;
-  const most = (key: Figure): number =>
+
+  const largest = (key: Figure): number =>
     Math.max(...rows.flatMap(({ before, after }) => [before[key] ?? 0, after[key] ?? 0]));
   const columns: (Column<Row> | false)[] = [
     { title: kind, kind: "name", cell: ({ name }) => name },
     hasRate && {
       title: "Queries/s",
       cell: (row) => (
-        <Change row={row} of="queriesPerSecond" whole={hasLoad ? null : most("queriesPerSecond")} />
+        <Change
+          row={row}
+          of="queriesPerSecond"
+          whole={hasLoad ? null : largest("queriesPerSecond")}
+        />
       ),
     },
     hasLoad && {
       title: "Capacity used",
-      cell: (row) => <Change row={row} of="fullRatio" whole={Math.max(1, most("fullRatio"))} />,
+      cell: (row) => <Change row={row} of="fullRatio" whole={Math.max(1, largest("fullRatio"))} />,
     },
   ];
+
   return (
     <div class="impact-receivers">
       <Table
@@ -111,14 +128,17 @@ function Receivers({ kind, rows, more }: { kind: string; rows: readonly Row[]; m
   );
 }
 
-/** `whole` fills the bar; null for no bar. */
+/**
+ * One figure before and after, with a bar. `whole` is the value that fills the bar; null for no
+ * bar.
+ */
 function Change({ row, of, whole }: { row: Row; of: Figure; whole: number | null }) {
   const [before, after] = [row.before[of], row.after[of]];
   const isLoad = of === "fullRatio";
-  const text = (one?: number | null) =>
-    one == null ? "–" : (isLoad ? percentText : amountText)(one);
-  const width = (one?: number | null): number => 100 * Math.min(1, (one ?? 0) / (whole || 1));
-  const [old, next] = [width(before), width(after)];
+  const text = (value?: number | null) =>
+    value == null ? "–" : (isLoad ? percentText : amountText)(value);
+  const width = (value?: number | null): number => 100 * Math.min(1, (value ?? 0) / (whole || 1));
+  const [widthBefore, widthAfter] = [width(before), width(after)];
   return (
     <span class={`impact-change impact-${(isLoad && fullTone(after ?? null)) || "plain"}`}>
       <span class="impact-before">{text(before)}</span>
@@ -126,10 +146,10 @@ function Change({ row, of, whole }: { row: Row; of: Figure; whole: number | null
       <span class="impact-after">{text(after)}</span>
       {whole !== null && (before ?? after) !== null && (
         <span class="impact-track">
-          <span class="impact-kept" style={{ width: `${Math.min(old, next)}%` }} />
+          <span class="impact-kept" style={{ width: `${Math.min(widthBefore, widthAfter)}%` }} />
           <span
-            class={next > old ? "impact-gained" : "impact-given"}
-            style={{ width: `${Math.abs(next - old)}%` }}
+            class={widthAfter > widthBefore ? "impact-gained" : "impact-given"}
+            style={{ width: `${Math.abs(widthAfter - widthBefore)}%` }}
           />
           {isLoad && whole > 1 && <span class="impact-limit" style={{ left: `${width(1)}%` }} />}
         </span>
@@ -138,19 +158,19 @@ function Change({ row, of, whole }: { row: Row; of: Figure; whole: number | null
   );
 }
 
-function Moves({ impact: { moves, moreMoves, queriesPerSecond: all } }: { impact: Impact }) {
+function Moves({ impact: { moves, moreMoves, queriesPerSecond: totalRate } }: { impact: Impact }) {
   const columns: (Column<Move> | false)[] = [
     { title: "Clients in", kind: "name", cell: regionsText },
     { title: "Policy", cell: ({ policy }) => policy },
     { title: "From", cell: (move) => placesText(move, move.from) || "no endpoint" },
     { title: "To", cell: (move) => <Target move={move} /> },
-    all !== null && {
+    totalRate !== null && {
       title: "Queries/s",
       kind: "number",
       cell: ({ queriesPerSecond: rate }) => (rate === null ? "–" : amountText(rate)),
     },
   ];
-  const rest = moreMoves.queriesPerSecond;
+  const remainingRate = moreMoves.queriesPerSecond;
   return (
     <div>
       <Table
@@ -165,7 +185,7 @@ function Moves({ impact: { moves, moreMoves, queriesPerSecond: all } }: { impact
         <p class="hint">
           And {countText(moreMoves.moves, "smaller move")} of{" "}
           {countText(moreMoves.regions, "region")}
-          {rest !== null && `, with ${amountText(rest)} queries/s`}.
+          {remainingRate !== null && `, with ${amountText(remainingRate)} queries/s`}.
         </p>
       )}
     </div>

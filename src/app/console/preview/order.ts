@@ -1,24 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Orders that force a state or end it, and the words about them. */
+/**
+ * Defines an "order": an operator's command that drains a subject, forces it up or down, or ends
+ * such a forced state. The subject is a POP, pool, endpoint or machine. This file also writes the
+ * texts about orders for buttons and messages.
+ */
 import { normaliseAddress } from "../../../base/common/address.ts";
 import type { ForcedResult, ForcedStatus } from "../../../state/documents/documents.ts";
 import { capitalised, countText, shorten } from "../parts/words.ts";
 
+/** `auto` ends the subject's forced state, and `undrain` the drains of a machine's endpoints. */
 export type Action = "drain" | "undrain" | "down" | "up" | "auto" | "resume";
 
 export interface Order {
   readonly action: Action;
-  /** Query parameters that decide what happens; the reason does not. */
+  /**
+   * The query parameters that affect the outcome, such as the duration. The reason is separate, so
+   * that typing it needs no new preview.
+   */
   readonly terms: Readonly<Record<string, string>>;
   readonly reason: string;
 }
 
 const NAME_MAX = 48;
 
-/** An address stands for its endpoints in all pools, and has no state of its own. */
+/**
+ * A machine is named by its IP address. It means its endpoints in all pools, and has no forced
+ * state of its own.
+ */
 export const isMachine = (subject: string): boolean => normaliseAddress(subject) !== null;
 
-/** `POP fra`, `pool www`, `endpoint www/fra1`, `machine 192.0.2.1`. */
+/** Names a subject: `POP fra`, `pool www`, `endpoint www/fra1`, `machine 192.0.2.1`. */
 export function nameOf(subject: string): string {
   const [, scope, id = subject] = /^(pop|pool):(.*)$/.exec(subject) ?? [];
   if (subject === "server") return "this server";
@@ -28,25 +39,35 @@ export function nameOf(subject: string): string {
 
 export const STATE_WORDS = { draining: "drained", down: "forced down", up: "forced up" } as const;
 
-/** The state that a command has given to the subject itself: only that can be ended here. */
-export function ownState(all: readonly ForcedStatus[], subject: string): ForcedStatus | undefined {
-  return all.find((one) => one.subject === subject && one.source === "verb");
+/**
+ * Finds the state that a command (source "verb") has forced on the subject itself. The console can
+ * end only such a state.
+ */
+export function ownState(
+  states: readonly ForcedStatus[],
+  subject: string,
+): ForcedStatus | undefined {
+  return states.find((state) => state.subject === subject && state.source === "verb");
 }
 
-export function actionText(action: Action, own: ForcedStatus | undefined): string {
+export function actionText(action: Action, ownForced: ForcedStatus | undefined): string {
   if (action === "undrain") return "End drain";
   if (action !== "auto") {
     return { drain: "Drain", down: "Force down", up: "Force up", resume: "Resume" }[action];
   }
-  if (own === undefined) return "End forced state";
-  return own.state === "draining" ? "End drain" : `End forced ${own.state}`;
+  if (ownForced === undefined) return "End forced state";
+  return ownForced.state === "draining" ? "End drain" : `End forced ${ownForced.state}`;
 }
 
 export const endsState = (action: Action): boolean => action === "auto" || action === "undrain";
 
 /** `Drain POP fra`, `End drain of POP fra`. */
-export function orderText(action: Action, own: ForcedStatus | undefined, subject: string): string {
-  return `${actionText(action, own)}${endsState(action) ? " of" : ""} ${nameOf(subject)}`;
+export function orderText(
+  action: Action,
+  ownForced: ForcedStatus | undefined,
+  subject: string,
+): string {
+  return `${actionText(action, ownForced)}${endsState(action) ? " of" : ""} ${nameOf(subject)}`;
 }
 
 export const ACTION_HINTS: Readonly<Record<Action, string>> = {
@@ -58,80 +79,104 @@ export const ACTION_HINTS: Readonly<Record<Action, string>> = {
   resume: "Endpoints that are held back after a failure get their clients again.",
 };
 
-/** The order that brings back a state, with its end, its reason and its pace. */
+/**
+ * Builds the order that restores an earlier forced state, with its end time, reason and drain rate.
+ */
 export function restoring(former: ForcedStatus | undefined, nowMs: number): Order {
   if (former === undefined || (former.until !== null && Date.parse(former.until) <= nowMs)) {
     return { action: "auto", terms: {}, reason: "" };
   }
+
   const { state, since, until, emptyAt, reason } = former;
   const minutes = (Date.parse(emptyAt ?? "") - Date.parse(since ?? "")) / 60_000;
-  // The limits are those of the API.
+  // Percent per minute, within the limits of the API.
   const rate = Math.min(100, Math.max(0.1, 100 / Math.max(0, minutes)));
   const pace: Order["terms"] = emptyAt ? { rate: `${Number(rate.toFixed(3))}%/min`, emptyAt } : {};
   const terms = { replace: "true", ...(until === null ? {} : { until }), ...pace };
   return { action: state === "draining" ? "drain" : state, terms, reason };
 }
 
-/** The number of its endpoints follows from other states. */
+/**
+ * Compares two forced states. The number of endpoints is ignored, because it depends on other
+ * states.
+ */
 export function isSameState(a?: ForcedStatus | null, b?: ForcedStatus | null): boolean {
   const keys = ["state", "source", "author", "reason", "since", "until"] as const;
   return keys.every((key) => a?.[key] === b?.[key]);
 }
 
 export function authorOf({ source, author }: ForcedStatus): string {
-  const others = {
+  const namesBySource = {
     configuration: "the configuration",
     agent: "its agent",
     discovery: "its source",
   };
-  return source === "verb" ? author : others[source];
+  return source === "verb" ? author : namesBySource[source];
 }
 
 const CHANGES_MAX = 3;
 
-/** What others have done between two lists of forced states. */
+/** Describes how the forced states have changed between two readings. */
 export function changesText(
   before: readonly ForcedStatus[],
   after: readonly ForcedStatus[],
 ): string {
-  const [old, next] = [before, after].map((all) => new Map(all.map((one) => [one.subject, one])));
+  const [beforeBySubject, afterBySubject] = [before, after].map(
+    (states) => new Map(states.map((state) => [state.subject, state])),
+  );
   const begun = after
-    .filter((one) => !isSameState(one, old!.get(one.subject)))
-    .map((one) => `${nameOf(one.subject)} was ${STATE_WORDS[one.state]} by ${authorOf(one)}`);
+    .filter((state) => !isSameState(state, beforeBySubject!.get(state.subject)))
+    .map(
+      (state) => `${nameOf(state.subject)} was ${STATE_WORDS[state.state]} by ${authorOf(state)}`,
+    );
   const ended = before
-    .filter(({ subject }) => !next!.has(subject))
-    .map((one) => `${nameOf(one.subject)} is no longer ${STATE_WORDS[one.state]}`);
-  const all = [...begun, ...ended];
-  const more = all.length - CHANGES_MAX;
+    .filter(({ subject }) => !afterBySubject!.has(subject))
+    .map((state) => `${nameOf(state.subject)} is no longer ${STATE_WORDS[state.state]}`);
+
+  const changes = [...begun, ...ended];
+  const more = changes.length - CHANGES_MAX;
   const shown = [
-    ...all.slice(0, CHANGES_MAX),
+    ...changes.slice(0, CHANGES_MAX),
     ...(more > 0 ? [countText(more, "more change")] : []),
   ];
   return `Meanwhile ${shown.join("; ") || "the forced states have changed"}.`;
 }
 
-/** What is so after an order, and what did not work. */
+/** Writes the message after an order: the resulting state, and anything that did not work. */
 export function doneText(action: Action, former: ForcedStatus | undefined, result: ForcedResult) {
-  const { subject, forced, byProbes, saved, shared, warnings } = result;
-  const name = capitalised(nameOf(subject));
-  const isLeaving = Date.parse(forced?.emptyAt ?? "") > Date.parse(forced?.since ?? "");
-  const ended = action === "undrain" ? "draining" : former?.state;
-  let head = `${name} is no longer ${ended ? STATE_WORDS[ended] : "forced"}.`;
-  if (action === "resume") head = "";
-  else if (forced !== null) {
-    const by = forced.source === "verb" ? "" : ` by ${authorOf(forced)}`;
-    head = `${name} is ${isLeaving ? "being " : ""}${STATE_WORDS[forced.state]}${by}.`;
-  } else if (!byProbes) head = `${name} has no forced state of its own any more.`;
-  const parts = [
-    head,
+  const { saved, shared, warnings } = result;
+  const sentences = [
+    describeResultingState(action, former, result),
     shared === true ? "This applies to all servers." : "",
     shared === false ? "Not all servers have this change." : "",
     saved ? "" : "It could not be saved, so a restart of the server loses it.",
     ...warnings.map(sentenceOf),
   ];
-  return parts.filter((one) => one !== "").join(" ");
+  return sentences.filter((sentence) => sentence !== "").join(" ");
 }
 
-/** Of a warning of the API. Ids at its start keep their case. */
+function describeResultingState(
+  action: Action,
+  former: ForcedStatus | undefined,
+  { subject, forced, byProbes }: ForcedResult,
+): string {
+  const name = capitalised(nameOf(subject));
+  if (action === "resume") return "";
+
+  if (forced !== null) {
+    const isGradual = Date.parse(forced?.emptyAt ?? "") > Date.parse(forced?.since ?? "");
+    const by = forced.source === "verb" ? "" : ` by ${authorOf(forced)}`;
+    return `${name} is ${isGradual ? "being " : ""}${STATE_WORDS[forced.state]}${by}.`;
+  }
+  if (!byProbes) return `${name} has no forced state of its own any more.`;
+
+  const ended = action === "undrain" ? "draining" : former?.state;
+  return `${name} is no longer ${ended ? STATE_WORDS[ended] : "forced"}.`;
+}
+
+/**
+ * Turns a warning of the API into a sentence. Only known first words are capitalised, so that ids
+ * keep their case.
+ */
 export const sentenceOf = (text: string): string =>
   `${/^(this|the|no|and) /.test(text) ? capitalised(text) : text}.`;

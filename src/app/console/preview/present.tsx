@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The forced states that apply to a subject now, and where each can be ended. */
+/**
+ * A notice in the drain dialog. It lists the drains and forced states that currently apply to a
+ * POP, pool or endpoint, and how each can be ended.
+ */
 
 import type { ForcedStatus } from "../../../state/documents/documents.ts";
 import { href } from "../data/address.ts";
@@ -19,26 +22,26 @@ export function Present({ subject, states, open }: PresentProps) {
   if (states.length === 0) return null;
   return (
     <Notice>
-      {states.map((one) => (
-        <p key={one.subject}>
+      {states.map((state) => (
+        <p key={state.subject}>
           <strong>
-            {capitalised(nameOf(one.subject))} is {STATE_WORDS[one.state]}
+            {capitalised(nameOf(state.subject))} is {STATE_WORDS[state.state]}
           </strong>{" "}
-          by {authorOf(one)}
-          {one.until !== null && (
+          by {authorOf(state)}
+          {state.until !== null && (
             <>
-              . That ends <Ago at={one.until} />
+              . That ends <Ago at={state.until} />
             </>
           )}
-          . {one.reason !== "" && `Reason: ${one.reason}. `}
-          <WayOut state={one} isOwn={one.subject === subject} open={open} />
+          . {state.reason !== "" && `Reason: ${state.reason}. `}
+          <HowToEnd state={state} isOwn={state.subject === subject} open={open} />
         </p>
       ))}
     </Notice>
   );
 }
 
-function WayOut(props: { state: ForcedStatus; isOwn: boolean; open: PresentProps["open"] }) {
+function HowToEnd(props: { state: ForcedStatus; isOwn: boolean; open: PresentProps["open"] }) {
   const { subject, source, until, reason } = props.state;
   if (source === "agent") return <>It ends when the drain file on that machine is removed.</>;
   if (source === "discovery") {
@@ -50,10 +53,11 @@ function WayOut(props: { state: ForcedStatus; isOwn: boolean; open: PresentProps
       <>
         To end that, {isScheduled ? "change" : "remove"}{" "}
         <code>{isScheduled ? "active" : "drain: true"}</code> in the{" "}
-        <a href={addressOf(subject)}>settings of {nameOf(subject)}</a>.
+        <a href={settingsHref(subject)}>settings of {nameOf(subject)}</a>.
       </>
     );
   }
+
   if (props.isOwn) return null;
   return (
     <button type="button" class="link" onClick={() => props.open(subject)}>
@@ -62,7 +66,7 @@ function WayOut(props: { state: ForcedStatus; isOwn: boolean; open: PresentProps
   );
 }
 
-function addressOf(subject: string): string {
+function settingsHref(subject: string): string {
   const [, scope, id] = /^(pop|pool):(.*)$/.exec(subject) ?? [];
   if (id === undefined) return href(["steering", "endpoints"], { find: subject });
   return href(["steering", `${scope}s`, id]);

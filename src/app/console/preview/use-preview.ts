@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Asks for the dry run of an order, again whenever the order changes. */
+/**
+ * A hook that previews an order (order.ts) by a dry run, and repeats the dry run whenever the order
+ * changes.
+ */
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { ForcedResult, ForcedStatus } from "../../../state/documents/documents.ts";
 import { apiPath, CLUSTER, type Query, type Refusal, refusalOf, request } from "../data/client.ts";
@@ -21,46 +24,54 @@ export interface Preview {
   readonly atMs: number;
 }
 
-interface Asked {
-  /** The request that was answered last, with a preview or an error. */
+interface PreviewState {
+  /**
+   * The path of the last request that ended, with a preview or an error; "" while a request is
+   * running.
+   */
   readonly path: string;
-  /** The last one that came; after an error it is about an earlier order. */
+  /** The last successful preview. After an error it belongs to an earlier order. */
   readonly preview: Preview | null;
   readonly error: Refusal | null;
 }
 
-/** From the last key to the request. */
+/** The delay from the last keystroke to the request. */
 const TYPING_MS = 300;
 
 export function usePreview(subject: string, order: Order) {
   const path = orderPath(subject, order, { dryRun: true, ...CLUSTER });
-  const [asked, setAsked] = useState<Asked>({ path: "", preview: null, error: null });
-  const latest = useRef(0);
-  /** Null if it has failed, or the order has changed meanwhile. */
+  const [state, setState] = useState<PreviewState>({ path: "", preview: null, error: null });
+  const latestRequest = useRef(0);
+
+  /** Fetches a new preview. Returns null if that fails, or if the order has changed meanwhile. */
   const ask = async (): Promise<Preview | null> => {
-    latest.current += 1;
-    const own = latest.current;
-    setAsked((old) => ({ ...old, path: "" }));
+    latestRequest.current += 1;
+    const thisRequest = latestRequest.current;
+    setState((old) => ({ ...old, path: "" }));
+
     try {
       const { data: states, tag } = await request<ForcedStatus[]>("GET", FORCED_PATH);
       const { data: result } = await request<ForcedResult>("POST", path);
-      if (own !== latest.current) return null;
+      if (thisRequest !== latestRequest.current) return null;
       const preview = { action: order.action, result, states, tag, atMs: Date.now() };
-      setAsked({ path, preview, error: null });
+      setState({ path, preview, error: null });
       return preview;
     } catch (error) {
-      if (own === latest.current) setAsked((old) => ({ ...old, path, error: refusalOf(error) }));
+      if (thisRequest === latestRequest.current)
+        setState((old) => ({ ...old, path, error: refusalOf(error) }));
       return null;
     }
   };
+
   useEffect(() => {
-    const timer = setTimeout(ask, asked.preview?.action === order.action ? TYPING_MS : 0);
+    const timer = setTimeout(ask, state.preview?.action === order.action ? TYPING_MS : 0);
     return () => {
       clearTimeout(timer);
-      latest.current += 1;
+      latestRequest.current += 1;
     };
   }, [path]);
-  const isAnswered = asked.path === path;
-  const error = isAnswered ? asked.error : null;
-  return { preview: asked.preview, error, isCurrent: isAnswered && error === null, ask };
+
+  const isAnswered = state.path === path;
+  const error = isAnswered ? state.error : null;
+  return { preview: state.preview, error, isCurrent: isAnswered && error === null, ask };
 }

@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The sentences about the impact of a change. */
+/**
+ * Writes the texts of impact.tsx, which shows the clients that a drain or a steering change would
+ * move.
+ */
 import type { Impact } from "../../../state/documents/documents.ts";
 import { countText, numberText, percentText, regionText, type Tone } from "../parts/words.ts";
 
 export type Move = Impact["moves"][number];
+/** The traffic and load of a POP or endpoint, before and after the change. */
 export type Sides = Pick<Impact["pops"][number], "before" | "after">;
 
-/** From here on a pool passes clients on to the next one. */
+/** From this load on, a pool passes clients on to the next one. */
 const NEARLY_FULL = 0.9;
 
 export function fullTone(ratio: number | null): Tone {
@@ -14,46 +18,49 @@ export function fullTone(ratio: number | null): Tone {
   return ratio >= 1 ? "bad" : "warn";
 }
 
-/** A small rate must not look like none. */
+/** Formats a rate so that a small one does not look like zero. */
 export function amountText(perSecond: number): string {
   if (perSecond > 0 && perSecond < 0.05) return "< 0.1";
   return numberText(perSecond >= 10 ? Math.round(perSecond) : perSecond);
 }
 
-/** `31 queries/s, 15 % of all`, or the regions where there is no traffic. */
+/**
+ * Describes an amount of traffic: `31 queries/s, 15 % of all`. Without traffic it counts regions
+ * instead.
+ */
 export function sumText(
   { regions, queriesPerSecond }: Impact["moved"],
-  all: number | null,
+  totalRate: number | null,
 ): string {
-  if (!all || !queriesPerSecond) return `the clients of ${countText(regions, "region")}`;
-  const part = queriesPerSecond / all;
-  const share = part < 0.005 ? "less than 1 %" : percentText(part);
+  if (!totalRate || !queriesPerSecond) return `the clients of ${countText(regions, "region")}`;
+  const fraction = queriesPerSecond / totalRate;
+  const share = fraction < 0.005 ? "less than 1 %" : percentText(fraction);
   return `${amountText(queriesPerSecond)} queries/s, ${share} of all`;
 }
 
 export const isFuller = ({ before, after }: Sides): boolean =>
   after.fullRatio !== null && after.fullRatio > (before.fullRatio ?? 0);
 
-function movedText({ moved, lost, queriesPerSecond: all, endpoints }: Impact): string {
+function movedText({ moved, lost, queriesPerSecond: totalRate, endpoints }: Impact): string {
   const pops = [...new Set(endpoints.map(({ pop }) => pop))];
-  const inside = `between the endpoints of ${pops.length > 3 ? countText(pops.length, "POP") : pops.join(", ")}`;
+  const withinPops = `between the endpoints of ${pops.length > 3 ? countText(pops.length, "POP") : pops.join(", ")}`;
   if (moved.regions > 0) {
-    const isIdle = all !== null && !moved.queriesPerSecond;
-    const sum = `${sumText(moved, all)}${isIdle ? ", which send no queries now" : ""}`;
+    const isIdle = totalRate !== null && !moved.queriesPerSecond;
+    const sum = `${sumText(moved, totalRate)}${isIdle ? ", which send no queries now" : ""}`;
     return pops.length > 0
-      ? `Moves clients ${inside}. Moves to other places: ${sum}`
+      ? `Moves clients ${withinPops}. Moves to other places: ${sum}`
       : `Moves ${sum}`;
   }
-  if (lost.regions > 0) return `No endpoint in service is left for ${sumText(lost, all)}`;
-  return pops.length > 0 ? `Moves clients only ${inside}` : "No client moves";
+  if (lost.regions > 0) return `No endpoint in service is left for ${sumText(lost, totalRate)}`;
+  return pops.length > 0 ? `Moves clients only ${withinPops}` : "No client moves";
 }
 
 export function summaryText(impact: Impact): string {
-  const [what, { pops }] = [movedText(impact), impact];
+  const [moved, { pops }] = [movedText(impact), impact];
   const [fullest] = pops.filter(isFuller).sort((a, b) => b.after.fullRatio! - a.after.fullRatio!);
-  if (fullest === undefined) return `${what}.`;
+  if (fullest === undefined) return `${moved}.`;
   const full = percentText(fullest.after.fullRatio!);
-  return `${what}; ${fullest.pop} would be at ${full} of its capacity.`;
+  return `${moved}; ${fullest.pop} would be at ${full} of its capacity.`;
 }
 
 const NAMED_MAX = 4;
@@ -68,7 +75,10 @@ export function regionsText({ regions, count }: Move): string {
   return more > 0 ? `${list} and ${numberText(more)} more` : list;
 }
 
-/** Pools are named if the move is from one to another, and parts unless all clients go one way. */
+/**
+ * Lists the POPs on one side of a move. Pools are named if the move involves several, and a share
+ * is given unless a POP has all clients.
+ */
 export function placesText({ from, to }: Move, places: Move["from"]): string {
   const hasPools = new Set([...from, ...to].map(({ pool }) => pool)).size > 1;
   const texts = places.map(({ pop, pool, part }) => {
