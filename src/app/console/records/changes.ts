@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends changes of records, and keeps the last ones of this page for an undo.
+ * Sends the record editor's changes to the API, and remembers the latest ones of this browser page
+ * so that they can be undone. A "set" is an RRset, and its "tag" identifies one version of it.
  *
  * Invariant
- *   R1  Every change, also an undo, has the tag of each set as it was read. So it never overwrites what
- *       another writer has done to those sets, and nothing else in the zone can make it fail.
+ *   R1  Every change, also an undo, carries the tag of each set as it was read. So it never
+ *       overwrites another writer's change of those sets, and no other change in the zone can make
+ *       it fail.
  */
 
 import { useEffect, useState } from "preact/hooks";
@@ -20,24 +22,25 @@ import { isSingle } from "./types.ts";
 
 type SetName = Pick<RecordSet, "name" | "type">;
 
-/** A set that does not exist has no data. */
+/** The change of one set. A set that does not exist is one with empty `data`. */
 export interface Step {
   readonly before: RecordRow;
   readonly after: RecordSet;
 }
 
+/** A change that was made from this page. */
 export interface Made {
   readonly id: number;
   readonly zone: string;
   readonly text: string;
   readonly at: string;
   readonly steps: readonly Step[];
-  /** Of the sets afterwards. */
+  /** The tag of each step's set after the change. */
   readonly tags: readonly string[];
   isUndone: boolean;
 }
 
-/** Another writer has changed the set that a person was looking at. */
+/** Thrown when another writer has changed the set that the user was editing. */
 export class Conflict extends Error {
   readonly theirs: RecordRow;
 
@@ -48,34 +51,38 @@ export class Conflict extends Error {
 }
 
 const KEPT_MAX = 20;
-/** Of a change that adds to a set which others keep changing. */
+/** The most attempts to add records to a set that other writers keep changing. */
 const TRIES_MAX = 5;
 
-let made: readonly Made[] = [];
+/** The changes of this page, newest first. */
+let recentChanges: readonly Made[] = [];
 const listeners = new Set<(all: readonly Made[]) => void>();
 
 /** The sets that this page has changed. */
 const touched = new Set<string>();
 const touchedKey = (zone: string, { name, type }: SetName): string => `${zone} ${name} ${type}`;
 
-/** The table follows an own change a moment later. Its old row would seem to conflict with another writer. */
+/**
+ * Reads a row's set again if this page has changed it. The table updates a moment after a change,
+ * and its old row would look like a conflict with another writer.
+ */
 export async function latestOf(zone: string, row: RecordRow): Promise<RecordRow> {
   return touched.has(touchedKey(zone, row)) ? readSet(zone, row).catch(() => row) : row;
 }
 
-function setMade(all: readonly Made[]): void {
-  made = all.slice(0, KEPT_MAX);
-  for (const listener of listeners) listener(made);
+function setRecentChanges(all: readonly Made[]): void {
+  recentChanges = all.slice(0, KEPT_MAX);
+  for (const listener of listeners) listener(recentChanges);
 }
 
-/** The newest is first. */
+/** Returns this page's changes of a zone, newest first. */
 export function useMade(zone: string): readonly Made[] {
-  const [all, set] = useState(made);
+  const [all, set] = useState(recentChanges);
   useEffect(() => {
     listeners.add(set);
     return () => void listeners.delete(set);
   }, []);
-  return all.filter((one) => one.zone === zone);
+  return all.filter((recordChange) => recordChange.zone === zone);
 }
 
 export const setText = ({ name, type }: SetName): string => `${bareName(name)} ${type}`;
@@ -89,28 +96,38 @@ async function readSet(zone: string, { name, type }: SetName): Promise<RecordRow
   return data[0] ?? { name, type, ttl: 0, data: [] };
 }
 
-interface Sent extends Partial<ZoneVersion> {
-  /** To be said after it: the servers that do not serve it. "" if all do. */
+interface SavedChange extends Partial<ZoneVersion> {
+  /**
+   * Text to append to the message, about servers that do not serve the change yet; "" if all do.
+   */
   readonly lacking: string;
 }
 
-/** Resolves if the change is saved. */
-async function send(zone: string, steps: readonly Step[]): Promise<Sent> {
+/**
+ * Sends steps as one change. Resolves if the change was saved, even if not all servers serve it
+ * yet.
+ */
+async function sendSteps(zone: string, steps: readonly Step[]): Promise<SavedChange> {
   const changes = steps.map(({ before, after: { name, type, ttl, data } }) => {
     return { name, type, ttl, data, ifTag: before.tag ?? "" };
   });
+
   const path = zonePath(zone, ["records"]);
-  const sent = await change<ZoneVersion>("POST", path, { body: { changes } }).then(
-    ({ data }): Sent => ({ ...data, lacking: absentText(data) }),
-    savedIn,
+  const saved = await change<ZoneVersion>("POST", path, { body: { changes } }).then(
+    ({ data }): SavedChange => ({ ...data, lacking: absentText(data) }),
+    acceptIfSaved,
   );
   for (const { before } of steps) touched.add(touchedKey(zone, before));
-  return sent;
+  return saved;
 }
 
-/** Throws the error, unless it is about a change that is saved. */
-function savedIn(error: unknown): Sent {
+/**
+ * Handles a failed request. An error with tags means that the change was saved; any other is
+ * thrown.
+ */
+function acceptIfSaved(error: unknown): SavedChange {
   const { status, message, tags } = refusalOf(error);
+  // The message is shown as a sentence, with a capital T in place of its first letter.
   if (tags !== undefined) return { tags, lacking: ` T${message.slice(1)}` };
   // An existing error in the zone file would otherwise seem to be about what was typed.
   if (status === 503) {
@@ -120,48 +137,56 @@ function savedIn(error: unknown): Sent {
   throw error;
 }
 
-async function commit(zone: string, text: string, steps: readonly Step[]): Promise<void> {
-  const { unchanged, tags, lacking } = await send(zone, steps);
+/** Sends a change, remembers it for undo, and shows a message. */
+async function commitChange(zone: string, text: string, steps: readonly Step[]): Promise<void> {
+  const { unchanged, tags, lacking } = await sendSteps(zone, steps);
   const { before, after } = steps[0]!;
   if (unchanged && serialOf(after) !== serialOf(before))
     return tell(`Raised the serial. That cannot be undone.${lacking}`);
   if (unchanged) return tell(`${setText(after)} already has these records. Nothing was changed.`);
-  const [id, at] = [(made[0]?.id ?? 0) + 1, new Date().toISOString()];
-  const one = { id, zone, text, at, steps, tags: tags!, isUndone: false };
-  setMade([one, ...made]);
-  tell(`${text}.${lacking}`, () => undo(one));
+
+  const [id, at] = [(recentChanges[0]?.id ?? 0) + 1, new Date().toISOString()];
+  const recordChange = { id, zone, text, at, steps, tags: tags!, isUndone: false };
+  setRecentChanges([recordChange, ...recentChanges]);
+  tell(`${text}.${lacking}`, () => undo(recordChange));
 }
 
-export async function undo(one: Made): Promise<void> {
-  if (one.isUndone) return;
-  const steps = one.steps.map(({ before, after }, i) => {
-    return { before: { ...after, tag: one.tags[i]! }, after: before };
+export async function undo(recordChange: Made): Promise<void> {
+  if (recordChange.isUndone) return;
+  const steps = recordChange.steps.map(({ before, after }, i) => {
+    return { before: { ...after, tag: recordChange.tags[i]! }, after: before };
   });
-  const { lacking } = await send(one.zone, steps).catch((error) => {
-    const set = steps[conflictIn(error)]?.after;
-    if (set === undefined) throw error;
+
+  const { lacking } = await sendSteps(recordChange.zone, steps).catch((error) => {
+    const conflictingSet = steps[findConflictingStep(error)]?.after;
+    if (conflictingSet === undefined) throw error;
+
     const isLater = ({ id, zone, isUndone, steps }: Made): boolean =>
-      id > one.id &&
-      zone === one.zone &&
+      id > recordChange.id &&
+      zone === recordChange.zone &&
       !isUndone &&
-      steps.some((step) => isSameSet(step.after, set));
-    const detail = made.some(isLater)
-      ? `Not undone: you have changed ${setText(set)} again. Undo that first.`
-      : `Not undone: somebody else has changed ${setText(set)} since, and their change would be lost.`;
+      steps.some((step) => isSameSet(step.after, conflictingSet));
+    const detail = recentChanges.some(isLater)
+      ? `Not undone: you have changed ${setText(conflictingSet)} again. Undo that first.`
+      : `Not undone: somebody else has changed ${setText(conflictingSet)} since, and their change would be lost.`;
     throw new Refusal({ detail, status: 412 });
   });
-  one.isUndone = true;
-  setMade(made);
-  tell(`Undone: ${one.text}.${lacking}`, undefined, lacking !== "");
+
+  recordChange.isUndone = true;
+  setRecentChanges(recentChanges);
+  tell(`Undone: ${recordChange.text}.${lacking}`, undefined, lacking !== "");
 }
 
-/** The index of the step whose set is no longer as it was read; -1 for other errors. */
-function conflictIn(error: unknown): number {
+/** Returns the index of the step whose set has changed since it was read; -1 for other errors. */
+function findConflictingStep(error: unknown): number {
   const { status, errors } = refusalOf(error);
   return status === 412 ? Number(errors[0]?.field.split(".")[1] ?? -1) : -1;
 }
 
-/** Changes a set that a person has seen. Rejects with a `Conflict` if it is another one now. */
+/**
+ * Replaces a set that the user has seen, in one change with the steps of `more`. Rejects with a
+ * `Conflict` if the set has changed since.
+ */
 export async function replaceSet(
   zone: string,
   text: string,
@@ -169,9 +194,10 @@ export async function replaceSet(
   more: readonly Step[] = [],
 ) {
   try {
-    await commit(zone, text, [...more, step]);
+    await commitChange(zone, text, [...more, step]);
   } catch (error) {
-    if (conflictIn(error) !== more.length) throw error;
+    if (findConflictingStep(error) !== more.length) throw error;
+
     const theirs = await readSet(zone, step.before);
     if (theirs.tag !== step.before.tag) throw new Conflict(theirs);
     throw new Refusal({ detail: "Another change of these records is under way. Try again." });
@@ -179,8 +205,9 @@ export async function replaceSet(
 }
 
 /**
- * Adds records to those that the name has. `from` is a set that goes in the same change. In a refusal the
- * new records are `changes.0.data`, in their order.
+ * Adds records to the set of their name and type, and tries again if another writer changes that
+ * set meanwhile. `from` is a set to delete in the same change, when the user has edited its name or
+ * type. The new records come first, so a refusal names them as `changes.0.data`, in their order.
  */
 export async function addRecords(
   zone: string,
@@ -194,14 +221,16 @@ export async function addRecords(
       const detail = `${setText(before)} exists, and a name can have only one. Edit that record.`;
       throw new Refusal({ status: 409, errors: [{ field: "name", detail }] });
     }
+
     const ttl = wanted.ttl ?? (exists ? before.ttl : defaultTtl);
     const step = { before, after: { ...wanted, ttl, data: [...wanted.data, ...before.data] } };
+
     try {
-      if (from === null) return await commit(zone, `Added ${setText(wanted)}`, [step]);
+      if (from === null) return await commitChange(zone, `Added ${setText(wanted)}`, [step]);
       const text = `Changed ${setText(from)} to ${setText(wanted)}`;
       return await replaceSet(zone, text, { before: from, after: { ...from, data: [] } }, [step]);
     } catch (error) {
-      if (conflictIn(error) !== 0 || tries === TRIES_MAX) throw error;
+      if (findConflictingStep(error) !== 0 || tries === TRIES_MAX) throw error;
     }
   }
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is typed into the form of a set, and the set that it stands for. */
+/**
+ * Converts between an RRset and a draft, the text that the user has typed into the record editor.
+ * It also checks a draft, and merges it with another writer's change.
+ */
 
 import type { FieldError } from "../../../runtime/http/problem.ts";
 import type { RecordSet } from "../../../state/documents/documents.ts";
@@ -13,23 +16,25 @@ export interface Draft {
   readonly values: readonly Value[];
 }
 
+/** The set that a draft describes. */
 export interface Wanted extends Omit<RecordSet, "ttl"> {
-  /** Null: that of the present set, or the default. */
+  /** Null means the TTL of the existing set, or else the default. */
   readonly ttl: number | null;
 }
 
+/** The result of parsing a draft. */
 export interface Reading {
-  /** Without what is wrong; its name is then "". */
+  /** Invalid parts are left out. An invalid name is "". */
   readonly wanted: Wanted;
   readonly errors: readonly FieldError[];
-  /** For each of `wanted.data`: the field that shows an error of the server about it. */
+  /** For each record of `wanted.data`: the form field that shows the server's errors about it. */
   readonly fields: readonly string[];
 }
 
 export const fieldOf = ({ id }: Value, key: string): string => `value${id}.${key}`;
 
 export function draftOf({ name, type, ttl, data }: RecordSet, zone: string): Draft {
-  const values = data.length === 0 ? [newValue()] : data.map((one) => valueOfData(type, one));
+  const values = data.length === 0 ? [newValue()] : data.map((rdata) => valueOfData(type, rdata));
   return { name: shortName(name, zone), type, ttl: secondsText(ttl), values };
 }
 
@@ -37,24 +42,29 @@ export function readDraft(draft: Draft, zone: string): Reading {
   const errors: FieldError[] = [];
   const name = ownerName(draft.name, zone);
   if (typeof name !== "string") errors.push({ field: "name", detail: name.wrong });
+
   const type = draft.type.trim().toUpperCase();
   if (type === "") errors.push({ field: "type", detail: "This field is required." });
   if (type === "CNAME" && name === zone) {
     const detail = "The zone itself cannot have a CNAME. Use the type ALIAS instead.";
     errors.push({ field: "name", detail });
   }
+
   const ttl = draft.ttl.trim() === "" ? null : secondsOf(draft.ttl);
   if (ttl !== null && typeof ttl !== "number") errors.push({ field: "ttl", detail: ttl.wrong });
+
   const filled = draft.values.filter((value) => !isBlank(type, value));
   const [data, fields] = [[] as string[], [] as string[]];
   for (const value of filled.length > 0 ? filled : draft.values.slice(0, 1)) {
-    const read = dataOf(type, value, zone);
-    if (typeof read === "string") {
-      data.push(read);
-      // The other parts were checked here.
+    const rdata = dataOf(type, value, zone);
+    if (typeof rdata === "string") {
+      data.push(rdata);
+      // A server's error goes to the last part (for SOA the first), because the other parts were
+      // checked here.
       fields.push(fieldOf(value, partsOf(type, value).at(type === "SOA" ? 0 : -1)!.key));
-    } else for (const [key, detail] of read) errors.push({ field: fieldOf(value, key), detail });
+    } else for (const [key, detail] of rdata) errors.push({ field: fieldOf(value, key), detail });
   }
+
   const wanted = {
     name: typeof name === "string" ? name : "",
     ttl: typeof ttl === "number" ? ttl : null,
@@ -62,24 +72,31 @@ export function readDraft(draft: Draft, zone: string): Reading {
   return { wanted: { ...wanted, type, data }, errors, fields };
 }
 
-/** Null for anything but a SOA. */
+/** Returns the serial of a SOA set, or null for any other. */
 export function serialOf({ type, data: [first] }: Pick<RecordSet, "type" | "data">): number | null {
   return type === "SOA" && first !== undefined ? Number(first.split(" ")[2]) : null;
 }
 
-/** The server would take the next serial in place of an older one (RFC 1982), without a word. */
+/**
+ * Returns an error if the typed serial is older than the present one (RFC 1982). The server would
+ * silently use the next serial instead.
+ */
 export function olderSerial(from: RecordSet, { values }: Draft, wanted: Wanted): FieldError[] {
-  const [was, is] = [serialOf(from), serialOf(wanted)];
-  if (was === null || is === null || ((is - was) | 0) >= 0) return [];
-  const detail = `Secondaries would treat this serial as older than ${was}.`;
+  const [oldSerial, newSerial] = [serialOf(from), serialOf(wanted)];
+  if (oldSerial === null || newSerial === null || ((newSerial - oldSerial) | 0) >= 0) return [];
+  const detail = `Secondaries would treat this serial as older than ${oldSerial}.`;
   return [{ field: fieldOf(values[0]!, "serial"), detail }];
 }
 
-/** What two writers have made of `before`, together. Where both have changed the TTL, mine holds. */
+/**
+ * Merges two writers' changes of `before`: applies my additions and removals to their set. If both
+ * changed the TTL, mine wins.
+ */
 export function combined(before: RecordSet, mine: Wanted, theirs: RecordSet): RecordSet {
-  const isRemoved = (one: string): boolean => before.data.includes(one) && !mine.data.includes(one);
-  const added = mine.data.filter((one) => !before.data.includes(one));
-  const data = [...new Set([...theirs.data.filter((one) => !isRemoved(one)), ...added])];
+  const isRemoved = (rdata: string): boolean =>
+    before.data.includes(rdata) && !mine.data.includes(rdata);
+  const added = mine.data.filter((rdata) => !before.data.includes(rdata));
+  const data = [...new Set([...theirs.data.filter((rdata) => !isRemoved(rdata)), ...added])];
   const ttl = mine.ttl === null || mine.ttl === before.ttl ? theirs.ttl : mine.ttl;
   return { name: mine.name, type: mine.type, ttl, data };
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The form that adds records, or changes a set. */
+/**
+ * The record editor: a form that adds records to a zone, or changes an RRset ("set"). If another
+ * writer has changed the set meanwhile, it shows both versions and offers to overwrite or merge.
+ */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { RecordRow } from "../../../features/zones/schemas.ts";
 import { Refusal, refusalOf } from "../data/client.ts";
@@ -21,13 +24,13 @@ import { Data, Versions } from "./lines.tsx";
 import { secondsText } from "./names.ts";
 import { isSingle, newValue } from "./types.ts";
 
-/** From the last key to the question whether the name has records. */
+/** The delay from the last keystroke to looking up the existing records of the name. */
 const TYPING_MS = 250;
 
 interface EditorProps {
   readonly zone: string;
   readonly defaultTtl: number;
-  /** Without it records are added, and the form stays for the next ones. */
+  /** The set to change. Without it, records are added and the form stays open for more. */
   readonly set?: RecordRow;
   readonly close: () => void;
 }
@@ -36,23 +39,32 @@ export function Editor({ zone, defaultTtl, set, close }: EditorProps) {
   const [draft, setDraft] = useState<Draft>(() =>
     set ? draftOf(set, zone) : { name: "", type: "A", ttl: "", values: [newValue()] },
   );
-  const edit = (change: (now: Draft) => Partial<Draft>): void =>
-    setDraft((now) => ({ ...now, ...change(now) }));
-  /** What the draft was made from, and what another writer has made of that. */
+  const edit = (change: (current: Draft) => Partial<Draft>): void =>
+    setDraft((current) => ({ ...current, ...change(current) }));
+
+  /**
+   * `base` is the set that the draft started from. After a conflict, `theirs` is the other writer's
+   * version of it.
+   */
   const [base, setBase] = useState(set ?? null);
   const [theirs, setTheirs] = useState<RecordRow | null>(null);
   const { box, focusName } = useKeys(set ? null : close);
+
   const reading = readDraft(draft, zone);
   const { wanted } = reading;
   const from = theirs ?? base;
+  // Name and type are unchanged. Otherwise the records are added to another set, and `from` is
+  // deleted.
   const isInPlace = from !== null && isSameSet(from, wanted);
-  const present = usePresent(zone, isInPlace ? null : wanted);
-  const own = isInPlace ? from : present;
-  const usualTtl = own?.data.length ? own.ttl : defaultTtl;
+  const present = useExistingSet(zone, isInPlace ? null : wanted);
+  const targetSet = isInPlace ? from : present;
+  const usualTtl = targetSet?.data.length ? targetSet.ttl : defaultTtl;
   const ttl = wanted.ttl ?? usualTtl;
+
   const save = async (): Promise<void> => {
     const errors = [...reading.errors, ...(base ? olderSerial(base, draft, wanted) : [])];
     if (errors.length > 0) throw new Refusal({ detail: UNCHANGED, errors });
+
     try {
       if (!isInPlace) await addRecords(zone, wanted, { defaultTtl, from });
       else
@@ -62,18 +74,21 @@ export function Editor({ zone, defaultTtl, set, close }: EditorProps) {
         });
     } catch (error) {
       if (error instanceof Conflict) return setTheirs(error.theirs);
-      throw atFields(refusalOf(error), reading);
+      throw mapErrorsToFields(refusalOf(error), reading);
     }
+
     if (set) return close();
     edit(() => ({ name: "", values: [newValue()] }));
     focusName();
   };
+
   const combine = (): void => {
     setDraft(draftOf(combined(base!, wanted, theirs!), zone));
     setBase(theirs);
     setTheirs(null);
     focusName();
   };
+
   const canCombine = base?.type === wanted.type && !isSingle(wanted.type) && theirs?.tag;
   const submit = theirs ? "Overwrite theirs" : set ? "Save" : "Add";
   return (
@@ -103,7 +118,10 @@ export function Editor({ zone, defaultTtl, set, close }: EditorProps) {
   );
 }
 
-/** Enter sends the form, also from a field of several lines. `onEscape` is for a form outside a dialog. */
+/**
+ * Makes Enter submit the form, even in a text area. `onEscape` is for a form outside a dialog,
+ * which also gets the focus at first.
+ */
 function useKeys(onEscape: (() => void) | null) {
   const box = useRef<HTMLDivElement>(null);
   const focusName = (): void => box.current?.querySelector("input")?.focus();
@@ -120,21 +138,21 @@ function useKeys(onEscape: (() => void) | null) {
   return { box, focusName };
 }
 
-/** The set to which the typed records would be added, once that is known. */
-function usePresent(zone: string, wanted: Wanted | null): RecordRow | undefined {
+/** Returns the existing set to which the typed records would be added, once it has loaded. */
+function useExistingSet(zone: string, wanted: Wanted | null): RecordRow | undefined {
   const path = wanted?.name && wanted.type ? setPath(zone, wanted) : null;
-  const [asked, ask] = useState<string | null>(null);
+  const [requestedPath, setRequestedPath] = useState<string | null>(null);
   useEffect(() => {
-    const timer = setTimeout(() => ask(path), TYPING_MS);
+    const timer = setTimeout(() => setRequestedPath(path), TYPING_MS);
     return () => clearTimeout(timer);
   }, [path]);
-  const { data, isOutdated } = useDocument<readonly RecordRow[]>(asked, Infinity);
-  return asked === path && !isOutdated ? data?.[0] : undefined;
+  const { data, isOutdated } = useDocument<readonly RecordRow[]>(requestedPath, Infinity);
+  return requestedPath === path && !isOutdated ? data?.[0] : undefined;
 }
 
 function Preview(props: { wanted: Wanted; ttl: number; present: RecordRow | undefined }) {
   const { wanted, ttl, present } = props;
-  const others = isSingle(wanted.type) ? 0 : (present?.data.length ?? 0);
+  const existingCount = isSingle(wanted.type) ? 0 : (present?.data.length ?? 0);
   return (
     <section class="rec-preview" aria-label="Will be served">
       <span class="soft">Will be served as</span>
@@ -142,9 +160,9 @@ function Preview(props: { wanted: Wanted; ttl: number; present: RecordRow | unde
         <strong>{wanted.name || "…"}</strong> {ttl} {wanted.type}
       </code>
       <Data set={wanted} />
-      {others > 0 && (
+      {existingCount > 0 && (
         <p class="hint">
-          This adds to {countText(others, `${wanted.type} record`)} that the name has.
+          This adds to {countText(existingCount, `${wanted.type} record`)} that the name has.
           {ttl !== present!.ttl &&
             ` The new TTL replaces ${secondsText(present!.ttl)} for all of them.`}
         </p>
@@ -155,8 +173,11 @@ function Preview(props: { wanted: Wanted; ttl: number; present: RecordRow | unde
 
 const UNCHANGED = "Nothing was changed.";
 
-/** The API leaves out the subject where that is the field. */
-function sentence(detail: string): string {
+/**
+ * Turns the API's error about a field into a sentence. The API leaves out the subject when that is
+ * the field.
+ */
+function errorToSentence(detail: string): string {
   const text = detail
     .replace(/^(?=(is|has|must|does|cannot) )/, "This ")
     .replace(/^(?=not )/, "This is ")
@@ -164,16 +185,20 @@ function sentence(detail: string): string {
   return text.endsWith(".") ? text : `${text}.`;
 }
 
-/** The refusal of the API, with the names that the fields have in this form. */
-function atFields(refusal: Refusal, { fields }: Reading): Refusal {
+/**
+ * Renames the fields in a refusal to those of this form. If some error fits no field, the refusal
+ * is returned unchanged.
+ */
+function mapErrorsToFields(refusal: Refusal, { fields }: Reading): Refusal {
   const { status, message } = refusal;
-  const named = status === 403 ? [{ field: "name", detail: message }] : refusal.errors;
-  const errors = named.flatMap(({ field, detail }) => {
+  const apiErrors = status === 403 ? [{ field: "name", detail: message }] : refusal.errors;
+  const errors = apiErrors.flatMap(({ field, detail }) => {
     const [, part, index = 0] =
       /^(?:changes\.\d+\.)?(name|type|ttl|data)(?:\.(\d+))?$/.exec(field) ?? [];
-    const own = part === "data" ? fields[Number(index)] : part;
-    return own === undefined ? [] : { field: own, detail: sentence(detail) };
+    const formField = part === "data" ? fields[Number(index)] : part;
+    return formField === undefined ? [] : { field: formField, detail: errorToSentence(detail) };
   });
-  const isPlaced = errors.length > 0 && errors.length === named.length;
+
+  const isPlaced = errors.length > 0 && errors.length === apiErrors.length;
   return isPlaced ? new Refusal({ detail: UNCHANGED, status, errors }) : refusal;
 }

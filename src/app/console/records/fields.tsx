@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The fields of a set: name, type, TTL, and those of each record. */
+/**
+ * The input fields of the record editor. `Head` has the name, type and TTL of an RRset, and
+ * `Values` a row of fields for each of its records.
+ */
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Field } from "../parts/form.tsx";
 import { type Draft, fieldOf } from "./draft.ts";
@@ -9,7 +12,7 @@ const OTHER = "Other…";
 
 interface FieldsProps {
   readonly draft: Draft;
-  readonly edit: (change: (now: Draft) => Partial<Draft>) => void;
+  readonly edit: (change: (current: Draft) => Partial<Draft>) => void;
 }
 
 export function Head({ draft, edit, usualTtl }: FieldsProps & { readonly usualTtl: string }) {
@@ -65,27 +68,31 @@ export function Head({ draft, edit, usualTtl }: FieldsProps & { readonly usualTt
 export function Values({ draft, edit }: FieldsProps) {
   const type = draft.type.trim().toUpperCase();
   const list = useRef<HTMLDivElement>(null);
+  // The row to focus. It is an object, so that choosing the same row again repeats the effect.
   const [focus, setFocus] = useState<{ readonly at: number } | null>(null);
   useLayoutEffect(() => {
     if (focus !== null)
       list.current!.children[focus.at]?.querySelector<HTMLElement>("input, textarea")?.focus();
   }, [focus]);
-  const put = ({ id }: Value, key: string, text: string): void =>
+
+  // Typing drops `kept`, so the record is then built from its fields.
+  const setPartText = ({ id }: Value, key: string, text: string): void =>
     edit(({ values }) => ({
-      values: values.map((one) =>
-        one.id === id
-          ? { id, isOpaque: one.isOpaque === true, typed: { ...one.typed, [key]: text } }
-          : one,
+      values: values.map((value) =>
+        value.id === id
+          ? { id, isOpaque: value.isOpaque === true, typed: { ...value.typed, [key]: text } }
+          : value,
       ),
     }));
-  const remove = (at: number): void => {
-    edit(({ values }) => ({ values: values.toSpliced(at, 1) }));
-    setFocus({ at: Math.max(0, at - 1) });
+  const remove = (index: number): void => {
+    edit(({ values }) => ({ values: values.toSpliced(index, 1) }));
+    setFocus({ at: Math.max(0, index - 1) });
   };
   const add = (): void => {
     edit(({ values }) => ({ values: [...values, newValue()] }));
     setFocus({ at: draft.values.length });
   };
+
   return (
     <div class="rec-values" ref={list}>
       {draft.values.map((value, i) => (
@@ -97,9 +104,9 @@ export function Values({ draft, edit }: FieldsProps) {
                 name={fieldOf(value, part.key)}
                 placeholder={part.example ? `e.g. ${part.example}` : ""}
                 value={typedIn(value, part)}
-                onInput={(text) => put(value, part.key, text)}
+                onInput={(text) => setPartText(value, part.key, text)}
                 {...(part.suggestions && { suggestions: part.suggestions })}
-                {...(part.width === "lines" && { rows: rowsFor(typedIn(value, part)) })}
+                {...(part.width === "lines" && { rows: countTextRows(typedIn(value, part)) })}
               />
             </div>
           ))}
@@ -124,4 +131,4 @@ export function Values({ draft, edit }: FieldsProps) {
   );
 }
 
-const rowsFor = ({ length }: string): number => Math.min(6, 1 + Math.floor(length / 80));
+const countTextRows = ({ length }: string): number => Math.min(6, 1 + Math.floor(length / 80));

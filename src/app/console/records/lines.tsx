@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Records to read: the data of a set, folded if it is long, and two versions of a set side by side. */
+/**
+ * Read-only displays of records. `Data` shows the records of an RRset, folded if they are many or
+ * long. `Versions` shows two conflicting versions of a set side by side.
+ */
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { RecordSet } from "../../../state/documents/documents.ts";
@@ -16,26 +19,30 @@ export const dataText = (type: string, data: string): string =>
 
 interface DataProps {
   readonly set: Omit<RecordSet, "ttl">;
-  /** Lines that have this text, or that `others` lacks, are marked and not folded away. */
+  /** Records that contain this text are sorted first when the list is folded. */
   readonly find?: string;
+  /** The records of another version. Those that it lacks are highlighted, and sorted first too. */
   readonly others?: readonly string[];
 }
 
 export function Data({ set, find = "", others }: DataProps) {
   const [isOpen, setOpen] = useState(false);
   const known = new Set(others ?? set.data);
-  const all = set.data.map((data) => {
+  const records = set.data.map((data) => {
     const isFound = find !== "" && data.toLowerCase().includes(find.toLowerCase());
     return { data, isNew: !known.has(data), isFirst: isFound || !known.has(data) };
   });
-  const isMany = all.length > FOLDED_LINES + 1;
-  const first = all.toSorted((a, b) => +b.isFirst - +a.isFirst).slice(0, FOLDED_LINES);
-  const lines = (isMany && !isOpen ? first : all).map((one) => {
-    return { ...one, text: dataText(set.type, one.data) };
+
+  const isMany = records.length > FOLDED_LINES + 1;
+  const foldedRecords = records.toSorted((a, b) => +b.isFirst - +a.isFirst).slice(0, FOLDED_LINES);
+  const lines = (isMany && !isOpen ? foldedRecords : records).map((record) => {
+    return { ...record, text: dataText(set.type, record.data) };
   });
-  // What differs may be at the end.
+
+  // A highlighted record is never truncated, because the difference may be at its end.
   const isCut = ({ text, isNew }: (typeof lines)[number]) => !isNew && text.length > FOLDED_LETTERS;
-  const more = isMany ? `Show all ${numberText(all.length)}` : "Show all";
+  const showAllText = isMany ? `Show all ${numberText(records.length)}` : "Show all";
+
   return (
     <div class="rec-data">
       {lines.map((line) => (
@@ -49,7 +56,7 @@ export function Data({ set, find = "", others }: DataProps) {
       ))}
       {(isMany || lines.some(isCut)) && (
         <button type="button" class="link" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
-          {isOpen ? "Show less" : more}
+          {isOpen ? "Show less" : showAllText}
         </button>
       )}
     </div>
@@ -63,7 +70,7 @@ interface VersionsProps {
 }
 
 export function Versions({ theirs, mine, children }: VersionsProps) {
-  const version = (title: string, set: RecordSet, other: RecordSet) => (
+  const renderVersion = (title: string, set: RecordSet, other: RecordSet) => (
     <section aria-label={title}>
       <h3>{title}</h3>
       {set.data.length === 0 ? (
@@ -84,8 +91,8 @@ export function Versions({ theirs, mine, children }: VersionsProps) {
         Your change was not made.
       </p>
       <div class="rec-versions">
-        {version("Theirs, served now", theirs, mine)}
-        {version("Yours", mine, theirs)}
+        {renderVersion("Theirs, served now", theirs, mine)}
+        {renderVersion("Yours", mine, theirs)}
       </div>
       {children}
     </div>

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The changes of a zone that were made in this page, each with its undo. */
+/**
+ * The card "Your changes": the record changes of a zone that were made from this browser page, each
+ * with a button to undo it.
+ */
 import { useAction } from "../parts/form.tsx";
 import { Card } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
@@ -12,16 +15,16 @@ import { secondsText } from "./names.ts";
 const LETTERS_MAX = 120;
 
 export function Recent({ zone }: { zone: string }) {
-  const all = useMade(zone);
-  if (all.length === 0) return null;
+  const changes = useMade(zone);
+  if (changes.length === 0) return null;
   return (
     <Card
       title="Your changes"
       actions={<span class="hint">Kept until the page is loaded again</span>}
     >
       <ul class="rec-recent">
-        {all.map((one) => (
-          <Entry key={one.id} made={one} />
+        {changes.map((change) => (
+          <Entry key={change.id} made={change} />
         ))}
       </ul>
     </Card>
@@ -35,7 +38,7 @@ function Entry({ made }: { made: Made }) {
     <li class={isUndone ? "soft" : undefined}>
       <p>
         {text}{" "}
-        <code class="soft">{shorten(steps.flatMap(differences).join(", "), LETTERS_MAX)}</code>
+        <code class="soft">{shorten(steps.flatMap(listDifferences).join(", "), LETTERS_MAX)}</code>
       </p>
       <span class="soft">
         <Ago at={made.at} />
@@ -54,13 +57,15 @@ function Entry({ made }: { made: Made }) {
   );
 }
 
-function differences({ before, after }: Step): readonly string[] {
-  const only = (sign: string, data: readonly string[], others: ReadonlySet<string>) =>
-    data.filter((one) => !others.has(one)).map((one) => `${sign} ${dataText(after.type, one)}`);
+function listDifferences({ before, after }: Step): readonly string[] {
+  const listMissingFrom = (sign: string, data: readonly string[], others: ReadonlySet<string>) =>
+    data
+      .filter((rdata) => !others.has(rdata))
+      .map((rdata) => `${sign} ${dataText(after.type, rdata)}`);
   const hasNewTtl = before.data.length > 0 && after.data.length > 0 && before.ttl !== after.ttl;
   return [
-    ...only("+", after.data, new Set(before.data)),
-    ...only("−", before.data, new Set(after.data)),
+    ...listMissingFrom("+", after.data, new Set(before.data)),
+    ...listMissingFrom("−", before.data, new Set(after.data)),
     ...(hasNewTtl ? [`TTL ${secondsText(before.ttl)} → ${secondsText(after.ttl)}`] : []),
   ];
 }

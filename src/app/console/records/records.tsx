@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The records of a zone: search, pages, and the way to each change. */
+/**
+ * The tab "Records" of a zone: a searchable, paged table of its RRsets, with the form to add
+ * records and the list of the user's changes.
+ */
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { RecordRow, RecordState } from "../../../features/zones/schemas.ts";
 import { setQuery, useQuery } from "../data/address.ts";
@@ -17,7 +20,7 @@ import { TYPES } from "./types.ts";
 
 const PAGE_SIZE = 50;
 
-const READ_ONLY: Readonly<Record<NonNullable<RecordState["readOnly"]>, string>> = {
+const READ_ONLY_REASONS: Readonly<Record<NonNullable<RecordState["readOnly"]>, string>> = {
   secondary: "This is a secondary zone. Change its records on the primary server.",
   catalog: "This is a catalog. Its records follow the list of zones.",
   follower:
@@ -34,17 +37,20 @@ export function Records({ zone }: { zone: string }) {
   const path = zonePath(zone, ["search"], { find, type, dnssec, cursor, limit: PAGE_SIZE });
   const page = useDocument<readonly RecordRow[]>(path, Infinity);
   const state = useDocument<RecordState>(zonePath(zone, ["version"])).data;
-  useFollowing(path, page, state);
+  useReloadOnZoneChange(path, page, state);
+
   const { access, serial = null, dnssec: signing } = useZone(zone).data ?? {};
   const mayChange = useMay()("changeRecords") && access !== "read";
   const canEdit = mayChange && state !== undefined && state.readOnly === undefined;
   const defaultTtl = state?.defaultTtl ?? 0;
+
   const [isAdding, setAdding] = useState(false);
   const addButton = useRef<HTMLButtonElement>(null);
   const stopAdding = (): void => {
     setAdding(false);
     addButton.current?.focus();
   };
+
   const actions = (
     <>
       <Search label="Search names and data" value={find} onSearch={setFind} />
@@ -62,13 +68,14 @@ export function Records({ zone }: { zone: string }) {
       )}
     </>
   );
+
   const empty = `No ${type && `${type} `}records${find && ` with “${find}” in their name or data`}.`;
   const signedSerial = signing && state?.signed && serial !== state.serial ? serial : null;
-  const shown = { zone, find, canEdit, defaultTtl, signedSerial, empty };
+  const tableProps = { zone, find, canEdit, defaultTtl, signedSerial, empty };
   return (
     <>
       <Card title="Records" actions={actions}>
-        {state?.readOnly && <Notice>{READ_ONLY[state.readOnly]}</Notice>}
+        {state?.readOnly && <Notice>{READ_ONLY_REASONS[state.readOnly]}</Notice>}
         {!mayChange && !state?.readOnly && (
           <p class="hint">You may read these records, but not change them.</p>
         )}
@@ -77,7 +84,7 @@ export function Records({ zone }: { zone: string }) {
           class={page.isOutdated ? "rec-table loading" : "rec-table"}
           aria-busy={page.isOutdated}
         >
-          <Await of={page}>{(rows) => <RecordTable {...shown} rows={rows} />}</Await>
+          <Await of={page}>{(rows) => <RecordTable {...tableProps} rows={rows} />}</Await>
           <Pager {...pager(page.isOutdated ? cursor : (page.answer?.next ?? ""))} />
         </div>
       </Card>
@@ -86,15 +93,22 @@ export function Records({ zone }: { zone: string }) {
   );
 }
 
-/** A page takes a pass over the whole zone, so it is read again only when the zone has changed. */
-function useFollowing(path: string, page: Loaded<unknown>, state: RecordState | undefined): void {
-  const seen = useRef<string>(undefined);
+/**
+ * Reloads the page of records when the zone has changed. The page is not polled, because each
+ * request scans the whole zone.
+ */
+function useReloadOnZoneChange(
+  path: string,
+  page: Loaded<unknown>,
+  state: RecordState | undefined,
+): void {
+  const lastDigest = useRef<string>(undefined);
   const isKnown = state !== undefined && (page.answer ?? page.error) !== null;
   useEffect(() => {
     if (!isKnown) return;
-    const isSame = (seen.current ?? state.digest) === state.digest;
+    const isSame = (lastDigest.current ?? state.digest) === state.digest;
     if (!isSame || page.answer?.tag !== `"${state.serial}"`) reload(path);
-    seen.current = state.digest;
+    lastDigest.current = state.digest;
   }, [isKnown, state?.digest]);
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Asks before it deletes a set, or some of its records. */
+/** The dialog that deletes an RRset, or the records of it that the user ticks. */
 import { useState } from "preact/hooks";
 import type { RecordRow } from "../../../features/zones/schemas.ts";
 import { Check, Form } from "../parts/form.tsx";
@@ -14,20 +14,22 @@ export function Removal(props: { zone: string; set: RecordRow; close: () => void
   const { zone, close } = props;
   const [set, setSet] = useState(props.set);
   const [chosen, choose] = useState<ReadonlySet<string>>(new Set(set.data));
-  const after = { ...set, data: set.data.filter((one) => !chosen.has(one)) };
+  const after = { ...set, data: set.data.filter((rdata) => !chosen.has(rdata)) };
   const count = set.data.length - after.data.length;
+
   const remove = async (): Promise<void> => {
-    const what = after.data.length === 0 ? "" : `${countText(count, "record")} of `;
+    const portion = after.data.length === 0 ? "" : `${countText(count, "record")} of `;
     try {
-      await replaceSet(zone, `Deleted ${what}${setText(set)}`, { before: set, after });
+      await replaceSet(zone, `Deleted ${portion}${setText(set)}`, { before: set, after });
       close();
     } catch (error) {
       if (!(error instanceof Conflict)) throw error;
       setSet(error.theirs);
     }
   };
+
   const tick = (data: string, isTicked: boolean): void =>
-    choose(new Set(isTicked ? [...chosen, data] : [...chosen].filter((one) => one !== data)));
+    choose(new Set(isTicked ? [...chosen, data] : [...chosen].filter((rdata) => rdata !== data)));
   const hasConflict = set !== props.set;
   return (
     <Form

@@ -1,17 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The quoted strings of TXT and CAA, and the plain text that people mean by them. */
+/**
+ * Converts between the quoted character strings of TXT and CAA records and the plain text that
+ * users type.
+ */
 import type { Wrong } from "./names.ts";
 
-/** RFC 1035 §3.3. */
+/** The most octets in one character string (RFC 1035 §3.3). */
 const STRING_SIZE_MAX = 255;
 const QUOTED = /"((?:\\.|[^"\\])*)"/gs;
-/** As tools print a key: in brackets, over several lines, with a comment at the end. */
+/**
+ * Matches a series of quoted strings, also as tools print a key: in brackets, over several lines,
+ * with a comment at the end.
+ */
 const ONLY_QUOTED = /^(\(?\s*(?:"(?:\\.|[^"\\])*"\s*)+)\)?\s*(?:;[^\n]*)?$/s;
 const BEGINS_QUOTED = /^\(?\s*"/;
 
 const encode = (text: string): number[] => [...new TextEncoder().encode(text)];
 
-function stringsIn(text: string): number[][] | null {
+/**
+ * Returns the octets of each quoted string, with escapes resolved. Null if the text is not a series
+ * of quoted strings.
+ */
+function parseQuotedStrings(text: string): number[][] | null {
   const quoted = ONLY_QUOTED.exec(text)?.[1];
   if (quoted === undefined) return null;
   return [...quoted.matchAll(QUOTED)].map(([, inside]) =>
@@ -30,27 +40,32 @@ function quote(octets: readonly number[]): string {
   return `"${letters.join("")}"`;
 }
 
-/** Text with or without quotes, as in a zone file. With `isSplit`, long strings become several. */
+/**
+ * Converts typed text, with or without quotes, to the syntax of a zone file. With `isSplit`, a long
+ * string is split into several.
+ */
 export function quotedText(typed: string, isSplit: boolean): string | Wrong {
   const text = typed
     .trim()
     .replace(/\s*\n/g, "")
     .replace(/^[“„](.*)[”“]$/s, '"$1"');
-  const strings = BEGINS_QUOTED.test(text) ? stringsIn(text) : [encode(text)];
+
+  const strings = BEGINS_QUOTED.test(text) ? parseQuotedStrings(text) : [encode(text)];
   if (strings === null)
     return { wrong: 'A quote is missing. Write the text without quotes, or \\" for one inside.' };
   if (!isSplit) return quote(strings.flat());
-  const parts = strings.flatMap((one) =>
-    Array.from({ length: Math.max(1, Math.ceil(one.length / STRING_SIZE_MAX)) }, (_, i) =>
-      one.slice(i * STRING_SIZE_MAX, (i + 1) * STRING_SIZE_MAX),
+
+  const parts = strings.flatMap((octets) =>
+    Array.from({ length: Math.max(1, Math.ceil(octets.length / STRING_SIZE_MAX)) }, (_, i) =>
+      octets.slice(i * STRING_SIZE_MAX, (i + 1) * STRING_SIZE_MAX),
     ),
   );
   return parts.map(quote).join(" ");
 }
 
-/** Without quotes and escapes, if that means the same record. */
+/** Removes quotes and escapes, but only if typing the result would give the same record. */
 export function plainText(quoted: string, isSplit: boolean): string {
-  const plain = new TextDecoder().decode(Uint8Array.from(stringsIn(quoted)?.flat() ?? []));
+  const plain = new TextDecoder().decode(Uint8Array.from(parseQuotedStrings(quoted)?.flat() ?? []));
   const isSame = plain !== "" && !/\p{C}/u.test(plain) && quotedText(plain, isSplit) === quoted;
   return isSame ? plain : quoted;
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One page of the sets of a zone. */
+/** The table that shows one page of a zone's RRsets, with buttons to edit and delete each. */
 import type { ComponentChildren } from "preact";
 import type { RecordRow } from "../../../features/zones/schemas.ts";
 import { href } from "../data/address.ts";
@@ -50,6 +50,7 @@ export function RecordTable(props: RecordTableProps) {
     },
     { title: "Actions", kind: "actions", cell: (row) => <Actions {...props} row={row} /> },
   ];
+
   return (
     <Table
       label="Records"
@@ -64,22 +65,22 @@ export function RecordTable(props: RecordTableProps) {
   );
 }
 
-/** The types that one policy answers at a name are one row. */
+/** Merges into one row the types that one policy answers at a name. */
 function joinSteered(rows: readonly RecordRow[]): readonly RecordRow[] {
   const groups = Map.groupBy(rows, ({ name, type, policy }) =>
     policy === undefined ? `${name} ${type}` : `${name} by ${policy}`,
   );
-  return [...groups.values()].map((all) => {
-    return { ...all[0]!, type: all.map(({ type }) => type).join(", ") };
+  return [...groups.values()].map((group) => {
+    return { ...group[0]!, type: group.map(({ type }) => type).join(", ") };
   });
 }
 
 function Name({ row: { name, unicode }, zone }: { row: RecordRow; zone: string }) {
   const short = shortName(name, zone);
-  const written = unicode && short.includes("xn--") && shortUnicode(unicode, short);
+  const unicodeName = unicode && short.includes("xn--") && shortUnicode(unicode, short);
   return (
     <span title={name}>
-      {short} {written && <bdi class="soft">({written})</bdi>}
+      {short} {unicodeName && <bdi class="soft">({unicodeName})</bdi>}
     </span>
   );
 }
@@ -98,24 +99,27 @@ function Actions({ zone, row, canEdit, defaultTtl }: RecordTableProps & { row: R
   if (row.policy !== undefined) return <a href={href(["zones", zone, "steered"])}>Steered names</a>;
   if (row.bySigning) return <span class="soft">by signing</span>;
   if (!canEdit || row.denied) return null;
-  const withSet = (open: (set: RecordRow) => void) => async () => {
+
+  // Builds a click handler that opens a dialog with the latest version of the row's set.
+  const withLatestSet = (open: (set: RecordRow) => void) => async () => {
     const set = await latestOf(zone, row);
     if (set.data.length === 0) tell(`${setText(set)} has no records any more.`);
     else open(set);
   };
-  const edit = withSet((set) =>
+  const edit = withLatestSet((set) =>
     openDialog({
       title: `Edit ${setText(set)}`,
       isWide: true,
       content: (close) => <Editor zone={zone} defaultTtl={defaultTtl} set={set} close={close} />,
     }),
   );
-  const remove = withSet((set) =>
+  const remove = withLatestSet((set) =>
     openDialog({
       title: `Delete ${setText(set)}`,
       content: (close) => <Removal zone={zone} set={set} close={close} />,
     }),
   );
+
   return (
     <>
       <button type="button" class="small" aria-label={`Edit ${label}`} onClick={edit}>

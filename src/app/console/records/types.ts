@@ -1,37 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The fields of each type of record: from the data of a zone file to a form, and back. */
+/**
+ * Defines the form fields of each record type, such as priority and mail server for MX. It converts
+ * between those fields and the record's data in zone file syntax.
+ */
 import { secondsOf, secondsText, targetName, type Wrong } from "./names.ts";
 import { plainText, quotedText } from "./strings.ts";
 
+/** One field of a record's data. */
 export interface Part {
   /** Types that share a key keep what was typed when the type changes. */
   readonly key: string;
   readonly label: string;
   readonly width: "narrow" | "wide" | "lines";
-  /** What a new record has. */
+  /** The initial text in a new record. */
   readonly initial?: string;
   readonly example?: string;
   readonly suggestions?: readonly string[];
   readonly isOptional?: true;
+  /** Checks the typed text, and converts it to zone file syntax. */
   readonly read: (typed: string, zone: string) => string | Wrong;
+  /** The reverse of `read`. */
   readonly show?: (data: string) => string;
 }
 
-function plain(key: string, label: string, example = ""): Part {
+function plainPart(key: string, label: string, example = ""): Part {
   return { key, label, width: "wide", example, read: (typed) => typed };
 }
 
-function number(key: string, label: string, initial = "", max = 65_535): Part {
+function numberPart(key: string, label: string, initial = "", max = 65_535): Part {
   const wrong = { wrong: `Write a number from 0 to ${max}.` };
   const read = (typed: string) => (/^\d+$/.test(typed) && Number(typed) <= max ? typed : wrong);
   return { key, label, width: "narrow", initial, read };
 }
 
-function host(label: string, example: string, key = "target"): Part {
+function hostPart(label: string, example: string, key = "target"): Part {
   return { key, label, width: "wide", example, read: targetName };
 }
 
-function time(label: string): Part {
+function durationPart(label: string): Part {
   const read = (typed: string) => {
     const secs = secondsOf(typed);
     return typeof secs === "number" ? String(secs) : secs;
@@ -39,18 +45,21 @@ function time(label: string): Part {
   return { key: label, label, width: "narrow", read, show: (data) => secondsText(Number(data)) };
 }
 
-function text(label: string, example: string, isSplit: boolean): Part {
+function textPart(label: string, example: string, isSplit: boolean): Part {
   return {
-    ...plain("text", label, example),
+    ...plainPart("text", label, example),
     width: isSplit ? "lines" : "wide",
     read: (typed) => quotedText(typed, isSplit),
     show: (data) => plainText(data, isSplit),
   };
 }
 
-/** RFC 1035 §8: the local part is one label. */
+/**
+ * The contact of a SOA may be typed as a mail address. Its local part becomes one label (RFC 1035
+ * §8).
+ */
 const contact: Part = {
-  ...host("Contact", "hostmaster@example.org", "contact"),
+  ...hostPart("Contact", "hostmaster@example.org", "contact"),
   read: (typed, zone) =>
     targetName(
       typed.replace(/^([^@\\]+)@(?=.)/, (_, local: string) => `${local.replaceAll(".", "\\.")}.`),
@@ -58,57 +67,64 @@ const contact: Part = {
     ),
 };
 
-const service: readonly Part[] = [
-  number("order", "Priority", "1"),
-  { ...host("Target", "cdn.example.net", "service"), initial: "." },
-  { ...plain("parameters", "Parameters", "alpn=h2,h3 ipv4hint=auto"), isOptional: true },
+const serviceParts: readonly Part[] = [
+  numberPart("order", "Priority", "1"),
+  { ...hostPart("Target", "cdn.example.net", "service"), initial: "." },
+  { ...plainPart("parameters", "Parameters", "alpn=h2,h3 ipv4hint=auto"), isOptional: true },
 ];
 
-const PARTS: Readonly<Record<string, readonly Part[]>> = {
-  A: [plain("address", "IPv4 address", "192.0.2.1")],
-  AAAA: [plain("address", "IPv6 address", "2001:db8::1")],
-  ALIAS: [host("Target", "app.example.net")],
+const PARTS_BY_TYPE: Readonly<Record<string, readonly Part[]>> = {
+  A: [plainPart("address", "IPv4 address", "192.0.2.1")],
+  AAAA: [plainPart("address", "IPv6 address", "2001:db8::1")],
+  ALIAS: [hostPart("Target", "app.example.net")],
   CAA: [
-    number("flags", "Flags", "0", 255),
+    numberPart("flags", "Flags", "0", 255),
     {
-      ...plain("tag", "Tag"),
+      ...plainPart("tag", "Tag"),
       width: "narrow",
       initial: "issue",
       suggestions: ["issue", "issuewild", "issuemail", "iodef"],
       read: (typed) => (/^[a-z\d]+$/i.test(typed) ? typed : { wrong: "Write one word." }),
     },
-    text("Value", "letsencrypt.org", false),
+    textPart("Value", "letsencrypt.org", false),
   ],
-  CNAME: [host("Target", "www, or app.example.net")],
-  HTTPS: service,
-  MX: [number("priority", "Priority", "10"), host("Mail server", "mail, or mx.example.net")],
-  NS: [host("Name server", "ns1.example.net")],
-  PTR: [host("Target", "host.example.net")],
+  CNAME: [hostPart("Target", "www, or app.example.net")],
+  HTTPS: serviceParts,
+  MX: [
+    numberPart("priority", "Priority", "10"),
+    hostPart("Mail server", "mail, or mx.example.net"),
+  ],
+  NS: [hostPart("Name server", "ns1.example.net")],
+  PTR: [hostPart("Target", "host.example.net")],
   SOA: [
-    host("Primary server", "ns1"),
+    hostPart("Primary server", "ns1"),
     contact,
-    number("serial", "Serial", "1", 2 ** 32 - 1),
-    time("Refresh"),
-    time("Retry"),
-    time("Expire"),
-    time("Negative TTL"),
+    numberPart("serial", "Serial", "1", 2 ** 32 - 1),
+    durationPart("Refresh"),
+    durationPart("Retry"),
+    durationPart("Expire"),
+    durationPart("Negative TTL"),
   ],
   SRV: [
-    number("priority", "Priority", "10"),
-    number("weight", "Weight", "0"),
-    number("port", "Port"),
-    host("Target", "sip, or sip.example.net"),
+    numberPart("priority", "Priority", "10"),
+    numberPart("weight", "Weight", "0"),
+    numberPart("port", "Port"),
+    hostPart("Target", "sip, or sip.example.net"),
   ],
-  SVCB: service,
-  TXT: [text("Text", "v=spf1 mx -all", true)],
+  SVCB: serviceParts,
+  TXT: [textPart("Text", "v=spf1 mx -all", true)],
 };
 
+/** The single field for all other types. */
 const AS_IN_FILE: readonly Part[] = [
-  { ...plain("data", "Data, as in a zone file"), read: (typed) => typed.replace(/\s*\n\s*/g, " ") },
+  {
+    ...plainPart("data", "Data, as in a zone file"),
+    read: (typed) => typed.replace(/\s*\n\s*/g, " "),
+  },
 ];
 
 export const TYPES: readonly string[] = [
-  ...Object.keys(PARTS),
+  ...Object.keys(PARTS_BY_TYPE),
   "DNAME",
   "DS",
   "LOC",
@@ -118,22 +134,25 @@ export const TYPES: readonly string[] = [
   "URI",
 ].sort();
 
-/** A name has one record of these. */
+/** Whether a name can have only one record of this type. */
 export const isSingle = (type: string): boolean => /^(ALIAS|CNAME|DNAME|SOA)$/.test(type);
 
 /** One record in a form. */
 export interface Value {
   readonly id: number;
-  /** By the keys of the parts. */
+  /** The typed text, by the key of each part. */
   readonly typed: Readonly<Record<string, string>>;
-  /** Its data until somebody types: it then stays the same to the byte. */
+  /**
+   * The original data, kept until the user types, so that an untouched record stays exactly the
+   * same.
+   */
   readonly kept?: { readonly type: string; readonly data: string };
-  /** Of data in the form of RFC 3597, which fits no fields. */
+  /** True for data in the generic form of RFC 3597, which fits no fields. */
   readonly isOpaque?: boolean;
 }
 
 export function partsOf(type: string, { isOpaque }: Pick<Value, "isOpaque">): readonly Part[] {
-  return (!isOpaque && Object.hasOwn(PARTS, type) && PARTS[type]) || AS_IN_FILE;
+  return (!isOpaque && Object.hasOwn(PARTS_BY_TYPE, type) && PARTS_BY_TYPE[type]) || AS_IN_FILE;
 }
 
 export const typedIn = ({ typed }: Value, part: Part): string =>
@@ -146,6 +165,7 @@ export function newValue(): Value {
   return { id: lastId, typed: {} };
 }
 
+/** Splits a record's data into its fields. The last field takes all remaining words. */
 export function valueOfData(type: string, data: string): Value {
   const isOpaque = data.startsWith("\\# ");
   const parts = partsOf(type, { isOpaque });
@@ -161,16 +181,18 @@ export function isBlank(type: string, value: Value): boolean {
   return partsOf(type, value).every(({ key }) => (value.typed[key] ?? "").trim() === "");
 }
 
-/** The data for the API, or what is wrong with each part, by its key. */
+/** Returns the record's data for the API, or else the errors by the key of each part. */
 export function dataOf(type: string, value: Value, zone: string): string | Map<string, string> {
   if (value.kept?.type === type) return value.kept.data;
-  const wrong = new Map<string, string>();
+
+  const errors = new Map<string, string>();
   const words = partsOf(type, value).map((part) => {
     const typed = typedIn(value, part).trim();
     const blank = part.isOptional ? "" : { wrong: "This field is required." };
-    const read = typed === "" ? blank : part.read(typed, zone);
-    if (typeof read !== "string") wrong.set(part.key, read.wrong);
-    return read;
+    const parsed = typed === "" ? blank : part.read(typed, zone);
+    if (typeof parsed !== "string") errors.set(part.key, parsed.wrong);
+    return parsed;
   });
-  return wrong.size > 0 ? wrong : words.join(" ").trim();
+
+  return errors.size > 0 ? errors : words.join(" ").trim();
 }
