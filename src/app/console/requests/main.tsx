@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The page that tries the API: every route of this server with a form, made from its OpenAPI description. */
+/**
+ * The entry of a separate page for trying the API. It lists every route of this server with a form,
+ * built from the OpenAPI description.
+ */
 import { render } from "preact";
 import { useState } from "preact/hooks";
 import type { CallerDocument } from "../../../state/documents/documents.ts";
@@ -14,18 +17,22 @@ interface Description {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
 }
 
-function groupsOf({ paths }: Description, find: string) {
+/** Returns the routes that match the search text, grouped by their tags. */
+function groupRoutes({ paths }: Description, find: string) {
   const routes: Route[] = Object.entries(paths).flatMap(([path, methods]) =>
-    Object.entries(methods).map(([method, one]) => ({
-      ...one,
+    Object.entries(methods).map(([method, operation]) => ({
+      ...operation,
       method: method.toUpperCase(),
       path,
     })),
   );
-  const found = routes.filter(({ method, path, operationId, summary }) =>
+
+  const matching = routes.filter(({ method, path, operationId, summary }) =>
     `${method} ${path} ${operationId} ${summary}`.toLowerCase().includes(find.toLowerCase()),
   );
-  return [...Map.groupBy(found, ({ tags }) => tags.join())].sort(([a], [b]) => a.localeCompare(b));
+  return [...Map.groupBy(matching, ({ tags }) => tags.join())].sort(([a], [b]) =>
+    a.localeCompare(b),
+  );
 }
 
 function Requests() {
@@ -39,10 +46,11 @@ function Requests() {
       <Search label="Find a request" value={find} onSearch={setFind} />
     </>
   );
-  const groups = (all: Description) => {
-    const found = groupsOf(all, find);
-    if (found.length === 0) return <Empty>No request matches.</Empty>;
-    return found.map(([tag, routes]) => (
+
+  const renderGroups = (openApi: Description) => {
+    const groups = groupRoutes(openApi, find);
+    if (groups.length === 0) return <Empty>No request matches.</Empty>;
+    return groups.map(([tag, routes]) => (
       <Card key={tag} title={tag}>
         <div>
           {routes.map((route) => (
@@ -56,13 +64,14 @@ function Requests() {
       </Card>
     ));
   };
+
   return (
     <main class="requests">
       <View title="API" actions={actions}>
         <p class="soft">
           Requests go to this server, with your role. Any method other than GET can change it.
         </p>
-        <Await of={description}>{groups}</Await>
+        <Await of={description}>{renderGroups}</Await>
       </View>
     </main>
   );

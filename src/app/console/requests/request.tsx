@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One route of the API with a form to send it, and the reply as it came. */
+/**
+ * One route on the page for trying the API: its description, a form that sends it, and the raw
+ * reply.
+ */
 import { useState } from "preact/hooks";
 import { urlOf } from "../data/client.ts";
 import { Field, Form, type Values } from "../parts/form.tsx";
@@ -77,10 +80,10 @@ export function Request({ route, isAllowed }: { route: Route; isAllowed: boolean
 function Trial({ route }: { route: Route }) {
   const [reply, setReply] = useState("");
   const body = route.requestBody?.content[JSON_MEDIA]?.schema;
-  const sample = body && JSON.stringify(sampleOf(body), null, 2);
+  const sample = body && JSON.stringify(buildSample(body), null, 2);
   return (
     <>
-      <Form submit="Send" onSubmit={async (values) => setReply(await send(route, values))}>
+      <Form submit="Send" onSubmit={async (values) => setReply(await sendRequest(route, values))}>
         {route.parameters?.map(({ name, required, description = "", schema }) => (
           <Field
             key={name}
@@ -110,17 +113,22 @@ function Trial({ route }: { route: Route }) {
   );
 }
 
-/** JSON with all keys, to be filled in. */
-function sampleOf({ type, properties = {}, items, default: given }: Schema): unknown {
-  if (given !== undefined) return given;
-  if (type === "array") return [sampleOf(items!)];
+/** Builds a sample body with all keys of a schema, for the user to fill in. */
+function buildSample({ type, properties = {}, items, default: defaultValue }: Schema): unknown {
+  if (defaultValue !== undefined) return defaultValue;
+  if (type === "array") return [buildSample(items!)];
   if (type === "integer" || type === "number") return 0;
   if (type !== "object") return "";
-  return Object.fromEntries(Object.entries(properties).map(([key, one]) => [key, sampleOf(one)]));
+  return Object.fromEntries(
+    Object.entries(properties).map(([key, property]) => [key, buildSample(property)]),
+  );
 }
 
 /** Resolves with the request and its reply as text, whatever the status. */
-async function send({ method, path, parameters = [] }: Route, values: Values): Promise<string> {
+async function sendRequest(
+  { method, path, parameters = [] }: Route,
+  values: Values,
+): Promise<string> {
   const { body = null } = values;
   const query = new URLSearchParams();
   const headers = new Headers(body === null ? {} : { "content-type": JSON_MEDIA });
@@ -132,12 +140,13 @@ async function send({ method, path, parameters = [] }: Route, values: Values): P
     else if (where === "header") headers.set(name, value);
     else query.set(name, value);
   }
+
   const url = query.size === 0 ? target : `${target}?${query}`;
   const reply = await fetch(urlOf(url), { method, headers, body });
-  const told = ["etag", "link"].flatMap((name) => {
+  const headerLines = ["etag", "link"].flatMap((name) => {
     const value = reply.headers.get(name);
     return value === null ? [] : [`${name}: ${value}`];
   });
-  const head = [`${method} ${url}`, "", `${reply.status} ${reply.statusText}`, ...told];
+  const head = [`${method} ${url}`, "", `${reply.status} ${reply.statusText}`, ...headerLines];
   return [...head, "", await reply.text()].join("\n");
 }
