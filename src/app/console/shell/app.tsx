@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What stays around every view: navigation, the name of the server, and its troubles. */
+/**
+ * The shell of the console. It finds out who the user is, and renders the view that the address
+ * selects. Around every view it shows the navigation, the server's name and the banner of troubles.
+ */
 import type { ComponentChildren } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef } from "preact/hooks";
 import type { CallerDocument } from "../../../state/documents/documents.ts";
@@ -16,9 +19,9 @@ import { Troubles } from "../troubles/banner.tsx";
 import { SessionButtons } from "./sessions.tsx";
 import { type ViewRow, views } from "./views.tsx";
 
-const CALLER = apiPath(["caller"]);
+const CALLER_PATH = apiPath(["caller"]);
 
-// Earlier versions shared a question as `/?name=…`.
+// Redirects links of the older form `/?name=…` to the tab Explain.
 if (new URLSearchParams(location.search).has("name")) {
   history.replaceState(
     null,
@@ -28,12 +31,14 @@ if (new URLSearchParams(location.search).has("name")) {
 }
 
 export function App() {
-  const caller = useDocument<CallerDocument>(CALLER);
+  const caller = useDocument<CallerDocument>(CALLER_PATH);
+
   const signInUrl = caller.error?.signInUrl;
   if (signInUrl !== undefined) {
     return <Entrance url={signInUrl} hasEnded={caller.data?.session !== undefined} />;
   }
   if (caller.data === undefined) return <Await of={caller}>{() => null}</Await>;
+
   return (
     <Caller.Provider value={caller.data}>
       <Frame caller={caller.data} error={caller.error} />
@@ -46,8 +51,9 @@ function Frame({ caller, error }: { caller: CallerDocument; error: Refusal | nul
   const { parts } = useAddress();
   const offered = views.filter(({ needs }) => caller.operations.includes(needs));
   const view = parts.length === 0 ? offered[0] : offered.find(({ path }) => path === parts[0]);
-  const place = href(parts);
-  const main = useFocusAfterMove(place);
+  const pageHref = href(parts);
+  const main = useFocusAfterNavigation(pageHref);
+
   return (
     <div class={error === null ? "frame" : "frame cut-off"}>
       <header class="side">
@@ -71,7 +77,7 @@ function Frame({ caller, error }: { caller: CallerDocument; error: Refusal | nul
         </Boundary>
         {caller.follows.length > 0 && <Following caller={caller} />}
         <div class="view">
-          <Boundary key={view?.path} place={place}>
+          <Boundary key={view?.path} place={pageHref}>
             {view ? <view.Content parts={parts.slice(1)} /> : <Unknown />}
           </Boundary>
         </div>
@@ -81,17 +87,20 @@ function Frame({ caller, error }: { caller: CallerDocument; error: Refusal | nul
   );
 }
 
-/** A screen reader learns of a new view by the focus. A tab that was chosen keeps it. */
-function useFocusAfterMove(place: string) {
+/**
+ * After navigation, moves the focus to the main area, so that a screen reader announces the new
+ * view. A clicked tab keeps the focus.
+ */
+function useFocusAfterNavigation(pageHref: string) {
   const main = useRef<HTMLElement>(null);
-  const first = useRef(true);
+  const isFirstRender = useRef(true);
   useEffect(() => {
-    if (first.current) first.current = false;
+    if (isFirstRender.current) isFirstRender.current = false;
     else if (document.activeElement?.closest(".tabs") === null) {
       main.current!.focus({ preventScroll: true });
       scrollTo(0, 0);
     }
-  }, [place]);
+  }, [pageHref]);
   return main;
 }
 
@@ -116,6 +125,7 @@ function Navigation(props: { offered: readonly ViewRow[]; current: ViewRow | und
 
 function Identity({ caller }: { caller: CallerDocument }) {
   const { server, name, role } = caller;
+  // Sets the window title from the event that each `View` sends.
   useLayoutEffect(() => {
     const listener = (event: Event): void => {
       document.title = `${(event as CustomEvent<string>).detail} – ${server} – Azimuth`;
@@ -123,6 +133,7 @@ function Identity({ caller }: { caller: CallerDocument }) {
     document.addEventListener("view", listener);
     return () => document.removeEventListener("view", listener);
   }, [server]);
+
   return (
     <div class="identity">
       <strong>{server}</strong>
@@ -141,7 +152,7 @@ function Identity({ caller }: { caller: CallerDocument }) {
   );
 }
 
-/** It explains the buttons that are missing in each view. */
+/** Shown on a follower, to explain why the views have no buttons for changes. */
 function Following({ caller: { server, follows, operations } }: { caller: CallerDocument }) {
   return (
     <p class="following soft">
@@ -151,13 +162,14 @@ function Following({ caller: { server, follows, operations } }: { caller: Caller
   );
 }
 
+/** Warns that the server no longer answers the polls, so the page shows old data. */
 function CutOff({ error }: { error: Refusal }) {
-  const at = timeText(new Date(answeredAtMs(CALLER)).toISOString());
+  const lastAnswerTime = timeText(new Date(answeredAtMs(CALLER_PATH)).toISOString());
   return (
     <div class="notice notice-bad" role="alert">
       <p>
-        <strong>{error.message}</strong> What you see is from {at}. The console keeps trying; if the
-        server is one of a cluster, open another one.
+        <strong>{error.message}</strong> What you see is from {lastAnswerTime}. The console keeps
+        trying; if the server is one of a cluster, open another one.
       </p>
     </div>
   );
@@ -171,7 +183,10 @@ function Unknown() {
   );
 }
 
-/** A document that one view cannot draw must not take the others with it. */
+/**
+ * An error boundary, so that a rendering error in one view does not break the whole console. It
+ * resets when `place` changes.
+ */
 function Boundary({ place, children }: { place?: string; children: ComponentChildren }) {
   const [error, reset] = useErrorBoundary(reportError);
   useEffect(() => reset(), [place]);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Signing out, and the list of sessions. It is a dialog, since users with `rights` have few views. */
+/**
+ * The button to sign out, and the list of sessions. The list is a dialog and not part of a view,
+ * because users whose `rights` are limited have few views.
+ */
 import type { SessionDocument as Session } from "../../../features/sessions/schemas.ts";
 import { useCaller, useMay } from "../data/caller.ts";
 import { apiPath } from "../data/client.ts";

@@ -9,13 +9,13 @@ import { Zones } from "../zones/view.tsx";
 
 export interface ViewRow {
   readonly title: string;
-  /** The first part of its addresses. */
+  /** The first segment of the view's addresses. */
   readonly path: string;
-  /** The operation without which it is not offered. */
+  /** The view is offered only to users who may call this API operation. */
   readonly needs: string;
-  /** An SVG path in a square of 24. */
+  /** An SVG path in a 24 by 24 square. */
   readonly icon: string;
-  /** Gets the further parts of the address. */
+  /** The view's component. It gets the remaining segments of the address. */
   readonly Content: ComponentType<{ parts: readonly string[] }>;
 }
 
