@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Compares and merges resources in their written form. */
+/**
+ * Compares, merges and patches steering resources (pools, policies and so on) as plain values, in
+ * the form that they have in azimuth.yaml.
+ */
 
 export type Mapping = Readonly<Record<string, unknown>>;
 
@@ -7,37 +10,41 @@ export function isMapping(value: unknown): value is Mapping {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** Undefined stands for a key that is not there. */
+/** One value that differs. Undefined means that the key is missing on that side. */
 export interface Difference {
   readonly path: readonly string[];
   readonly before: unknown;
   readonly after: unknown;
 }
 
-const own = (value: Mapping, key: string): unknown =>
+const readOwnKey = (value: Mapping, key: string): unknown =>
   Object.hasOwn(value, key) ? value[key] : undefined;
 
-/** Mappings are compared key by key, and everything else as a whole. */
+/**
+ * Lists the differences of two values. Mappings are compared key by key, and everything else as a
+ * whole.
+ */
 export function differences(before: unknown, after: unknown): readonly Difference[] {
   if (!isMapping(before) || !isMapping(after))
     return isSame(before, after) ? [] : [{ path: [], before, after }];
   return [...new Set([...Object.keys(before), ...Object.keys(after)])].flatMap((key) =>
-    differences(own(before, key), own(after, key)).map((one) => {
-      return { ...one, path: [key, ...one.path] };
+    differences(readOwnKey(before, key), readOwnKey(after, key)).map((difference) => {
+      return { ...difference, path: [key, ...difference.path] };
     }),
   );
 }
 
 function isSame(a: unknown, b: unknown): boolean {
   if (!Array.isArray(a) || !Array.isArray(b)) return a === b;
-  return a.length === b.length && a.every((one, i) => differences(one, b[i]).length === 0);
+  return a.length === b.length && a.every((element, i) => differences(element, b[i]).length === 0);
 }
 
-/** A copy with `part` at a path; undefined removes the key. */
+/** Returns a copy of `value` with `part` at `path`. An undefined `part` removes the key. */
 export function withPart(value: unknown, path: readonly string[], part: unknown): unknown {
   const [key, ...rest] = path;
   if (key === undefined) return part;
   if (!isMapping(value) && part === undefined) return value;
+
   const entries = new Map(isMapping(value) ? Object.entries(value) : []);
   const next = withPart(entries.get(key), rest, part);
   if (next === undefined) entries.delete(key);
@@ -45,7 +52,10 @@ export function withPart(value: unknown, path: readonly string[], part: unknown)
   return Object.fromEntries(entries);
 }
 
-/** The version of another writer, with what `mine` has changed in `base`. Null is no resource. */
+/**
+ * A three-way merge: applies the changes from `base` to `mine` to another writer's version. Null
+ * means that the resource does not exist.
+ */
 export function merged(base: unknown, mine: unknown, theirs: unknown): unknown {
   if (!isMapping(theirs)) return mine;
   return differences(base, mine).reduce<unknown>(
@@ -54,36 +64,42 @@ export function merged(base: unknown, mine: unknown, theirs: unknown): unknown {
   );
 }
 
-/** The JSON merge patch (RFC 7396) from one to the other. */
+/** Returns the JSON merge patch (RFC 7396) that turns `before` into `after`. */
 export function patchOf(before: Mapping, after: Mapping): unknown {
   return differences(before, after).reduce<unknown>(
-    (patch, one) => withPart(patch, one.path, one.after ?? null),
+    (patch, difference) => withPart(patch, difference.path, difference.after ?? null),
     {},
   );
 }
 
-/** On one line: `www, backup`. */
+/** Formats a value on one line, such as `www, backup`. */
 export function valueText(value: unknown, isInner = false): string {
   if (typeof value !== "object" || value === null) return String(value);
   const parts = Array.isArray(value)
-    ? value.map((one) => valueText(one, true))
-    : Object.entries(value).map(([key, one]) => `${key}: ${valueText(one, true)}`);
+    ? value.map((element) => valueText(element, true))
+    : Object.entries(value).map(([key, field]) => `${key}: ${valueText(field, true)}`);
   const text = parts.join(", ");
   if (!isInner) return text || "empty";
   return Array.isArray(value) ? `[${text}]` : `{ ${text} }`;
 }
 
-const STEP = /"(?:[^"\\]|\\.)*"|[^.[\]]+/g;
+const PATH_SEGMENT = /"(?:[^"\\]|\\.)*"|[^.[\]]+/g;
 
 /**
- * The API names a field by its path in azimuth.yaml. This gives its path inside a resource, as forms
- * name their fields: "" for the resource itself, and null for a field of another one.
+ * The API names a field by its path in azimuth.yaml, but forms name it by its path inside the
+ * resource. This converts the first to the second. It returns "" for the resource itself, and null
+ * for a field of another resource.
  */
 export function fieldIn(kind: string, id: string, field: string): string | null {
-  const steps = (field.match(STEP) ?? []).map((one) => (one[0] === '"' ? one.slice(1, -1) : one));
-  if (steps[0] === "changes") return steps.slice(2).join(".");
-  if (kind === "names") return steps[2] === "steer" ? steps.slice(4).join(".") : null;
+  const segments = (field.match(PATH_SEGMENT) ?? []).map((segment) =>
+    segment[0] === '"' ? segment.slice(1, -1) : segment,
+  );
+  if (segments[0] === "changes") return segments.slice(2).join(".");
+  if (kind === "names") return segments[2] === "steer" ? segments.slice(4).join(".") : null;
+
   const [pool, endpoint] = id.split("/");
   const path = kind === "endpoints" ? ["pools", pool, "endpoints", endpoint] : [kind, id];
-  return path.every((one, i) => one === steps[i]) ? steps.slice(path.length).join(".") : null;
+  return path.every((segment, i) => segment === segments[i])
+    ? segments.slice(path.length).join(".")
+    : null;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Every change of a resource takes this way: dry run, review, confirmation, and an offer to undo it. */
+/**
+ * The dialog steps that every change of a steering resource goes through: a dry run (a "trial"),
+ * its review, confirmation, and then a message with a button to undo it.
+ */
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { ResultDocument } from "../../../state/documents/schema-resources.ts";
@@ -18,20 +21,24 @@ type Done = (result: ResultDocument) => void;
 
 /** Opens the review of a change that needs no form, such as a deletion. */
 export function reviewChange(title: string, edit: ResourceEdit, onDone?: Done): void {
-  const content = (close: () => void) => <AtOnce edit={edit} close={close} onDone={onDone} />;
+  const content = (close: () => void) => (
+    <ReviewWithoutForm edit={edit} close={close} onDone={onDone} />
+  );
   openDialog({ title, isWide: true, content });
 }
 
-interface Ending {
+interface DialogCallbacks {
   readonly close: () => void;
   readonly onDone?: Done | undefined;
 }
 
-function AtOnce({ edit, ...ending }: Ending & { edit: ResourceEdit }) {
+/** Starts the dry run at once, and then shows its review. */
+function ReviewWithoutForm({ edit, ...callbacks }: DialogCallbacks & { edit: ResourceEdit }) {
   const { run, error } = useAction();
   const [trial, setTrial] = useState<Trial | null>(null);
   useEffect(() => run(async () => setTrial(await tryEdit(edit))), []);
-  if (trial !== null) return <Review first={trial} back={ending.close} {...ending} />;
+
+  if (trial !== null) return <Review first={trial} back={callbacks.close} {...callbacks} />;
   if (error !== null) return <Problem error={error} />;
   return (
     <Empty>
@@ -40,14 +47,17 @@ function AtOnce({ edit, ...ending }: Ending & { edit: ResourceEdit }) {
   );
 }
 
-interface ChangeFormProps extends Ending {
+interface ChangeFormProps extends DialogCallbacks {
   readonly editOf: (values: Values) => ResourceEdit | Promise<ResourceEdit>;
-  /** Fields get the errors about the key of the resource that is their name, or about its `id`. */
+  /**
+   * The fields. Each shows the errors about the resource key that is its `name`; `id` gets those
+   * about the resource's id.
+   */
   readonly children: ComponentChildren;
 }
 
 /** The content of a dialog: a form, and then the review of its change. */
-export function ChangeForm({ editOf, children, ...ending }: ChangeFormProps) {
+export function ChangeForm({ editOf, children, ...callbacks }: ChangeFormProps) {
   const [trial, setTrial] = useState<Trial | null>(null);
   const form = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => {
@@ -55,17 +65,17 @@ export function ChangeForm({ editOf, children, ...ending }: ChangeFormProps) {
   }, [trial]);
   return (
     <>
-      {/* It stays, so that nothing that was typed is lost. */}
+      {/* The form stays mounted, so that going back keeps what was typed. */}
       <div ref={form} hidden={trial !== null}>
         <Form
           submit="Preview"
-          onCancel={ending.close}
+          onCancel={callbacks.close}
           onSubmit={async (values) => setTrial(await tryEdit(await editOf(values)))}
         >
           {children}
         </Form>
       </div>
-      {trial && <Review first={trial} back={() => setTrial(null)} {...ending} />}
+      {trial && <Review first={trial} back={() => setTrial(null)} {...callbacks} />}
     </>
   );
 }
@@ -75,19 +85,27 @@ const PRUNE_CHOICES = [
   { value: "prune", title: "Also its unshared resources" },
 ];
 
-function Review({ first, back, close, onDone }: Ending & { first: Trial; back: () => void }) {
+function Review({
+  first,
+  back,
+  close,
+  onDone,
+}: DialogCallbacks & { first: Trial; back: () => void }) {
   const [trial, setTrial] = useState(first);
   const isDeletion = trial.result.resources[0]!.value === null;
   const pruning = useAction();
   const tryPrune = (prune: boolean): void =>
     pruning.run(async () => setTrial(await tryEdit({ ...trial.edit, prune })));
+
   const confirm = async (): Promise<void> => {
     const result = await commit(trial);
+    // A new trial comes back if the resource has changed meanwhile, and must be reviewed again.
     if ("edit" in result) return setTrial(result as Trial);
     close();
-    tellDone(trial.edit, result);
+    showDoneMessage(trial.edit, result);
     onDone?.(result);
   };
+
   return (
     <ConfirmForm
       subject={trial}
@@ -114,17 +132,17 @@ function Review({ first, back, close, onDone }: Ending & { first: Trial; back: (
 }
 
 interface ConfirmProps extends Omit<FormProps, "submit"> {
-  /** The dry run that is shown. Consent to one does not count for the next. */
+  /** The dry run that is shown. Consent to force applies only to this one, not to the next. */
   readonly subject: { readonly needsForce: boolean };
   readonly isDeletion?: boolean;
-  /** Stands below the box for consent, which it would push out of sight. */
+  /** Rendered below the consent checkbox, which it would otherwise push out of sight. */
   readonly details?: ComponentChildren;
 }
 
 /** The result of a dry run, with the button that makes the change. */
 export function ConfirmForm(props: ConfirmProps) {
   const { subject, isDeletion, isBlocked, details, children, ...form } = props;
-  const [accepted, accept] = useState<object | null>(null);
+  const [consentedTrial, setConsentedTrial] = useState<object | null>(null);
   const top = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => top.current!.focus(), [subject]);
   return (
@@ -133,7 +151,7 @@ export function ConfirmForm(props: ConfirmProps) {
       {...form}
       submit={isDeletion ? "Delete" : "Apply"}
       isDangerous={isDeletion || subject.needsForce}
-      isBlocked={isBlocked || (subject.needsForce && accepted !== subject)}
+      isBlocked={isBlocked || (subject.needsForce && consentedTrial !== subject)}
     >
       <div ref={top} class="stack steering-review" tabIndex={-1}>
         {children}
@@ -144,7 +162,7 @@ export function ConfirmForm(props: ConfirmProps) {
             key={subject}
             name="force"
             label="Make the change although names lose addresses"
-            onInput={(isTicked) => accept(isTicked ? subject : null)}
+            onInput={(isTicked) => setConsentedTrial(isTicked ? subject : null)}
           />
         </Notice>
       )}
@@ -153,22 +171,24 @@ export function ConfirmForm(props: ConfirmProps) {
   );
 }
 
-function tellDone(
+function showDoneMessage(
   { kind, id, before, replace, reset }: ResourceEdit,
   result: ResultDocument,
 ): void {
-  const [old, now] = [before?.value ?? null, result.resources[0]!];
-  const what = `${KIND_WORDS[kind]} ${id}`;
-  const verb = now.value === null ? "deleted" : old === null ? "created" : "changed";
+  const [oldValue, saved] = [before?.value ?? null, result.resources[0]!];
+  const resourceName = `${KIND_WORDS[kind]} ${id}`;
+  const verb = saved.value === null ? "deleted" : oldValue === null ? "created" : "changed";
   const { warnings } = result;
   const text = [
-    `The ${what} is ${reset ? "reset to the files" : verb}.${absentText(result)}`,
-    ...warnings.slice(0, 2).map((one) => `Warning: ${one}.`),
+    `The ${resourceName} is ${reset ? "reset to the files" : verb}.${absentText(result)}`,
+    ...warnings.slice(0, 2).map((warning) => `Warning: ${warning}.`),
   ].join(" ");
+
   const undo = async (done: () => void) => {
-    reviewChange(`Undo: ${what}`, { kind, id, before: now, value: old }, done);
+    reviewChange(`Undo: ${resourceName}`, { kind, id, before: saved, value: oldValue }, done);
     return "asked";
   };
-  // Records that were replaced would not come back, nor would a change that was not served.
+  // Without the server's undo, the old value can be written back. That is not offered if it would
+  // not restore replaced records, or a change that was not served.
   tell(text, createUndo(result) ?? (replace || before?.problem ? undefined : undo));
 }

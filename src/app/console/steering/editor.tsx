@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The dialog that creates or changes a resource: a form for its common keys, and text for all. */
+/**
+ * The dialog that creates or changes a steering resource, such as a pool or a policy. The user can
+ * switch between a form for the common keys and YAML text for all keys.
+ */
 
 import { useState } from "preact/hooks";
 import type { ResourceDocument } from "../../../state/documents/schema-resources.ts";
@@ -24,7 +27,10 @@ import { hasOnlyPlainRules, type Rule, Rules, rulesOf, withRules } from "./rules
 import { KIND_WORDS, type Kind } from "./trial.ts";
 import { yamlText } from "./yaml.ts";
 
-/** The server reads YAML of twice this length. JSON is read here. */
+/**
+ * Longer values are shown as JSON, which the browser parses itself. YAML is parsed by the server,
+ * which accepts twice this length.
+ */
 const YAML_MAX = 8192;
 
 const MODES = [
@@ -32,7 +38,10 @@ const MODES = [
   { value: "text", title: "Text" },
 ];
 
-/** `given`: what the fields of a new one have at first. */
+/**
+ * Opens the editor. `before` is null for a new resource, and `given` holds initial values of its
+ * fields.
+ */
 export function openEditor(kind: Kind, before: ResourceDocument | null, given: Values = {}): void {
   const word = KIND_WORDS[kind];
   openDialog({
@@ -42,12 +51,12 @@ export function openEditor(kind: Kind, before: ResourceDocument | null, given: V
   });
 }
 
-function textOf(value: Mapping): string {
+function resourceToText(value: Mapping): string {
   const yaml = yamlText(value);
   return yaml.length <= YAML_MAX ? yaml : JSON.stringify(value, null, 2);
 }
 
-async function parsed(yaml: string): Promise<Mapping> {
+async function parseResourceText(yaml: string): Promise<Mapping> {
   let value: unknown;
   try {
     value = JSON.parse(yaml);
@@ -55,6 +64,7 @@ async function parsed(yaml: string): Promise<Mapping> {
     const path = apiPath(["resources", "parse"]);
     value = (await request<Mapping>("POST", path, { body: { yaml } })).data["value"] ?? {};
   }
+
   if (isMapping(value)) return value;
   const detail = "Write keys with their values, such as ttlSecs: 60.";
   throw new Refusal({ detail: "The text is not a mapping.", errors: [{ field: "yaml", detail }] });
@@ -71,57 +81,73 @@ function Editor({ kind, before, given, close }: EditorProps) {
   const written = isMapping(before?.value) ? before.value : {};
   // The endpoints of a pool are edited one by one.
   const endpoints = kind === "pools" ? written["endpoints"] : undefined;
+
+  // The form shows `base`, with the edits in `typed` and `rules` on top. `text` is null unless the
+  // resource is edited as text.
   const [base, setBase] = useState(() => withPart(written, ["endpoints"], undefined) as Mapping);
   const [typed, setTyped] = useState(before === null ? { ...PROPOSED[kind], ...given } : given);
   const [rules, setRules] = useState<readonly Rule[] | null>(null);
   const [text, setText] = useState<string | null>(null);
   const rows = rowsOf(kind, typed["kind"] ?? base["kind"]);
   const { run, error } = useAction();
-  const type = (key: string) => (value: string) => setTyped((all) => ({ ...all, [key]: value }));
-  const present = async () => {
-    if (text !== null) return parsed(text);
+
+  const setFieldText = (key: string) => (value: string) =>
+    setTyped((current) => ({ ...current, [key]: value }));
+  const readEditedValue = async () => {
+    if (text !== null) return parseResourceText(text);
     const value = withTyped(kind, base, typed);
     return rules === null ? value : withRules(value, rules);
   };
-  const choose = (mode: string): void =>
+
+  const switchMode = (mode: string): void =>
     run(async () => {
-      const value = await present();
+      const value = await readEditedValue();
       setBase(value);
       setRules(null);
       setTyped(({ id = "", pool = "" }) => ({ id, pool }));
-      setText(mode === "text" ? textOf(value) : null);
+      setText(mode === "text" ? resourceToText(value) : null);
     });
-  const newId = [...(kind === "endpoints" ? [typed["pool"]] : []), typed["id"]];
-  const id = before?.id ?? newId.map((part) => part?.trim()).join("/");
+
+  const newIdParts = [...(kind === "endpoints" ? [typed["pool"]] : []), typed["id"]];
+  const id = before?.id ?? newIdParts.map((part) => part?.trim()).join("/");
   const editOf = async () => {
-    const own = await present();
-    const more = own["endpoints"] ?? {};
-    const isJoined = isMapping(endpoints) && isMapping(more);
-    const value = isJoined ? { ...own, endpoints: { ...endpoints, ...more } } : own;
+    const edited = await readEditedValue();
+    const addedEndpoints = edited["endpoints"] ?? {};
+    const isJoined = isMapping(endpoints) && isMapping(addedEndpoints);
+    const value = isJoined ? { ...edited, endpoints: { ...endpoints, ...addedEndpoints } } : edited;
     return { kind, id, before, value };
   };
-  const isOpened = before === null && (kind === "pools" || kind === "policies" || kind === "pops");
-  const onDone = () => isOpened && go(pageOf(kind, id));
-  const field = (row: FieldRow) => (
-    <KeyField key={row.key} row={row} base={base} typed={typed[row.key]} onInput={type(row.key)} />
+
+  const opensPageAfterwards =
+    before === null && (kind === "pools" || kind === "policies" || kind === "pops");
+  const onDone = () => opensPageAfterwards && go(pageOf(kind, id));
+
+  const renderField = (row: FieldRow) => (
+    <KeyField
+      key={row.key}
+      row={row}
+      base={base}
+      typed={typed[row.key]}
+      onInput={setFieldText(row.key)}
+    />
   );
   return (
     <ChangeForm editOf={editOf} close={close} onDone={onDone}>
-      {before === null && <div class="steering-fields">{idRows(kind).map(field)}</div>}
+      {before === null && <div class="steering-fields">{idRows(kind).map(renderField)}</div>}
       <div>
         <Switch
           label="Edit as"
           choices={MODES}
           value={text === null ? "form" : "text"}
-          onChoose={choose}
+          onChoose={switchMode}
         />
       </div>
       {text === null ? (
         <>
-          <div class="steering-fields">{rows.map(field)}</div>
+          <div class="steering-fields">{rows.map(renderField)}</div>
           {kind === "policies" && <Rules rules={rules ?? rulesOf(base)} onChange={setRules} />}
           {kind === "pools" && before === null && base["endpoints"] === undefined && (
-            <div class="steering-fields">{FIRST_ENDPOINT.map(field)}</div>
+            <div class="steering-fields">{FIRST_ENDPOINT.map(renderField)}</div>
           )}
           <OtherKeys base={base} rows={FIELDS[kind]} />
           <Problem error={error} />
@@ -149,7 +175,7 @@ function TextField(props: {
   onInput(text: string): void;
 }) {
   const { kind, text, error, onInput } = props;
-  const rest = kind === "pools" ? " The endpoints that the pool has are kept." : "";
+  const poolHint = kind === "pools" ? " The endpoints that the pool has are kept." : "";
   return (
     <Field
       label="YAML"
@@ -158,12 +184,13 @@ function TextField(props: {
       value={text}
       owns={(field) => field !== "id"}
       error={error?.errors.map(({ detail }) => detail).join("; ") || (error?.message ?? "")}
-      hint={`The keys of a ${KIND_WORDS[kind]} in azimuth.yaml. Comments are not kept.${rest}`}
+      hint={`The keys of a ${KIND_WORDS[kind]} in azimuth.yaml. Comments are not kept.${poolHint}`}
       onInput={onInput}
     />
   );
 }
 
+/** Names the keys of the resource that the form has no field for. */
 function OtherKeys({ base, rows }: { base: Mapping; rows: readonly FieldRow[] }) {
   const isShown = (key: string): boolean =>
     (key === "match" && hasOnlyPlainRules(base)) ||
@@ -188,17 +215,20 @@ function KeyField({ row, base, typed, onInput }: KeyFieldProps) {
   const { key, label, type, hint, otherwise = "", isRequired = false, choices, refers, owns } = row;
   const ids = useIds(refers);
   const written = key === "id" || key === "pool" ? "" : fieldText(row, base);
+  // A policy with a default rule under `match` does not need these fields.
   const isInRules =
     isMapping(base["match"]) &&
     "default" in base["match"] &&
     ["pools", "shares", "overflow"].includes(key);
   if (written === null || (isInRules && written === "")) return null;
+
   const value = typed ?? written;
-  const head = type === "list" ? value.replace(/[^\s,]*$/, "") : "";
-  // The default needs no key.
-  const titles = Object.entries(choices ?? {}).map(([one, title], i) => {
-    return { value: i === 0 && written !== one && !isRequired ? "" : one, title };
+  const completedItems = type === "list" ? value.replace(/[^\s,]*$/, "") : "";
+  // Choosing the default, which is the first choice, gives "" so that no key is written.
+  const titles = Object.entries(choices ?? {}).map(([choice, title], i) => {
+    return { value: i === 0 && written !== choice && !isRequired ? "" : choice, title };
   });
+
   return (
     <Field
       label={label}
@@ -209,7 +239,7 @@ function KeyField({ row, base, typed, onInput }: KeyFieldProps) {
       onInput={onInput}
       placeholder={otherwise}
       {...(choices && { choices: titles })}
-      {...(refers && { suggestions: ids.map((id) => head + id) })}
+      {...(refers && { suggestions: ids.map((id) => completedItems + id) })}
       {...(owns && { owns: (field: string) => owns.test(field) })}
     />
   );

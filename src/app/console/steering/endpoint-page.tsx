@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The page of one endpoint: all that is known about it. */
+/** The page of one endpoint: its status, probe results, load, history and definition. */
 import type { EndpointStatus } from "../../../state/documents/documents.ts";
 import { href } from "../data/address.ts";
 import { apiPath } from "../data/client.ts";
@@ -15,7 +15,7 @@ import { MachineCard } from "./machine.tsx";
 import { Definition, DeleteButton, EditButton } from "./origin.tsx";
 import { findingsOf } from "./words.ts";
 
-/** The addresses of a host name follow it in the list. */
+/** The request also lists the addresses of an endpoint with a host name, which follow it. */
 const LISTED_MAX = 20;
 const DAY_MS = 86_400_000;
 
@@ -23,31 +23,33 @@ export function EndpointPage({ pool, name }: { pool: string; name: string }) {
   const id = `${pool}/${name}`;
   const path = apiPath(["endpoints"], { pool, find: id, limit: LISTED_MAX, history: true });
   const loaded = useDocument<EndpointStatus[]>(path);
-  const one = loaded.data?.find(({ endpoint }) => endpoint === id);
+  const details = loaded.data?.find(({ endpoint }) => endpoint === id);
   const up = tabOf("Endpoints");
-  const actions = one && (
+
+  const actions = details && (
     <>
-      <EndpointForce of={one} />
-      {isWritten(one) && <DeleteButton kind="endpoints" id={id} leaveTo={up.href} />}
-      {isWritten(one) && <EditButton kind="endpoints" id={id} />}
+      <EndpointForce of={details} />
+      {isWritten(details) && <DeleteButton kind="endpoints" id={id} leaveTo={up.href} />}
+      {isWritten(details) && <EditButton kind="endpoints" id={id} />}
     </>
   );
+
   return (
-    <View title={id} up={up} note={one && <Status of={one} />} actions={actions}>
+    <View title={id} up={up} note={details && <Status of={details} />} actions={actions}>
       <Await of={loaded}>
         {(rows) => {
-          if (one === undefined) return <Notice tone="warn">There is no endpoint {id}.</Notice>;
+          if (details === undefined) return <Notice tone="warn">There is no endpoint {id}.</Notice>;
           const members = rows.filter(({ memberOf }) => memberOf === id);
-          return <Details one={one} members={members.map(({ endpoint }) => endpoint)} />;
+          return <Details of={details} members={members.map(({ endpoint }) => endpoint)} />;
         }}
       </Await>
     </View>
   );
 }
 
-function Details({ one, members }: { one: EndpointStatus; members: readonly string[] }) {
-  const { endpoint, status, probed, forced, weight, source, listedSince } = one;
-  const findings = findingsOf(one);
+function Details({ of, members }: { of: EndpointStatus; members: readonly string[] }) {
+  const { endpoint, status, probed, forced, weight, source, listedSince } = of;
+  const findings = findingsOf(of);
   return (
     <>
       {findings.length > 0 && (
@@ -60,9 +62,9 @@ function Details({ one, members }: { one: EndpointStatus; members: readonly stri
       <Card title="Endpoint">
         <Facts
           facts={{
-            Answer: <Answers of={one} />,
-            Pool: <To kind="pools" id={one.pool} />,
-            POP: <To kind="pops" id={one.pop} />,
+            Answer: <Answers of={of} />,
+            Pool: <To kind="pools" id={of.pool} />,
+            POP: <To kind="pops" id={of.pop} />,
             Weight: weight === 0 ? "0, a standby" : weight,
             "By its probes": probed !== status && probed,
             Forced: forced?.since && <Ago at={forced.since} />,
@@ -73,18 +75,19 @@ function Details({ one, members }: { one: EndpointStatus; members: readonly stri
           }}
         />
       </Card>
-      <MachineCard of={one} isWritten={isWritten(one)} />
-      <Probes one={one} />
-      <Loads one={one} />
+      <MachineCard of={of} isWritten={isWritten(of)} />
+      <Probes of={of} />
+      <Loads of={of} />
       <div class="columns">
-        <History one={one} />
-        {isWritten(one) ? <Definition kind="endpoints" id={endpoint} /> : <NotWritten one={one} />}
+        <History of={of} />
+        {isWritten(of) ? <Definition kind="endpoints" id={endpoint} /> : <NoDefinition of={of} />}
       </div>
     </>
   );
 }
 
-function NotWritten({ one: { source, memberOf, host } }: { one: EndpointStatus }) {
+/** For an endpoint that comes from a source or a host name, and so has no definition of its own. */
+function NoDefinition({ of: { source, memberOf, host } }: { of: EndpointStatus }) {
   return (
     <Card title="Definition">
       {source === undefined ? (
@@ -101,16 +104,16 @@ function NotWritten({ one: { source, memberOf, host } }: { one: EndpointStatus }
   );
 }
 
-function Probes({ one: { addresses, observed = [], probesUpMin } }: { one: EndpointStatus }) {
+function Probes({ of: { addresses, observed = [], probesUpMin } }: { of: EndpointStatus }) {
   const rows = [...addresses, ...observed];
   type Row = (typeof rows)[number];
-  const result = ({ status, since }: Row) => (
+  const resultCell = ({ status, since }: Row) => (
     <>
       <Badge tone={toneOf(status)}>{status}</Badge>{" "}
       <span class="hint">{since && <Ago at={since} />}</span>
     </>
   );
-  const name = (row: Row) => (
+  const nameCell = (row: Row) => (
     <>
       {row.probe}{" "}
       <span class="hint">
@@ -118,6 +121,7 @@ function Probes({ one: { addresses, observed = [], probesUpMin } }: { one: Endpo
       </span>
     </>
   );
+
   return (
     <Card title="Probes">
       <Table
@@ -126,8 +130,8 @@ function Probes({ one: { addresses, observed = [], probesUpMin } }: { one: Endpo
         keyOf={(row) => String(rows.indexOf(row))}
         empty="It is not probed."
         columns={[
-          { title: "Probe", kind: "name", cell: name },
-          { title: "Result", cell: result },
+          { title: "Probe", kind: "name", cell: nameCell },
+          { title: "Result", cell: resultCell },
           {
             title: "Asks",
             kind: "long",
@@ -153,7 +157,7 @@ function Probes({ one: { addresses, observed = [], probesUpMin } }: { one: Endpo
   );
 }
 
-function Loads({ one: { load } }: { one: EndpointStatus }) {
+function Loads({ of: { load } }: { of: EndpointStatus }) {
   if (!load) return null;
   const amount = (value: number | null) => (value === null ? "unknown" : numberText(value));
   const rows = [{ ...load, name: "load" }, ...(load.resources ?? [])];
@@ -185,14 +189,14 @@ function Loads({ one: { load } }: { one: EndpointStatus }) {
   );
 }
 
-function History({ one }: { one: EndpointStatus }) {
-  const more = <a href={href(["activity"], { find: one.endpoint })}>Activity</a>;
+function History({ of }: { of: EndpointStatus }) {
+  const activityLink = <a href={href(["activity"], { find: of.endpoint })}>Activity</a>;
   return (
-    <Card title="Last day" actions={more}>
-      <Strip of={one} spanMs={DAY_MS} />
+    <Card title="Last day" actions={activityLink}>
+      <Strip of={of} spanMs={DAY_MS} />
       <Table
         label="States"
-        rows={(one.history ?? []).toReversed()}
+        rows={(of.history ?? []).toReversed()}
         keyOf={({ since }) => since}
         pageSize={6}
         empty=""

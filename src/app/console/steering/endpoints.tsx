@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The table of endpoints, for their tab and for the pages of pools and POPs. */
+/**
+ * The table of endpoints with their status, load and actions. The tab "Endpoints" shows it, and so
+ * do the pages of pools and POPs.
+ */
 import type { EndpointStatus, PopStatus } from "../../../state/documents/documents.ts";
 import { useQuery } from "../data/address.ts";
 import { apiPath } from "../data/client.ts";
@@ -17,15 +20,17 @@ import { answerTexts, findingsOf } from "./words.ts";
 
 const STRIP_MS = 3_600_000;
 
-/** The states of the last hour, or of another span. */
+/** A coloured timeline of an endpoint's states over the last hour, or over `spanMs`. */
 export function Strip({ of, spanMs = STRIP_MS }: { of: EndpointStatus; spanMs?: number }) {
   const { history = [] } = of;
   const fromMs = useNow(30_000) - spanMs;
+  // Where each state begins, as a fraction of the span.
   const starts = history.map(({ since }) =>
     Math.min(0.99, Math.max(0, (Date.parse(since) - fromMs) / spanMs)),
   );
   const changes = starts.slice(1).filter((start) => start > 0).length;
   const words = changes === 0 ? "no change" : countText(changes, "change");
+
   return (
     <span class="steering-strip" role="img" aria-label={words}>
       {history.map(({ status, since }, i) => (
@@ -42,7 +47,7 @@ export function Strip({ of, spanMs = STRIP_MS }: { of: EndpointStatus; spanMs?: 
 }
 
 export function Status({ of: { status, history } }: { of: EndpointStatus }) {
-  // The first state began at an unknown time.
+  // The first entry of the history is skipped, because its true start is unknown.
   const since = history?.slice(1).at(-1)?.since;
   if (status === "up") return <span class="good">up</span>;
   return (
@@ -53,16 +58,17 @@ export function Status({ of: { status, history } }: { of: EndpointStatus }) {
   );
 }
 
-function fullRatioOf({ load }: EndpointStatus): number | null {
-  const all = load ? [load, ...(load.resources ?? [])] : [];
-  const ratios = all.flatMap(({ value, capacity }) =>
+/** Returns the load of the endpoint's fullest resource, as a fraction of its capacity. */
+function findFullRatio({ load }: EndpointStatus): number | null {
+  const loads = load ? [load, ...(load.resources ?? [])] : [];
+  const ratios = loads.flatMap(({ value, capacity }) =>
     value !== null && capacity ? value / capacity : [],
   );
   return ratios.length === 0 ? null : Math.max(...ratios);
 }
 
 function EndpointLoad({ of }: { of: EndpointStatus }) {
-  const ratio = fullRatioOf(of);
+  const ratio = findFullRatio(of);
   if (ratio !== null || !of.load) return <Load of={ratio} />;
   const { value, reason } = of.load;
   return (
@@ -72,7 +78,10 @@ function EndpointLoad({ of }: { of: EndpointStatus }) {
   );
 }
 
-/** It is in the configuration, and not added from outside. */
+/**
+ * Whether an endpoint is defined in the configuration, and not derived from a source or a host
+ * name.
+ */
 export const isWritten = ({ source, memberOf }: EndpointStatus): boolean =>
   source === undefined && memberOf === undefined;
 
@@ -89,7 +98,7 @@ export function Answers({ of }: { of: EndpointStatus }) {
   ));
 }
 
-function columnsOf(
+function buildColumns(
   rows: readonly EndpointStatus[],
   hasPop: boolean,
 ): (Column<EndpointStatus> | false)[] {
@@ -104,28 +113,28 @@ function columnsOf(
         </>
       ),
     },
-    { title: "Status", cell: (one) => <Status of={one} /> },
-    rows.some((one) => findingsOf(one).length > 0) && {
+    { title: "Status", cell: (row) => <Status of={row} /> },
+    rows.some((row) => findingsOf(row).length > 0) && {
       title: "Why",
       kind: "long",
-      cell: (one) => findingsOf(one).join("; "),
+      cell: (row) => findingsOf(row).join("; "),
     },
     hasPop && { title: "POP", cell: ({ pop }) => <To kind="pops" id={pop} /> },
-    { title: "Answer", cell: (one) => <Answers of={one} /> },
+    { title: "Answer", cell: (row) => <Answers of={row} /> },
     {
       title: "Weight",
       kind: "number",
       cell: ({ weight }) => (weight === 0 ? "standby" : numberText(weight ?? 0)),
     },
-    rows.some(({ load }) => load) && { title: "Load", cell: (one) => <EndpointLoad of={one} /> },
-    { title: "Last hour", cell: (one) => <Strip of={one} /> },
+    rows.some(({ load }) => load) && { title: "Load", cell: (row) => <EndpointLoad of={row} /> },
+    { title: "Last hour", cell: (row) => <Strip of={row} /> },
     {
       title: "Actions",
       kind: "actions",
-      cell: (one) => (
+      cell: (row) => (
         <>
-          <EndpointForce of={one} />
-          {isWritten(one) && <EditButton kind="endpoints" id={one.endpoint} isSmall />}
+          <EndpointForce of={row} />
+          {isWritten(row) && <EditButton kind="endpoints" id={row.endpoint} isSmall />}
         </>
       ),
     },
@@ -137,7 +146,7 @@ const rowToneOf = ({ status }: EndpointStatus): Tone => (status === "up" ? "" : 
 function Filter(props: { name: string; label: string; all: string; values: readonly string[] }) {
   const [value, choose] = useQuery(props.name);
   const values = new Set([...props.values, ...(value === "" ? [] : [value])]);
-  const choices = [...values].map((one) => ({ value: one, title: idText(one) }));
+  const choices = [...values].map((id) => ({ value: id, title: idText(id) }));
   return (
     <Select
       label={props.label}
@@ -163,7 +172,7 @@ function PlaceFilters() {
   );
 }
 
-/** `of`: the pool or POP whose page it is on. */
+/** `of` limits the table to one pool or POP, on the page of that. */
 export function Endpoints({ of }: { of?: { readonly pool: string } | { readonly pop: string } }) {
   const [[find], [status], [pool], [pop]] = [
     useQuery("find"),
@@ -171,6 +180,7 @@ export function Endpoints({ of }: { of?: { readonly pool: string } | { readonly 
     useQuery("pool"),
     useQuery("pop"),
   ];
+
   const actions = (
     <>
       <Find label="Find by name or address" />
@@ -180,17 +190,19 @@ export function Endpoints({ of }: { of?: { readonly pool: string } | { readonly 
       <NewButton kind="endpoints" {...(of && { given: of })} />
     </>
   );
-  const none = "There are no endpoints. An endpoint is an address that a steered name can get.";
+
+  const noEndpointsText =
+    "There are no endpoints. An endpoint is an address that a steered name can get.";
   return (
     <Card title="Endpoints" actions={actions}>
       <PagedTable<EndpointStatus>
         label="Endpoints"
         path={["endpoints"]}
         filter={{ find, status, pool, pop, ...of, history: true }}
-        columns={(rows) => columnsOf(rows, of === undefined || "pool" in of)}
+        columns={(rows) => buildColumns(rows, of === undefined || "pool" in of)}
         keyOf={({ endpoint }) => endpoint}
         toneOf={rowToneOf}
-        empty={find + status + pool + pop === "" ? none : "No endpoint matches."}
+        empty={find + status + pool + pop === "" ? noEndpointsText : "No endpoint matches."}
       />
     </Card>
   );

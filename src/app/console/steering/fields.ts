@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The common keys of each kind of resource as fields of a form. All other keys are edited as text. */
+/**
+ * Defines the form fields of the resource editor for each kind of steering resource, and converts
+ * between their text and the resource's values. Only common keys have a field; the others are
+ * edited as YAML.
+ */
 import { findKindFacts, listKindsWith } from "../../../base/common/probe.ts";
 import { type SentKind, sentKinds } from "../../../base/common/probe-kinds.ts";
 import { wordsOf } from "../zones/words.ts";
@@ -9,19 +13,22 @@ import type { Kind } from "./trial.ts";
 export interface FieldRow {
   readonly key: string;
   readonly label: string;
-  /** `list`: ids with commas between them. `shares`: `own 90, rented 10`. */
+  /**
+   * How the text is parsed. `list` is ids separated by commas, and `shares` is like `own 90, rented
+   * 10`.
+   */
   readonly type?: "number" | "list" | "shares";
   readonly hint?: string;
-  /** What counts if it is left empty. */
+  /** The default that applies if the field is empty. It is shown as the placeholder. */
   readonly otherwise?: string;
   readonly isRequired?: boolean;
-  /** Values with their words. The first one is the default. */
+  /** The label of each allowed value. The first one is the default. */
   readonly choices?: Readonly<Record<string, string>>;
-  /** The kind whose ids are suggested. */
+  /** The kind of resource whose ids are suggested. */
   readonly refers?: "pops" | "pools" | "probes" | "maps";
-  /** The errors that it shows, if not those about its key. */
+  /** Matches the paths of the errors that this field shows, in place of its key. */
   readonly owns?: RegExp;
-  /** The kinds of probes that have it; all if not given. */
+  /** The kinds of probe that have this field; all if not given. */
   readonly kinds?: readonly string[];
 }
 
@@ -40,14 +47,17 @@ export const ALL_DOWN = {
   servfail: "answer with SERVFAIL",
 } as const;
 
-const number = (key: string, label: string, otherwise: string, hint = ""): FieldRow => {
+const numberField = (key: string, label: string, otherwise: string, hint = ""): FieldRow => {
   return { key, label, type: "number", otherwise, hint };
 };
 
 /** The form offers these before the other kinds. */
 const USUAL_KINDS: readonly SentKind[] = ["http", "https", "tcp", "tls", "icmp", "udp"];
 
-/** Kinds without a label are written as text, and so are `file` and `command`, which need files. */
+/**
+ * Lists the probe kinds that the form offers. Kinds without a label must be written as YAML, and so
+ * must `file` and `command`, which need files.
+ */
 function listProbeChoices(): Record<string, string> {
   const choices: Record<string, string> = {};
   for (const kind of [...USUAL_KINDS, ...sentKinds]) {
@@ -60,22 +70,22 @@ function listProbeChoices(): Record<string, string> {
 const limitToKinds = (row: FieldRow): FieldRow => ({ ...row, kinds: listKindsWith(row.key) });
 
 export const FIELDS: Readonly<Record<Kind, readonly FieldRow[]>> = {
-  // The view Zones has their form.
+  // Steered names have their form in the view Zones.
   names: [],
   probes: [
     { key: "kind", label: "Kind", choices: listProbeChoices(), isRequired: true },
-    limitToKinds(number("port", "Port", "", "If empty, 80, or 443 with TLS.")),
+    limitToKinds(numberField("port", "Port", "", "If empty, 80, or 443 with TLS.")),
     limitToKinds({ key: "path", label: "Path", otherwise: "/" }),
     limitToKinds({ key: "host", label: "Host name", hint: "For the request and the certificate." }),
     limitToKinds({ key: "method", label: "Method", choices: { HEAD: "HEAD", GET: "GET" } }),
     limitToKinds({ key: "service", label: "Service" }),
     limitToKinds({ key: "send", label: "Text to send" }),
     limitToKinds({ key: "expect", label: "Expected text", hint: "The reply must contain it." }),
-    { ...number("intervalMs", "Interval in ms", "3000"), kinds: sentKinds },
-    { ...number("timeoutMs", "Time limit in ms", "500", "Of one attempt."), kinds: sentKinds },
-    { ...number("retries", "Retries in a round", "2"), kinds: sentKinds },
-    { ...number("fall", "Failed rounds until down", "1"), kinds: sentKinds },
-    { ...number("rise", "Good rounds until up", "3"), kinds: sentKinds },
+    { ...numberField("intervalMs", "Interval in ms", "3000"), kinds: sentKinds },
+    { ...numberField("timeoutMs", "Time limit in ms", "500", "Of one attempt."), kinds: sentKinds },
+    { ...numberField("retries", "Retries in a round", "2"), kinds: sentKinds },
+    { ...numberField("fall", "Failed rounds until down", "1"), kinds: sentKinds },
+    { ...numberField("rise", "Good rounds until up", "3"), kinds: sentKinds },
   ],
   maps: [
     {
@@ -118,10 +128,10 @@ export const FIELDS: Readonly<Record<Kind, readonly FieldRow[]>> = {
       choices: { nearest: "the nearest POP", weight: "all endpoints, by weight" },
     },
     { key: "picker", label: "Choice of endpoint", choices: PICKERS },
-    number("answers", "Records in an answer", "1"),
-    number("ttlSecs", "TTL in seconds", "300"),
-    number("ttlDegradedSecs", "TTL after a failure", "60"),
-    number("slowStartSecs", "Slow start in seconds", "60", "From recovery to full weight."),
+    numberField("answers", "Records in an answer", "1"),
+    numberField("ttlSecs", "TTL in seconds", "300"),
+    numberField("ttlDegradedSecs", "TTL after a failure", "60"),
+    numberField("slowStartSecs", "Slow start in seconds", "60", "From recovery to full weight."),
     { key: "allDown", label: "If all are down", choices: ALL_DOWN },
   ],
   pools: [
@@ -138,10 +148,15 @@ export const FIELDS: Readonly<Record<Kind, readonly FieldRow[]>> = {
       hint: "An id from the section loads of the configuration.",
     },
     { key: "discover", label: "Sources", type: "list", hint: "Sources add endpoints to the pool." },
-    number("targetRatio", "Fill a POP up to", "0.7", "Fraction of its capacity, 0.05 to 1."),
-    number("minUpRatio", "Minimum healthy share", "0", "Below this, the next pool is preferred."),
-    number("failoverDelaySecs", "Failover delay in seconds", "0"),
-    number("failbackDelaySecs", "Failback delay in seconds", "0"),
+    numberField("targetRatio", "Fill a POP up to", "0.7", "Fraction of its capacity, 0.05 to 1."),
+    numberField(
+      "minUpRatio",
+      "Minimum healthy share",
+      "0",
+      "Below this, the next pool is preferred.",
+    ),
+    numberField("failoverDelaySecs", "Failover delay in seconds", "0"),
+    numberField("failbackDelaySecs", "Failback delay in seconds", "0"),
   ],
   endpoints: [
     { key: "pop", label: "POP", refers: "pops", isRequired: true },
@@ -149,31 +164,37 @@ export const FIELDS: Readonly<Record<Kind, readonly FieldRow[]>> = {
     { key: "v6", label: "IPv6 address" },
     { key: "host", label: "Host name", hint: "Clients get the addresses of this name." },
     { key: "target", label: "CNAME target" },
-    number("weight", "Weight", "100", "0 makes it a standby."),
-    number("capacity", "Capacity", "", "In the unit of its load."),
+    numberField("weight", "Weight", "100", "0 makes it a standby."),
+    numberField("capacity", "Capacity", "", "In the unit of its load."),
   ],
   pops: [
-    { ...number("latitude", "Latitude", "", "Degrees; north is positive."), isRequired: true },
-    { ...number("longitude", "Longitude", "", "Degrees; east is positive."), isRequired: true },
+    { ...numberField("latitude", "Latitude", "", "Degrees; north is positive."), isRequired: true },
+    {
+      ...numberField("longitude", "Longitude", "", "Degrees; east is positive."),
+      isRequired: true,
+    },
     { key: "country", label: "Country", hint: "Two capitals, such as DE." },
-    number("capacity", "Capacity", "", "In the unit of the load."),
-    number("bias", "Bias in percent", "0", "50 halves its distance to clients."),
-    number("costKm", "Extra distance in km", "0"),
+    numberField("capacity", "Capacity", "", "In the unit of the load."),
+    numberField("bias", "Bias in percent", "0", "50 halves its distance to clients."),
+    numberField("costKm", "Extra distance in km", "0"),
   ],
 };
 
-/** What the form of a new resource has at first. */
+/** The initial field values of a new resource. */
 export const PROPOSED: Readonly<Partial<Record<Kind, Readonly<Record<string, string>>>>> = {
   probes: { kind: "http" },
   maps: { database: "builtin" },
 };
 
-/** `probeKind`: the value of the key `kind`, which only probes have. */
+/**
+ * Returns the fields of a kind of resource. `probeKind` is the value of the key `kind`, which only
+ * probes have.
+ */
 export function rowsOf(kind: Kind, probeKind: unknown): readonly FieldRow[] {
   return FIELDS[kind].filter(({ kinds }) => kinds?.includes(String(probeKind)) ?? true);
 }
 
-/** A new pool needs an endpoint or a source. */
+/** Extra fields for a new pool, which needs an endpoint or a source. */
 export const FIRST_ENDPOINT: readonly FieldRow[] = [
   { key: "firstId", label: "First endpoint", otherwise: "main", owns: /^endpoints(\.[^.]+)?$/ },
   { key: "firstPop", label: "Its POP", refers: "pops", owns: /^endpoints\..+\.pop$/ },
@@ -198,40 +219,46 @@ export const KEY_WORDS: ReadonlyMap<string, string> = new Map([
   ["endpoints", "Endpoints"],
 ]);
 
-/** What a field shows; null if the value has a form that the field cannot hold. */
+/** Returns the text that a field shows, or null if the field cannot represent the value. */
 export function fieldText({ key, type, choices }: FieldRow, resource: Mapping): string | null {
   // `pool` is short for a list of one.
   const value = resource[key] ?? (key === "pools" ? resource["pool"] : undefined);
   if (value === undefined) return "";
   if (choices && !Object.hasOwn(choices, String(value))) return null;
+
   if (type === "shares" && isMapping(value)) {
     return Object.entries(value)
       .map(([id, share]) => `${id} ${share}`)
       .join(", ");
   }
+
   const parts = type === "list" ? [value].flat() : [value];
-  return parts.some((one) => typeof one === "object") ? null : parts.join(", ");
+  return parts.some((part) => typeof part === "object") ? null : parts.join(", ");
 }
 
-/** Text that is no number is left for the server to refuse, with its words. */
-const numberOf = (text: string): number | string =>
+/** Text that is not a number is passed on unchanged, so that the server reports the error. */
+const parseNumber = (text: string): number | string =>
   /^[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/i.test(text) ? Number(text) : text;
 
-function typedValue({ type }: FieldRow, text: string): unknown {
+function parseFieldText({ type }: FieldRow, text: string): unknown {
   if (text === "") return undefined;
-  if (type === "number") return numberOf(text);
+  if (type === "number") return parseNumber(text);
   if (type === "list") return wordsOf(text);
   if (type !== "shares") return text;
-  const parts = text.split(",").filter((one) => one.trim() !== "");
+
+  const parts = text.split(",").filter((part) => part.trim() !== "");
   return Object.fromEntries(
     parts.map((part) => {
       const [id = "", ...share] = part.trim().split(/:?\s+/);
-      return [id, numberOf(share.join(""))];
+      return [id, parseNumber(share.join(""))];
     }),
   );
 }
 
-/** Only the keys whose text was changed are touched, and those that a probe of another kind does not have. */
+/**
+ * Applies the typed texts to a resource. It changes only the keys whose text was edited. When the
+ * kind of a probe was chosen, it also removes the keys that this kind does not have.
+ */
 export function withTyped(
   kind: Kind,
   resource: Mapping,
@@ -239,11 +266,12 @@ export function withTyped(
 ): Mapping {
   let value: unknown = resource;
   const shown = rowsOf(kind, typed["kind"] ?? resource["kind"]);
-  const hidden = typed["kind"] === undefined ? undefined : "";
+  const hiddenFieldText = typed["kind"] === undefined ? undefined : "";
+
   for (const row of FIELDS[kind]) {
-    const text = shown.includes(row) ? typed[row.key]?.trim() : hidden;
+    const text = shown.includes(row) ? typed[row.key]?.trim() : hiddenFieldText;
     if (text === undefined || text === fieldText(row, resource)) continue;
-    value = withPart(value, [row.key], typedValue(row, text));
+    value = withPart(value, [row.key], parseFieldText(row, text));
     if (row.key === "pools") value = withPart(value, ["pool"], undefined);
   }
   return withFirstEndpoint(value, typed) as Mapping;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the tabs of Steering share: the frame, lists in pages, links, and health. */
+/**
+ * Components that the tabs of the view Steering share: the frame with the tabs, a table that the
+ * server pages, links to resources, and displays of health and load.
+ */
 import type { ComponentChildren } from "preact";
 import { isStagedId } from "../../../base/common/staged-id.ts";
 import type { EndpointCounts } from "../../../steering/planning/report-shapes.ts";
@@ -15,7 +18,7 @@ import { idText, numberText } from "../parts/words.ts";
 import { countsOf, loadTone } from "./words.ts";
 
 const PAGE_SIZE = 50;
-/** For what changes only with the configuration. */
+/** The poll interval for documents that change only with the configuration. */
 export const RARELY_MS = 30_000;
 
 const TABS = ["Policies", "Pools", "Endpoints", "POPs", "Sources", "Explain"] as const;
@@ -27,13 +30,15 @@ export const tabOf = (title: Tab) => ({
 });
 
 export function Frame({ tab, children }: { tab: Tab; children: ComponentChildren }) {
-  const outside = [
+  // The tab Sources is offered only if there are sources of endpoints or ALIAS records.
+  const sourceLists = [
     useDocument<unknown[]>(apiPath(["sources"]), RARELY_MS),
     useDocument<unknown[]>(apiPath(["aliases"], { limit: 1 }), RARELY_MS),
   ];
-  const hasSources = tab === "Sources" || outside.some(({ data }) => data?.length);
-  const tabs = TABS.filter((one) => one !== "Sources" || hasSources).map(tabOf);
+  const hasSources = tab === "Sources" || sourceLists.some(({ data }) => data?.length);
+  const tabs = TABS.filter((title) => title !== "Sources" || hasSources).map(tabOf);
   const changes = <a href={href(["steering", "changes"])}>Differences from the files</a>;
+
   return (
     <View title="Steering" actions={changes}>
       <Tabs label="Steering" tabs={tabs} current={tab} />
@@ -42,7 +47,7 @@ export function Frame({ tab, children }: { tab: Tab; children: ComponentChildren
   );
 }
 
-/** The search of a list, kept in the address. */
+/** The search box of a list. Its text is kept in the address. */
 export function Find({ label }: { label: string }) {
   const [find, setFind] = useQuery("find");
   return <Search label={label} value={find} onSearch={setFind} />;
@@ -54,7 +59,7 @@ interface PagedProps<T> extends Omit<TableProps<T>, "rows" | "columns"> {
   readonly columns: (rows: readonly T[]) => TableProps<T>["columns"];
 }
 
-/** A list that the server searches and pages, with trouble first. */
+/** A table of a list that the server filters and pages, with troubled rows first. */
 export function PagedTable<T>({ path, filter, columns, ...table }: PagedProps<T>) {
   const { cursor, pager } = useCursor(JSON.stringify([path, filter]));
   const list = useDocument<T[]>(
@@ -62,6 +67,7 @@ export function PagedTable<T>({ path, filter, columns, ...table }: PagedProps<T>
   );
   const pages = pager(list.answer?.next ?? "");
   const total = Number(list.answer?.headers.get("x-total-count"));
+
   return (
     <Await of={list}>
       {(rows) => (
@@ -76,10 +82,10 @@ export function PagedTable<T>({ path, filter, columns, ...table }: PagedProps<T>
 
 const SUGGESTED_MAX = 200;
 
-/** The ids that a field suggests. */
+/** Returns the ids of the resources of a kind, as suggestions for a field. */
 export function useIds(kind: "pops" | "pools" | "probes" | "maps" | undefined): readonly string[] {
   const limit = SUGGESTED_MAX;
-  // The written form of a pool has all its endpoints.
+  // Pools are read from their summaries, because their resources contain all their endpoints.
   const path =
     kind === "pools"
       ? apiPath(["steering", "pools"], { limit })
@@ -90,11 +96,19 @@ export function useIds(kind: "pops" | "pools" | "probes" | "maps" | undefined): 
 
 type Linked = "policies" | "pools" | "pops" | "endpoints";
 
+/**
+ * Returns the address segments of a resource's page. The id of an endpoint, `pool/name`, gives two.
+ */
 export const pageOf = (kind: Linked, id: string): readonly string[] => {
-  const at = kind === "endpoints" ? id.indexOf("/") : -1;
-  return ["steering", kind, ...(at < 0 ? [id] : [id.slice(0, at), id.slice(at + 1)])];
+  const slashIndex = kind === "endpoints" ? id.indexOf("/") : -1;
+  return [
+    "steering",
+    kind,
+    ...(slashIndex < 0 ? [id] : [id.slice(0, slashIndex), id.slice(slashIndex + 1)]),
+  ];
 };
 
+/** A link to the page of a resource. */
 export function To({ kind, id }: { kind: Linked; id: string }) {
   return <a href={href(pageOf(kind, id))}>{idText(id)}</a>;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Adds, replaces, removes and drains a machine, each in one step. A machine is an address in any pools. */
+/**
+ * Buttons and dialogs that add, replace, delete or drain a machine, each with a single request. A
+ * machine is an IP address, and comprises the endpoints with that address in all pools.
+ */
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { MachineResult } from "../../../features/resources/machine-documents.ts";
@@ -30,7 +33,7 @@ import { TriedProbes, titleOf, Warnings } from "./trial-view.tsx";
 
 interface AddProps {
   readonly title?: string;
-  /** The pool or POP whose page it is on. */
+  /** The pool or POP on whose page the button is. */
   readonly given?: { readonly pool?: string; readonly pop?: string } | undefined;
 }
 
@@ -52,13 +55,16 @@ export function AddMachineButton({ title = "Add a machine", given = {} }: AddPro
   );
 }
 
-/** `isWritten`: it does not come from a source or a host name. */
+/**
+ * `isWritten` is true if the endpoint is defined in the configuration, and not derived from a
+ * source or a host name.
+ */
 export function MachineCard({ of, isWritten }: { of: EndpointStatus; isWritten: boolean }) {
   const may = useMay();
   const addresses = [of.v4, of.v6].flatMap((address) => address ?? []);
   if (addresses.length === 0 || !may("drain")) return null;
 
-  const action = (verb: string, address: string, open: (address: string) => void) => (
+  const actionButton = (verb: string, address: string, open: (address: string) => void) => (
     <button
       type="button"
       class="small"
@@ -74,28 +80,28 @@ export function MachineCard({ of, isWritten }: { of: EndpointStatus; isWritten: 
       {addresses.map((address) => (
         <div key={address} class="row">
           <span class="mono">{address}</span>
-          {action("Drain", address, openForce)}
-          {isWritten && may("replaceMachine") && action("Replace", address, openReplacement)}
-          {isWritten && may("removeMachine") && action("Delete", address, openRemoval)}
+          {actionButton("Drain", address, openForce)}
+          {isWritten && may("replaceMachine") && actionButton("Replace", address, openReplacement)}
+          {isWritten && may("removeMachine") && actionButton("Delete", address, openRemoval)}
         </div>
       ))}
     </Card>
   );
 }
 
-/** The endpoint of the page is gone afterwards. */
+/** After a replacement or deletion, the endpoint of the current page no longer exists. */
 const leavePage = (): void => location.assign(tabOf("Endpoints").href);
 
-function openReplacement(old: string): void {
+function openReplacement(oldAddress: string): void {
   const toStep = (addresses: readonly AddressRow[]) =>
-    ({ method: "PUT", path: ["machines", old], body: { addresses } }) as const;
+    ({ method: "PUT", path: ["machines", oldAddress], body: { addresses } }) as const;
   const hint = "If you leave it empty, the POP stays.";
   const content = (close: () => void) => (
     <MachineForm first={NO_ADDRESS} hint={hint} toStep={toStep} close={close} onDone={leavePage}>
       <p class="soft">The new machine gets the settings of the old one, but not its drain.</p>
     </MachineForm>
   );
-  openDialog({ title: `Replace machine ${old}`, isWide: true, content });
+  openDialog({ title: `Replace machine ${oldAddress}`, isWide: true, content });
 }
 
 function openRemoval(address: string): void {
@@ -105,19 +111,19 @@ function openRemoval(address: string): void {
 
 type TriedMachine = Tried<MachineResult>;
 
-interface Ending {
+interface DialogCallbacks {
   readonly close: () => void;
   readonly onDone?: () => void;
 }
 
-interface MachineFormProps extends Ending {
+interface MachineFormProps extends DialogCallbacks {
   readonly first: AddressRow;
   readonly hint?: string;
   readonly toStep: (addresses: readonly AddressRow[], values: Values) => Step;
   readonly children: ComponentChildren;
 }
 
-function MachineForm({ first, hint, toStep, children, ...ending }: MachineFormProps) {
+function MachineForm({ first, hint, toStep, children, ...callbacks }: MachineFormProps) {
   const [rows, setRows] = useState<readonly AddressRow[]>([first]);
   const [tried, setTried] = useState<TriedMachine | null>(null);
   const preview = (values: Values): Promise<void> => {
@@ -129,14 +135,14 @@ function MachineForm({ first, hint, toStep, children, ...ending }: MachineFormPr
   };
   return (
     <>
-      {/* It stays, so that nothing that was typed is lost. */}
+      {/* The form stays mounted, so that going back keeps what was typed. */}
       <div hidden={tried !== null}>
-        <Form submit="Preview" onCancel={ending.close} onSubmit={preview}>
+        <Form submit="Preview" onCancel={callbacks.close} onSubmit={preview}>
           {children}
           <AddressRows rows={rows} onChange={setRows} {...(hint && { hint })} />
         </Form>
       </div>
-      {tried && <Review tried={tried} back={() => setTried(null)} {...ending} />}
+      {tried && <Review tried={tried} back={() => setTried(null)} {...callbacks} />}
     </>
   );
 }
@@ -161,10 +167,10 @@ function Review({
   back,
   close,
   onDone,
-}: Ending & { tried: TriedMachine; back: () => void }) {
+}: DialogCallbacks & { tried: TriedMachine; back: () => void }) {
   const { step, result, needsForce } = tried;
   const save = async (): Promise<void> => {
-    await makeStep(tried, close, (made) => describeChanges(made, "Added", "Deleted"));
+    await makeStep(tried, close, (outcome) => describeChanges(outcome, "Added", "Deleted"));
     onDone?.();
   };
   return (
@@ -193,5 +199,7 @@ function Review({
 
 function describeChanges({ resources }: MachineResult, added: string, deleted: string): string {
   const byVerb = Map.groupBy(resources, ({ value }) => (value === null ? deleted : added));
-  return Array.from(byVerb, ([verb, own]) => `${verb} ${own.map(titleOf).join(", ")}.`).join(" ");
+  return Array.from(byVerb, ([verb, group]) => `${verb} ${group.map(titleOf).join(", ")}.`).join(
+    " ",
+  );
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Who goes where after a name is steered. The map of the overview shows traffic and health, which a new name does
- * not have yet. This one shows the whole world, with each country in the colour of its POP.
+ * The preview in the dialog "Steer a name": a world map and tables that show which clients will go
+ * to which POP. The map of the overview is not used, because it shows traffic and health, which a
+ * new name does not have yet. This one colours each country by its POP.
  */
 import { describeSharedPool } from "../../../base/common/shared-pool-text.ts";
 import type { NameResult } from "../../../state/documents/schema-steered-name.ts";
@@ -12,7 +13,7 @@ import { Table } from "../parts/table.tsx";
 import { bareName, regionText } from "../parts/words.ts";
 import { TriedProbes, Warnings } from "./trial-view.tsx";
 
-/** `--series-N` of parts/theme.css. */
+/** The number of `--series-N` colours in parts/theme.css. */
 const COLOURS = 10;
 
 export function NameSummary({ result, needsForce }: { result: NameResult; needsForce: boolean }) {
@@ -90,15 +91,21 @@ function PreviewMap(props: {
   colourOf: (pop: string) => Record<string, string>;
 }) {
   const { result, colourOf } = props;
-  // The first POP has the largest part, and serves IPv4 if the families differ.
+  // A region is coloured by its first POP, which has the largest share, and serves IPv4 if the
+  // families differ.
   const regions = result.destinations.flatMap((to) =>
-    to.pops.length === 0 ? [] : to.regions.map((one) => ({ ...one, to, pop: to.pops[0]!.pop })),
+    to.pops.length === 0
+      ? []
+      : to.regions.map((region) => ({ ...region, to, pop: to.pops[0]!.pop })),
   );
   const byCountry = Map.groupBy(regions, ({ region }) => countryOf(region));
   byCountry.delete("");
-  const isSplit = (own: typeof regions): boolean => own.some(({ pop }) => pop !== own[0]!.pop);
+
+  const isSplit = (countryRegions: typeof regions): boolean =>
+    countryRegions.some(({ pop }) => pop !== countryRegions[0]!.pop);
   const states = [...byCountry.values()].filter(isSplit).flat();
-  const pops = new Map(result.addresses.map((one) => [one.pop, one]));
+  const pops = new Map(result.addresses.map((address) => [address.pop, address]));
+
   return (
     <svg
       class="steering-map"
@@ -107,9 +114,10 @@ function PreviewMap(props: {
       aria-label="Map of where clients go. The tables below have the same data."
     >
       {Object.entries(outlines).map(([code, d]) => {
-        const own = byCountry.get(code);
-        if (own === undefined || isSplit(own)) return <path key={code} d={d} />;
-        const [{ pop, region, to }] = own as [(typeof own)[0]];
+        const countryRegions = byCountry.get(code);
+        if (countryRegions === undefined || isSplit(countryRegions))
+          return <path key={code} d={d} />;
+        const [{ pop, region, to }] = countryRegions as [(typeof countryRegions)[0]];
         return (
           <path key={code} d={d} style={colourOf(pop)} data-country={code} data-pop={pop}>
             <title>{`${regionText(region.slice(0, 5))}: ${targetText(to)}`}</title>

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Where a resource comes from, and the buttons that change it. */
+/**
+ * Shows how a steering resource is defined, and whether that definition comes from the
+ * configuration file or from the API. It also has the buttons that create, edit, delete and reset
+ * resources, and the page "Differences from the files".
+ */
 import { isStagedId } from "../../../base/common/staged-id.ts";
 import type { ResourceDocument } from "../../../state/documents/schema-resources.ts";
 import { NeedsAdmin } from "../cluster/common.tsx";
@@ -21,29 +25,38 @@ import { RARELY_MS, tabOf } from "./frame.tsx";
 import { KIND_WORDS, type Kind, readResource, resourcePath } from "./trial.ts";
 import { yamlText } from "./yaml.ts";
 
-interface Named {
+interface ResourceRef {
   readonly kind: Kind;
   readonly id: string;
 }
 
-/** A probe can read from any service that the server reaches, so it needs the role admin. */
+/**
+ * Changing probes needs the role admin, because a probe can read from any service that the server
+ * reaches.
+ */
 function useMayChange(kind: Kind): boolean {
   const { role } = useCaller();
   return useMay()("changeResources") && (kind !== "probes" || role === "admin");
 }
 
-/** A change starts from the present version, not from that of the last poll. */
-function withPresent({ kind, id }: Named, use: (before: ResourceDocument) => void): void {
+/**
+ * Reads the current version of a resource and passes it to `use`, because the last poll may be out
+ * of date.
+ */
+function withCurrentResource(
+  { kind, id }: ResourceRef,
+  use: (before: ResourceDocument) => void,
+): void {
   readResource(kind, id).then(use, (error) => tell(refusalOf(error).message));
 }
 
 export function NewButton({ kind, given }: { kind: Kind; given?: Values }) {
   if (!useMayChange(kind)) return null;
-  const isMain = !["probes", "maps", "policies"].includes(kind) && given === undefined;
+  const isPrimary = !["probes", "maps", "policies"].includes(kind) && given === undefined;
   return (
     <button
       type="button"
-      class={isMain ? "primary" : ""}
+      class={isPrimary ? "primary" : ""}
       onClick={() => openEditor(kind, null, given)}
     >
       New {KIND_WORDS[kind]}
@@ -51,35 +64,37 @@ export function NewButton({ kind, given }: { kind: Kind; given?: Values }) {
   );
 }
 
-export function EditButton({ isSmall, ...named }: Named & { isSmall?: boolean }) {
-  const { kind, id } = named;
+export function EditButton({ isSmall, ...resource }: ResourceRef & { isSmall?: boolean }) {
+  const { kind, id } = resource;
   if (!useMayChange(kind) || isStagedId(id)) return null;
   return (
     <button
       type="button"
       class={isSmall ? "small" : "primary"}
       aria-label={`Edit ${KIND_WORDS[kind]} ${id}`}
-      onClick={() => withPresent(named, (before) => openEditor(kind, before))}
+      onClick={() => withCurrentResource(resource, (before) => openEditor(kind, before))}
     >
       Edit
     </button>
   );
 }
 
-/** `leaveTo`: the address to go to, if the page is that of the resource. */
-export function DeleteButton({ leaveTo, ...named }: Named & { leaveTo?: string }) {
-  const { kind, id } = named;
+/** `leaveTo` is the address to go to afterwards, if the button is on the resource's own page. */
+export function DeleteButton({ leaveTo, ...resource }: ResourceRef & { leaveTo?: string }) {
+  const { kind, id } = resource;
   if (!useMayChange(kind) || isStagedId(id)) return null;
+
   const title = `Delete ${KIND_WORDS[kind]} ${id}`;
   const leave = () => leaveTo !== undefined && location.assign(leaveTo);
   const review = (before: ResourceDocument) =>
     reviewChange(title, { kind, id, before, value: null }, leave);
+
   return (
     <button
       type="button"
       class={leaveTo ? "" : "small"}
       aria-label={title}
-      onClick={() => withPresent(named, review)}
+      onClick={() => withCurrentResource(resource, review)}
     >
       {leaveTo ? `Delete ${KIND_WORDS[kind]}` : "Delete"}
     </button>
@@ -88,7 +103,7 @@ export function DeleteButton({ leaveTo, ...named }: Named & { leaveTo?: string }
 
 function ResetButton({ of: before }: { of: ResourceDocument }) {
   const [kind, id] = [before.kind as Kind, before.id];
-  // What is held returns when the change that needs it ends.
+  // A held resource needs no reset: it follows the files again once the change that needs it ends.
   if (!useMayChange(kind) || (before.source !== "api" && !before.problem)) return null;
   const title = `Reset to the files: ${KIND_WORDS[kind]} ${id}`;
   const review = () => reviewChange(title, { kind, id, before, value: null, reset: true });
@@ -99,6 +114,7 @@ function ResetButton({ of: before }: { of: ResourceDocument }) {
   );
 }
 
+/** The badge and the explanation for each origin. */
 const ORIGINS: Readonly<Record<ResourceDocument["source"], readonly [string, string]>> = {
   file: ["file", "As defined in the configuration file."],
   api: [
@@ -116,12 +132,13 @@ function Origin({ of: { source, problem } }: { of: ResourceDocument }) {
   return <Badge tone={source === "held" ? "warn" : ""}>{ORIGINS[source][0]}</Badge>;
 }
 
-/** The resource as it is written. */
-export function Definition({ kind, id }: Named) {
+/** A card with the resource as YAML, and its origin. */
+export function Definition({ kind, id }: ResourceRef) {
   const isStaged = isStagedId(id);
-  // A pool comes with all its endpoints.
+  // A pool is polled less often, because its document contains all its endpoints.
   const everyMs = kind === "pools" ? 4 * RARELY_MS : RARELY_MS;
   const resource = useDocument<ResourceDocument>(isStaged ? null : resourcePath(kind, id), everyMs);
+
   if (isStaged) {
     return (
       <Notice>
@@ -132,15 +149,16 @@ export function Definition({ kind, id }: Named) {
       </Notice>
     );
   }
+
   return (
     <Card title="Definition" actions={resource.data && <ResetButton of={resource.data} />}>
       <Await of={resource}>
-        {(one) => (
+        {(definition) => (
           <>
             <p class="soft">
-              <Origin of={one} /> {one.problem ?? ORIGINS[one.source][1]}
+              <Origin of={definition} /> {definition.problem ?? ORIGINS[definition.source][1]}
             </p>
-            <pre>{yamlText(withPart(one.value, ["endpoints"], undefined)) || "{}"}</pre>
+            <pre>{yamlText(withPart(definition.value, ["endpoints"], undefined)) || "{}"}</pre>
           </>
         )}
       </Await>
@@ -160,20 +178,21 @@ function useResources(kind: Kind, changed: boolean) {
 function ResourceTable(props: { label: string; kind: Kind; changed: boolean; empty: string }) {
   const { label, kind, changed, empty } = props;
   const { list, pages } = useResources(kind, changed);
-  const settings = ({ value, problem }: ResourceDocument) => (
+  const settingsCell = ({ value, problem }: ResourceDocument) => (
     <>
       {value === null && !problem && "deleted"}
       {value !== null && <code>{shorten(valueText(value), 200)}</code>}
       {problem && <p class="warn">{problem}</p>}
     </>
   );
-  const actions = (one: ResourceDocument) => (
+  const actionsCell = (resource: ResourceDocument) => (
     <>
-      <ResetButton of={one} />
-      {!changed && <EditButton kind={kind} id={one.id} isSmall />}
-      {!changed && <DeleteButton kind={kind} id={one.id} />}
+      <ResetButton of={resource} />
+      {!changed && <EditButton kind={kind} id={resource.id} isSmall />}
+      {!changed && <DeleteButton kind={kind} id={resource.id} />}
     </>
   );
+
   return (
     <Await of={list}>
       {(rows) => (
@@ -190,9 +209,9 @@ function ResourceTable(props: { label: string; kind: Kind; changed: boolean; emp
                 kind: "name",
                 cell: ({ id }) => <span class="steering-id">{id}</span>,
               },
-              { title: "Settings", kind: "long", cell: settings },
-              { title: "From", cell: (one) => <Origin of={one} /> },
-              { title: "Actions", kind: "actions", cell: actions },
+              { title: "Settings", kind: "long", cell: settingsCell },
+              { title: "From", cell: (resource) => <Origin of={resource} /> },
+              { title: "Actions", kind: "actions", cell: actionsCell },
             ]}
           />
           <Pager {...pages} />
@@ -202,7 +221,7 @@ function ResourceTable(props: { label: string; kind: Kind; changed: boolean; emp
   );
 }
 
-/** Probes and maps, which have no pages of their own. */
+/** A card that lists all probes or all maps, which have no pages of their own. */
 export function ResourceCard(props: { title: string; kind: Kind; empty: string }) {
   const { title, kind, empty } = props;
   const lacksRole = useMayChange("pools") !== useMayChange(kind);
@@ -224,7 +243,7 @@ const TITLES: Readonly<Record<Kind, string>> = {
   names: "Steered names",
 };
 
-/** Nothing if all of this kind is as the files have it. */
+/** Lists the resources of a kind that differ from the files. Renders nothing if none does. */
 function ChangedCard({ kind }: { kind: Kind }) {
   const { data, error } = useResources(kind, true).list;
   if (!data?.length && error === null) return null;
@@ -236,14 +255,14 @@ function ChangedCard({ kind }: { kind: Kind }) {
 }
 
 export function Changes() {
-  const any = useDocument<unknown[]>(
+  const firstChanged = useDocument<unknown[]>(
     apiPath(["resources"], { changed: true, limit: 1 }),
     RARELY_MS,
   );
   const kinds = Object.keys(TITLES) as Kind[];
   return (
     <View title="Differences from the files" up={{ ...tabOf("Policies"), title: "Steering" }}>
-      <Await of={any}>
+      <Await of={firstChanged}>
         {({ length }) =>
           length === 0 ? (
             <Empty>Steering does not differ from the configuration files.</Empty>

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Pools and POPs: their lists, and the page of one. */
+/**
+ * The tabs "Pools" and "POPs" of the view Steering, and the pages of a single pool and a single
+ * POP.
+ */
 import { plainId } from "../../../base/common/staged-id.ts";
 import type { PoolSummary } from "../../../features/steering/schemas.ts";
 import type { ForcedStatus, PopStatus } from "../../../state/documents/documents.ts";
@@ -22,7 +25,7 @@ import { forcedText, RANKS, rowTone } from "./words.ts";
 
 function useForced(subject: string): ForcedStatus | undefined {
   const { data } = useDocument<ForcedStatus[]>(apiPath(["forced"]));
-  return data?.find((one) => one.subject === plainId(subject));
+  return data?.find((state) => state.subject === plainId(subject));
 }
 
 function Force({ subject }: { subject: string }) {
@@ -36,16 +39,19 @@ function Forced({ subject, isNotice = false }: { subject: string; isNotice?: boo
   return <p class="hint">{forcedText(forced, forced.subject)}</p>;
 }
 
-/** `isFull`: of a POP that sends clients away, which keeps its load below its capacity. */
+/**
+ * A pool or a POP. `isFull` marks a POP whose clients steering sends elsewhere, so that its load
+ * stays below its capacity.
+ */
 type Place = Pick<PopStatus, "endpoints" | "fullRatio"> & { readonly isFull?: boolean };
 
 const toneOfPlace = ({ endpoints, fullRatio, isFull }: Place) =>
   rowTone(endpoints, fullRatio) || (isFull ? "warn" : "");
 
-/** Marks the POPs that the troubles call full. */
-function useFull(): <T extends { readonly pop: string }>(pop: T) => T & { isFull: boolean } {
+/** Returns a function that adds `isFull` to a POP, from the current troubles. */
+function useFullMarker(): <T extends { readonly pop: string }>(pop: T) => T & { isFull: boolean } {
   const full = fullPops(useTroubles().data?.troubles ?? []);
-  return (one) => ({ ...one, isFull: full.has(one.pop) });
+  return (status) => ({ ...status, isFull: full.has(status.pop) });
 }
 
 function State({ of }: { of: Place }) {
@@ -57,11 +63,11 @@ function State({ of }: { of: Place }) {
 }
 
 function PlaceLoad({ of: { fullRatio, isFull } }: { of: Place }) {
-  const isHeld = isFull && fullRatio !== null && fullRatio < 1;
-  return isHeld ? <Bar part={fullRatio} tone="warn" /> : <Load of={fullRatio} />;
+  const isSheddingClients = isFull && fullRatio !== null && fullRatio < 1;
+  return isSheddingClients ? <Bar part={fullRatio} tone="warn" /> : <Load of={fullRatio} />;
 }
 
-function troubleFirst<T extends Place>(rows: readonly T[]): readonly T[] {
+function sortTroubledFirst<T extends Place>(rows: readonly T[]): readonly T[] {
   return rows.toSorted((a, b) => RANKS[toneOfPlace(a)] - RANKS[toneOfPlace(b)]);
 }
 
@@ -69,14 +75,14 @@ function stateColumns<T extends Place>(
   rows: readonly T[],
   subjectOf: (row: T) => string,
 ): (Column<T> | false)[] {
-  const health = (row: T) => (
+  const healthCell = (row: T) => (
     <>
       <State of={row} />
       <Forced subject={subjectOf(row)} />
     </>
   );
   return [
-    { title: "Endpoints", kind: "long", cell: health },
+    { title: "Endpoints", kind: "long", cell: healthCell },
     rows.some(({ fullRatio }) => fullRatio !== null) && {
       title: "Load",
       cell: (row) => <PlaceLoad of={row} />,
@@ -92,7 +98,9 @@ function poolColumns(rows: readonly PoolSummary[]): (Column<PoolSummary> | false
     { title: "Probes", cell: ({ probes }) => probes.join(", ") || <span class="soft">none</span> },
     {
       title: "Policies",
-      cell: (one) => <Links kind="policies" ids={one.policies} count={one.policyCount} />,
+      cell: (summary) => (
+        <Links kind="policies" ids={summary.policies} count={summary.policyCount} />
+      ),
     },
     { title: "Actions", kind: "actions", cell: ({ pool }) => <Force subject={`pool:${pool}`} /> },
   ];
@@ -100,7 +108,7 @@ function poolColumns(rows: readonly PoolSummary[]): (Column<PoolSummary> | false
 
 export function Pools() {
   const [find] = useQuery("find");
-  const none = "There are no pools. A pool has endpoints that can replace each other.";
+  const noPoolsText = "There are no pools. A pool has endpoints that can replace each other.";
   return (
     <>
       <Card title="Pools" actions={[<Find label="Find a pool" />, <NewButton kind="pools" />]}>
@@ -111,7 +119,7 @@ export function Pools() {
           columns={poolColumns}
           keyOf={({ pool }) => pool}
           toneOf={toneOfPlace}
-          empty={find === "" ? none : "No pool matches."}
+          empty={find === "" ? noPoolsText : "No pool matches."}
         />
       </Card>
       <ResourceCard
@@ -133,6 +141,7 @@ export function PoolPage({ id }: { id: string }) {
       <EditButton kind="pools" id={id} />
     </>
   );
+
   return (
     <View
       title={id}
@@ -141,20 +150,23 @@ export function PoolPage({ id }: { id: string }) {
       actions={actions}
     >
       <Await of={pool}>
-        {({ pops = [], ...one }) => (
+        {({ pops = [], ...summary }) => (
           <>
             <Forced subject={`pool:${id}`} isNotice />
             <Card title="Pool">
               <Facts
                 facts={{
-                  Load: one.fullRatio !== null && <Load of={one.fullRatio} />,
-                  "POPs are filled up to": one.load !== null && percentText(one.targetRatio),
-                  "Load reports": one.load,
-                  Probes: one.probes.join(", ") || "none",
-                  Sources: one.sources.length > 0 && (
-                    <a href={tabOf("Sources").href}>{one.sources.join(", ")}</a>
+                  Load: summary.fullRatio !== null && <Load of={summary.fullRatio} />,
+                  "POPs are filled up to":
+                    summary.load !== null && percentText(summary.targetRatio),
+                  "Load reports": summary.load,
+                  Probes: summary.probes.join(", ") || "none",
+                  Sources: summary.sources.length > 0 && (
+                    <a href={tabOf("Sources").href}>{summary.sources.join(", ")}</a>
                   ),
-                  Policies: <Links kind="policies" ids={one.policies} count={one.policyCount} />,
+                  Policies: (
+                    <Links kind="policies" ids={summary.policies} count={summary.policyCount} />
+                  ),
                 }}
               />
             </Card>
@@ -163,7 +175,7 @@ export function PoolPage({ id }: { id: string }) {
               <Card title="By POP">
                 <Table
                   label="By POP"
-                  rows={troubleFirst(pops)}
+                  rows={sortTroubledFirst(pops)}
                   keyOf={({ pop }) => pop}
                   toneOf={toneOfPlace}
                   pageSize={10}
@@ -183,7 +195,7 @@ export function PoolPage({ id }: { id: string }) {
   );
 }
 
-const countryOf = ({ country }: PopStatus): string => country && regionText(`/${country}`);
+const countryName = ({ country }: PopStatus): string => country && regionText(`/${country}`);
 
 function popColumns(rows: readonly PopStatus[]): (Column<PopStatus> | false)[] {
   return [
@@ -194,7 +206,7 @@ function popColumns(rows: readonly PopStatus[]): (Column<PopStatus> | false)[] {
       sortBy: ({ pop }) => pop,
     },
     ...stateColumns(rows, ({ pop }) => `pop:${pop}`),
-    { title: "Country", cell: countryOf, sortBy: countryOf },
+    { title: "Country", cell: countryName, sortBy: countryName },
     {
       title: "Answers",
       kind: "number",
@@ -208,14 +220,15 @@ function popColumns(rows: readonly PopStatus[]): (Column<PopStatus> | false)[] {
 export function Pops() {
   const [find] = useQuery("find");
   const pops = useDocument<PopStatus[]>(apiPath(["pops"], CLUSTER));
-  const withFull = useFull();
-  const matches = (one: PopStatus): boolean =>
-    `${one.pop} ${countryOf(one)}`.toLowerCase().includes(find.toLowerCase());
+  const withFull = useFullMarker();
+  const matches = (status: PopStatus): boolean =>
+    `${status.pop} ${countryName(status)}`.toLowerCase().includes(find.toLowerCase());
   const actions = [
     <Find label="Find a POP" />,
     <AddMachineButton title="Add a POP by city" />,
     <NewButton kind="pops" />,
   ];
+
   return (
     <Card title="POPs" actions={actions}>
       <Await of={pops}>
@@ -223,7 +236,7 @@ export function Pops() {
           <Table
             key={find}
             label="POPs"
-            rows={troubleFirst(rows.filter(matches).map(withFull))}
+            rows={sortTroubledFirst(rows.filter(matches).map(withFull))}
             columns={popColumns(rows)}
             keyOf={({ pop }) => pop}
             toneOf={toneOfPlace}
@@ -241,33 +254,34 @@ export function Pops() {
 
 export function PopPage({ id }: { id: string }) {
   const pops = useDocument<PopStatus[]>(apiPath(["pops"], CLUSTER));
-  const withFull = useFull();
-  const one = pops.data?.map(withFull).find(({ pop }) => pop === id);
+  const withFull = useFullMarker();
+  const status = pops.data?.map(withFull).find(({ pop }) => pop === id);
   const up = tabOf("POPs");
-  const actions = one && (
+  const actions = status && (
     <>
       <Force subject={`pop:${id}`} />
       <DeleteButton kind="pops" id={id} leaveTo={up.href} />
       <EditButton kind="pops" id={id} />
     </>
   );
-  const map = <a href={href(["overview"], { pop: id })}>Show on the map</a>;
+  const mapLink = <a href={href(["overview"], { pop: id })}>Show on the map</a>;
+
   return (
-    <View title={id} up={up} note={one && <State of={one} />} actions={actions}>
+    <View title={id} up={up} note={status && <State of={status} />} actions={actions}>
       <Await of={pops}>
         {() =>
-          one === undefined ? (
+          status === undefined ? (
             <Notice tone="warn">There is no POP {id}.</Notice>
           ) : (
             <>
               <Forced subject={`pop:${id}`} isNotice />
-              <Card title="POP" actions={map}>
+              <Card title="POP" actions={mapLink}>
                 <Facts
                   facts={{
-                    Answers: rateText(one.answersPerSecond),
-                    Load: one.fullRatio !== null && <PlaceLoad of={one} />,
-                    Country: countryOf(one),
-                    Coordinates: `${one.latitude}°, ${one.longitude}°`,
+                    Answers: rateText(status.answersPerSecond),
+                    Load: status.fullRatio !== null && <PlaceLoad of={status} />,
+                    Country: countryName(status),
+                    Coordinates: `${status.latitude}°, ${status.longitude}°`,
                   }}
                 />
               </Card>

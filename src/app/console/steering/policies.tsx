@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The list of policies, and the page of one. */
+/**
+ * The tab "Policies" of the view Steering, and the page of a single policy: its rules, where its
+ * clients go, and the names that use it.
+ */
 
 import type { PolicySummary } from "../../../features/steering/schemas.ts";
 import type { Destination } from "../../../steering/planning/report-shapes.ts";
@@ -27,22 +30,26 @@ import { answerText, countsOf, orderText, rowTone } from "./words.ts";
 
 type Rule = PolicySummary["rules"][number];
 
+/**
+ * One pool of a rule, or another policy that it refers to, with its share. A badge shows if no
+ * endpoint of it serves.
+ */
 function Entry({ entry, isShared }: { entry: Rule["steps"][0]["entries"][0]; isShared: boolean }) {
   const { id, part, endpoints } = entry;
   const policy = /^policy:(.*)/.exec(id)?.[1];
   const health = endpoints && countsOf(endpoints);
-  const isOut = endpoints !== undefined && endpoints.up + endpoints.degraded === 0;
+  const hasNoServing = endpoints !== undefined && endpoints.up + endpoints.degraded === 0;
   return (
     <span class="steering-links">
       {policy !== undefined && <span class="soft">policy</span>}
       <To kind={policy === undefined ? "pools" : "policies"} id={policy ?? id} />
       {isShared && <span>{part === 0 ? "standby" : `${numberText(100 * part)} %`}</span>}
-      {isOut && <Badge tone={health!.tone}>{health!.text}</Badge>}
+      {hasNoServing && <Badge tone={health!.tone}>{health!.text}</Badge>}
     </span>
   );
 }
 
-/** `own 90 % + rented 10 %, then backup`. */
+/** Shows the failover steps of a rule, such as `own 90 % and rented 10 % then backup`. */
 function Steps({ rule }: { rule: Rule }) {
   return (
     <span class="steering-links">
@@ -72,12 +79,13 @@ const COLUMNS: readonly Column<PolicySummary>[] = [
   { title: "Clients get", cell: orderText },
   { title: "TTL", kind: "number", cell: ({ ttlSecs }) => `${numberText(ttlSecs)} s` },
   { title: "Names", kind: "number", cell: ({ names }) => numberText(names) },
-  { title: "Queries", kind: "number", cell: (one) => rateText(one.queriesPerSecond) },
+  { title: "Queries", kind: "number", cell: (summary) => rateText(summary.queriesPerSecond) },
 ];
 
 export function Policies() {
   const [find] = useQuery("find");
-  const none = "There are no policies. “Steer a name” creates one, with its pool, POPs and probe.";
+  const noPoliciesText =
+    "There are no policies. “Steer a name” creates one, with its pool, POPs and probe.";
   const actions = [<Find label="Find a policy" />, <NewButton kind="policies" />, <SteerButton />];
   return (
     <>
@@ -89,7 +97,7 @@ export function Policies() {
           columns={() => COLUMNS}
           keyOf={({ policy }) => policy}
           toneOf={({ endpoints }) => rowTone(endpoints)}
-          empty={find === "" ? none : "No policy matches."}
+          empty={find === "" ? noPoliciesText : "No policy matches."}
         />
       </Card>
       <ResourceCard
@@ -120,15 +128,16 @@ export function PolicyPage({ id }: { id: string }) {
       <EditButton kind="policies" id={id} />
     </>
   );
+
   return (
     <View title={id} up={up} note={note} actions={actions}>
       <Await of={policy}>
-        {(one) => (
+        {(summary) => (
           <>
-            <Behaviour policy={one} />
+            <Behaviour policy={summary} />
             <Destinations policy={id} />
             <div class="columns">
-              <Names policy={one} />
+              <Names policy={summary} />
               <Definition kind="policies" id={id} />
             </div>
           </>
@@ -138,7 +147,7 @@ export function PolicyPage({ id }: { id: string }) {
   );
 }
 
-const CLIENTS: Readonly<Record<string, string>> = {
+const CLIENT_LOCATION_WORDS: Readonly<Record<string, string>> = {
   ecs: "client subnet, or else the resolver",
   resolver: "the resolver",
   site: "client subnet, or else this server",
@@ -157,7 +166,7 @@ function Behaviour({ policy }: { policy: PolicySummary }) {
           TTL: `${numberText(ttlSecs)} s, and ${numberText(ttlDegradedSecs)} s after a failure`,
           "Slow start": slowStartSecs > 0 && durationText(slowStartSecs),
           "If all are down": ALL_DOWN[allDown as keyof typeof ALL_DOWN] ?? allDown,
-          "Located by": `${CLIENTS[policy.client] ?? policy.client}; map ${policy.map}`,
+          "Located by": `${CLIENT_LOCATION_WORDS[policy.client] ?? policy.client}; map ${policy.map}`,
           "Used by policies": usedBy.length > 0 && <Links kind="policies" ids={usedBy} />,
         }}
       />
@@ -183,7 +192,13 @@ function Behaviour({ policy }: { policy: PolicySummary }) {
 }
 
 const REGIONS_MAX = 5;
-const UNUSUAL: readonly Destination["why"][] = ["recovering", "load", "failover", "all-down"];
+/** Destinations with these reasons are listed first, the last reason at the top. */
+const UNUSUAL_REASONS: readonly Destination["why"][] = [
+  "recovering",
+  "load",
+  "failover",
+  "all-down",
+];
 
 function regionsText({ regions, count }: Destination): string {
   const names = regions.slice(0, REGIONS_MAX).map(({ region }) => regionText(region));
@@ -207,35 +222,40 @@ function Receivers({ of: { pops } }: { of: Destination }) {
 }
 
 function Destinations({ policy }: { policy: string }) {
-  // With thousands of regions it is a large document.
-  const all = useDocument<Destination[]>(
+  // Polled slowly, because with thousands of regions this is a large document.
+  const destinations = useDocument<Destination[]>(
     apiPath(["policies", policy, "destinations"], CLUSTER),
     10_000,
   );
-  const rank = ({ why }: Destination): number => UNUSUAL.indexOf(why);
+  const rank = ({ why }: Destination): number => UNUSUAL_REASONS.indexOf(why);
   const rate = ({ queriesPerSecond }: Destination): number => queriesPerSecond ?? 0;
-  const map = <a href={href(["overview"], { policy })}>Show on the map</a>;
+  const mapLink = <a href={href(["overview"], { policy })}>Show on the map</a>;
+
   return (
-    <Card title="Where clients go now" actions={map}>
-      <Await of={all}>
+    <Card title="Where clients go now" actions={mapLink}>
+      <Await of={destinations}>
         {(rows) => (
           <Table
             label="Where clients go now"
             rows={rows.toSorted((a, b) => rank(b) - rank(a) || rate(b) - rate(a))}
             keyOf={({ regions, why, detail }) => `${regions[0]?.region} ${why} ${detail}`}
-            toneOf={(one) =>
-              one.why === "all-down" ? "bad" : one.why === "failover" ? "warn" : ""
+            toneOf={(destination) =>
+              destination.why === "all-down" ? "bad" : destination.why === "failover" ? "warn" : ""
             }
             pageSize={12}
             empty="It has no regions."
             columns={[
-              { title: "Goes to", kind: "name", cell: (one) => <Receivers of={one} /> },
+              {
+                title: "Goes to",
+                kind: "name",
+                cell: (destination) => <Receivers of={destination} />,
+              },
               { title: "Clients in", kind: "long", cell: regionsText },
               { title: "Why", kind: "long", cell: whyText },
               {
                 title: "Queries",
                 kind: "number",
-                cell: (one) => rateText(one.queriesPerSecond ?? null),
+                cell: (destination) => rateText(destination.queriesPerSecond ?? null),
               },
             ]}
           />
@@ -256,10 +276,11 @@ function Names({ policy: { policy, names } }: { policy: PolicySummary }) {
   const [find] = useQuery("find");
   const path = apiPath(["steered-names"], { policy, find, limit: NAMES_MAX });
   const list = useDocument<Name[]>(path, RARELY_MS);
-  const explain = ({ name, types }: Name) => (
+  const explainLink = ({ name, types }: Name) => (
     <a href={href(["steering", "explain"], { name, type: types[0] })}>{name}</a>
   );
-  const none = "No name uses this policy. Names are steered in their zone.";
+  const noNamesText = "No name uses this policy. Names are steered in their zone.";
+
   return (
     <Card
       title="Steered names"
@@ -271,9 +292,9 @@ function Names({ policy: { policy, names } }: { policy: PolicySummary }) {
             label="Steered names"
             rows={rows}
             keyOf={({ name, types }) => `${name} ${types}`}
-            empty={find === "" ? none : "No name matches."}
+            empty={find === "" ? noNamesText : "No name matches."}
             columns={[
-              { title: "Name", kind: "name", cell: explain },
+              { title: "Name", kind: "name", cell: explainLink },
               { title: "Types", cell: ({ types }) => types.join(", ") },
             ]}
           />

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Rows of two fields that a person adds and removes, such as addresses with their places. */
+/**
+ * A form section with rows of fields that the user can add and remove, such as addresses with their
+ * places.
+ */
 import { Field, type FieldProps } from "../parts/form.tsx";
 
 interface RowListProps<Key extends string, Row extends Readonly<Record<Key, string>>> {
-  /** Of one row, for the buttons. */
+  /** The word for one row, used on the buttons. */
   readonly noun: string;
   readonly rows: readonly Row[];
-  /** So many rows cannot be removed. */
+  /** The minimum number of rows. */
   readonly least?: number;
+  /** The values of a newly added row. */
   readonly empty: Row;
   readonly hint: string;
   readonly fields: (index: number) => Readonly<Record<Key, FieldProps>>;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The rules by region of a policy, its `match`, as rows of a form. */
+/**
+ * Edits the rules by region of a policy (its key `match`) as rows of a form. Each row has a region
+ * and the pools that serve it.
+ */
 import { continents, countries } from "../../../base/common/countries.ts";
 import { Refusal } from "../data/client.ts";
 import { wordsOf } from "../zones/words.ts";
@@ -19,42 +22,54 @@ const REGIONS = [
   }),
 ];
 
-const matchOf = ({ match }: Mapping): Mapping => (isMapping(match) ? match : {});
-/** A row with shares has no fields, and is edited as text. */
-const isPlain = (steps: unknown): boolean => [steps].flat().every((one) => typeof one === "string");
+const readMatch = ({ match }: Mapping): Mapping => (isMapping(match) ? match : {});
+/**
+ * A plain rule is just a list of pools. A rule with shares gets no row, and must be edited as YAML.
+ */
+const isPlain = (steps: unknown): boolean =>
+  [steps].flat().every((step) => typeof step === "string");
 
 export function rulesOf(policy: Mapping): readonly Rule[] {
-  return Object.entries(matchOf(policy))
+  return Object.entries(readMatch(policy))
     .filter(([, steps]) => isPlain(steps))
     .map(([region, steps]) => ({ region, pools: [steps].flat().join(", ") }));
 }
 
 export const hasOnlyPlainRules = (policy: Mapping): boolean =>
-  Object.values(matchOf(policy)).every(isPlain);
+  Object.values(readMatch(policy)).every(isPlain);
 
-/** `Germany` and `DE` are `EU/DE`. A code such as `AS` is the continent. */
-function regionOf(typed: string): string {
+/**
+ * Turns typed text into a region path: `Germany` and `DE` become `EU/DE`. An ambiguous code such as
+ * `AS` means the continent.
+ */
+function resolveRegion(typed: string): string {
   const text = typed.trim().toLowerCase();
   const isMeant = ({ value, title }: (typeof REGIONS)[0]): boolean =>
-    [title, value, value.slice(-2)].some((one) => one.toLowerCase() === text);
+    [title, value, value.slice(-2)].some((name) => name.toLowerCase() === text);
   return REGIONS.find(isMeant)?.value ?? typed.trim();
 }
 
-/** Rules that were not changed keep their written form. Throws a refusal for a region that is there twice. */
+/**
+ * Returns the policy with its plain rules replaced by the rows. Unchanged rules keep their written
+ * form. Throws a `Refusal` if a region is missing or appears twice.
+ */
 export function withRules(policy: Mapping, rules: readonly Rule[]): Mapping {
-  const before = matchOf(policy);
+  const before = readMatch(policy);
   const match = new Map(Object.entries(before).filter(([, steps]) => !isPlain(steps)));
+
   for (const [i, rule] of rules.entries()) {
-    const [region, pools] = [regionOf(rule.region), wordsOf(rule.pools)];
+    const [region, pools] = [resolveRegion(rule.region), wordsOf(rule.pools)];
     if (region === "" && pools.length === 0) continue;
     if (region === "" || match.has(region)) {
       const detail = region === "" ? "Choose a region." : "This region has a rule already.";
       const errors = [{ field: `rules.${i}`, detail }];
       throw new Refusal({ detail: "Correct the marked fields.", errors });
     }
+
     const isSame = [before[region]].flat().join() === pools.join();
     match.set(region, (isSame && before[region]) || pools);
   }
+
   const value = match.size === 0 ? undefined : Object.fromEntries(match);
   return withPart(policy, ["match"], value) as Mapping;
 }
@@ -63,10 +78,9 @@ export function Rules(props: { rules: readonly Rule[]; onChange(rules: readonly 
   const { rules, onChange } = props;
   const ids = useIds("pools");
   const fields = (i: number) => {
-    const [at, head] = [
-      `match.${regionOf(rules[i]!.region)}`,
-      rules[i]!.pools.replace(/[^\s,]*$/, ""),
-    ];
+    const matchPath = `match.${resolveRegion(rules[i]!.region)}`;
+    // A suggestion replaces only the last, unfinished pool of the list.
+    const completedPools = rules[i]!.pools.replace(/[^\s,]*$/, "");
     return {
       region: {
         label: `Region ${i + 1}`,
@@ -76,12 +90,13 @@ export function Rules(props: { rules: readonly Rule[]; onChange(rules: readonly 
       },
       pools: {
         label: `Pools of region ${i + 1}`,
-        name: at,
+        name: matchPath,
         placeholder: "in failover order",
-        suggestions: ids.map((id) => head + id),
+        suggestions: ids.map((id) => completedPools + id),
       },
     };
   };
+
   return (
     <RowList
       noun="rule"

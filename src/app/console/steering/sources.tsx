@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the server learns from outside: sources of endpoints, and the targets of ALIAS records. */
+/**
+ * The tab "Sources" of the view Steering. It shows the state of the data that the server fetches
+ * from outside: the lists of endpoints from discovery sources, and the addresses of ALIAS targets.
+ */
 
 import type { SourceStatus } from "../../../features/discovery/schemas.ts";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
@@ -22,7 +25,7 @@ type State = SourceStatus["status"] | Alias["state"];
 
 function toneOf(state: State): Tone {
   if (state === "ok") return "";
-  // What fails is still served from its last result, so its trouble is a warning too.
+  // The other states are only warnings, because the last good result is still served.
   return state === "failed" ? "bad" : "warn";
 }
 
@@ -36,19 +39,25 @@ function Condition({ state, since = null }: { state: State; since?: string | nul
   );
 }
 
-const notesOf = (notes: readonly string[]) =>
-  notes.filter((one) => one !== "").map((one) => <div key={one}>{one}</div>);
+const renderNotes = (notes: readonly string[]) =>
+  notes.filter((note) => note !== "").map((note) => <div key={note}>{note}</div>);
 
+/**
+ * The dialog that accepts a list that has shrunk suspiciously, and so removes the targets that were
+ * held.
+ */
 function Accept({ id, close }: { id: string; close: () => void }) {
-  const one = useDocument<SourceStatus[]>(apiPath(["sources"])).data?.find(
+  const status = useDocument<SourceStatus[]>(apiPath(["sources"])).data?.find(
     (row) => row.source === id,
   );
+
   const accept = async (): Promise<void> => {
     await change("POST", apiPath(["sources", id, "accept"]));
     close();
     tell(`The list of ${id} is accepted.`);
   };
-  const { targets = 0, held = 0 } = one ?? {};
+
+  const { targets = 0, held = 0 } = status ?? {};
   return (
     <Form
       submit="Remove them"
@@ -80,7 +89,7 @@ function AcceptButton({ of: { source, held } }: { of: SourceStatus }) {
   );
 }
 
-const SOURCES: readonly Column<SourceStatus>[] = [
+const SOURCE_COLUMNS: readonly Column<SourceStatus>[] = [
   { title: "Source", kind: "name", cell: ({ source }) => source },
   { title: "Kind", cell: ({ kind }) => kind },
   { title: "State", cell: ({ status, since }) => <Condition state={status} since={since} /> },
@@ -91,11 +100,15 @@ const SOURCES: readonly Column<SourceStatus>[] = [
   },
   { title: "Pools", cell: ({ pools }) => <Links kind="pools" ids={pools} /> },
   { title: "Changed", cell: ({ changedAt }) => changedAt && <Ago at={changedAt} /> },
-  { title: "Notes", kind: "long", cell: ({ reason, warnings }) => notesOf([reason, ...warnings]) },
-  { title: "Actions", kind: "actions", cell: (one) => <AcceptButton of={one} /> },
+  {
+    title: "Notes",
+    kind: "long",
+    cell: ({ reason, warnings }) => renderNotes([reason, ...warnings]),
+  },
+  { title: "Actions", kind: "actions", cell: (status) => <AcceptButton of={status} /> },
 ];
 
-const ALIASES: readonly Column<Alias>[] = [
+const ALIAS_COLUMNS: readonly Column<Alias>[] = [
   { title: "Target", kind: "name", cell: ({ target }) => target },
   { title: "Type", cell: ({ type }) => type },
   { title: "State", cell: ({ state }) => <Condition state={state} /> },
@@ -104,7 +117,7 @@ const ALIASES: readonly Column<Alias>[] = [
     kind: "number",
     cell: ({ regions }) => new Set(regions.flatMap(({ addresses }) => addresses)).size,
   },
-  { title: "Notes", kind: "long", cell: ({ notes }) => notesOf(notes) },
+  { title: "Notes", kind: "long", cell: ({ notes }) => renderNotes(notes) },
 ];
 
 export function Sources() {
@@ -120,7 +133,7 @@ export function Sources() {
             <Table
               label="Sources of endpoints"
               rows={rows.toSorted((a, b) => rank(a) - rank(b))}
-              columns={SOURCES}
+              columns={SOURCE_COLUMNS}
               keyOf={({ source }) => source}
               toneOf={({ status }) => toneOf(status)}
               empty="There are no sources. They are defined in the configuration file."
@@ -134,7 +147,7 @@ export function Sources() {
             label="Targets of ALIAS records"
             path={["aliases"]}
             filter={{ find }}
-            columns={() => ALIASES}
+            columns={() => ALIAS_COLUMNS}
             keyOf={({ target, type }) => `${target} ${type}`}
             toneOf={({ state }) => toneOf(state)}
             empty="No target matches."

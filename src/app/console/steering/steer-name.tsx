@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The dialog that steers a name in one step: its form, its zone if there is none yet, and the review. */
+/**
+ * The dialog "Steer a name", which sets up steering for a name with a single request. It shows a
+ * form for the name and its addresses, then a form to create the zone if there is none, and then
+ * the review of a dry run.
+ */
 import { useState } from "preact/hooks";
 import type { NameRequest, NameResult } from "../../../state/documents/schema-steered-name.ts";
 import { NeedsAdmin } from "../cluster/common.tsx";
@@ -30,7 +34,7 @@ import {
 
 const PATH = ["steered-names"];
 
-/** `zone`: names are relative to it. */
+/** If `zone` is given, the typed name is relative to it. */
 export function SteerButton({ zone }: { zone?: string }) {
   if (!useMay()("steerName")) return null;
   const content = (close: () => void) => <SteerName zone={zone} close={close} />;
@@ -47,14 +51,16 @@ export function SteerButton({ zone }: { zone?: string }) {
 
 interface Previewed {
   readonly name: string;
-  /** Null if no zone has the name. */
+  /** The dry run; null if no zone contains the name. */
   readonly tried: Tried<NameResult> | null;
+  /** Repeats the dry run, after the zone has been created. */
   readonly again: () => Promise<void>;
 }
 
 function SteerName({ zone, close }: { zone: string | undefined; close: () => void }) {
   const [shown, setShown] = useState<Previewed | null>(null);
   const back = () => setShown(null);
+
   const preview = async (body: NameRequest): Promise<void> => {
     const tried = await tryStep<NameResult>({ method: "POST", path: PATH, body }).catch((error) => {
       if (refusalOf(error).status !== 404) throw atFields(refusalOf(error));
@@ -62,14 +68,16 @@ function SteerName({ zone, close }: { zone: string | undefined; close: () => voi
     });
     setShown({ name: body.name, tried, again: () => preview(body) });
   };
+
   const save = async (tried: Tried<NameResult>): Promise<void> => {
     const { policy } = await makeStep(tried, close, ({ name }) => `${bareName(name)} is steered.`);
     go(["overview"], { policy });
   };
+
   const tried = shown?.tried;
   return (
     <>
-      {/* It stays, so that nothing that was typed is lost. */}
+      {/* The form stays mounted, so that going back keeps what was typed. */}
       <div hidden={shown !== null}>
         <NameForm zone={zone} onSubmit={preview} close={close} />
       </div>
@@ -106,15 +114,17 @@ function NameForm(props: {
   const [rows, setRows] = useState<readonly AddressRow[]>([NO_ADDRESS, NO_ADDRESS]);
   const [source, setSource] = useState("addresses");
   const hasPools = useIds("pools").length > 0;
+
   const submit = ({ name = "", probe = "", pool }: Values): Promise<void> => {
     const detail = doubtAbout(name);
     if (detail !== "") throw atFields(new Refusal({ detail, errors: [{ field: "name", detail }] }));
-    const whole = zone === undefined ? asciiName(name) : nameIn(zone, name);
-    if (pool !== undefined) return onSubmit({ name: whole, pool });
+
+    const fullName = zone === undefined ? asciiName(name) : nameIn(zone, name);
+    if (pool !== undefined) return onSubmit({ name: fullName, pool });
 
     const addresses = dropEmptyRows(rows);
     setRows(addresses);
-    return onSubmit({ name: whole, addresses: [...addresses], ...(probe.trim() && { probe }) });
+    return onSubmit({ name: fullName, addresses: [...addresses], ...(probe.trim() && { probe }) });
   };
   return (
     <Form submit="Preview" onCancel={close} onSubmit={submit}>
@@ -155,6 +165,7 @@ function ProbeField() {
   );
 }
 
+/** Offers to reuse existing pools that have the typed addresses. */
 function OfferedPools(props: { pools: readonly string[]; share: (pool: string) => Promise<void> }) {
   const { run, error } = useAction();
   if (props.pools.length === 0) return null;
@@ -182,8 +193,9 @@ function ZoneForm(props: { name: string; back: () => void; onMade: () => Promise
       const errors = [{ field: "zone", detail: `Write ${name}, or a domain that it ends with.` }];
       throw new Refusal({ detail: "Nothing was created.", errors });
     }
+
     await addZone(body);
-    // The zone is there now, so this form must not be sent again.
+    // The zone exists by now, so this form is left even if the preview fails.
     await props.onMade().catch((error) => {
       props.back();
       tell(refusalOf(error).message);

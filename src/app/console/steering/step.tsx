@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the dialogs of one step share: addresses with their places, the dry run, and the change with its undo. */
+/**
+ * Shared code of the dialogs that steer a name or change a machine. Each makes its change with a
+ * single API request, a "step". This file sends the dry run and the change, offers the undo, and
+ * has the fields for addresses and places.
+ */
 
 import type { ProblemCode } from "../../../runtime/http/problem.ts";
 import type { ResultDocument } from "../../../state/documents/schema-resources.ts";
@@ -18,6 +22,7 @@ export interface Step {
   readonly body?: unknown;
 }
 
+/** A step with the result of its dry run. */
 export interface Tried<Result> {
   readonly step: Step;
   readonly result: Result;
@@ -34,11 +39,11 @@ export function tryStep<Result>(step: Step): Promise<Tried<Result>> {
   });
 }
 
-/** Makes the change, closes its dialog, and reports it with a way to take it back. */
+/** Sends the change, closes its dialog, and shows a message with a button to undo it. */
 export async function makeStep<Result extends Pick<ResultDocument, "change" | "absent" | "late">>(
   { step: { method, path, body }, needsForce }: Tried<Result>,
   close: () => void,
-  describe: (made: Result) => string,
+  describe: (result: Result) => string,
 ): Promise<Result> {
   const { data } = await change<Result>(method, apiPath(path, { force: needsForce }), { body });
   close();
@@ -46,18 +51,24 @@ export async function makeStep<Result extends Pick<ResultDocument, "change" | "a
   return data;
 }
 
-/** Takes the whole change back; undefined if the result does not name it. */
+/**
+ * Returns a function that undoes the whole change on the server, or undefined if the result has no
+ * change id.
+ */
 export function createUndo({ change: id }: Pick<ResultDocument, "change">) {
   return id === undefined ? undefined : () => change("POST", apiPath(["changes", id, "undo"]));
 }
 
-/** For these errors the server gives advice that works only on the command line. */
+/** Replacements for error texts whose advice works only on the command line. */
 const FORM_TEXTS: Partial<Record<ProblemCode, string>> = {
   "already-steered": "This name is steered already.",
   "place-required": "The place of this address is not known: add a city or an airport.",
 };
 
-/** The message of the server repeats its first error. */
+/**
+ * Rewrites a refusal whose message only repeats its first error, so that the text appears once, at
+ * its field.
+ */
 export function atFields(refusal: Refusal): Refusal {
   if (refusal.errors[0]?.detail !== refusal.message) return refusal;
   const errors = refusal.errors.map(({ field, detail, code }) => {
@@ -70,7 +81,10 @@ export function atFields(refusal: Refusal): Refusal {
 export const NO_ADDRESS = { address: "", place: "" };
 export type AddressRow = typeof NO_ADDRESS;
 
-/** Errors name the rows by their numbers in the request, so the form drops its empty ones too. */
+/**
+ * Errors name rows by their index in the request, so empty rows must be dropped from the form as
+ * well as from the request.
+ */
 export const dropEmptyRows = (rows: readonly AddressRow[]): readonly AddressRow[] =>
   rows.filter(({ address, place }) => (address + place).trim() !== "");
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a dry run has found: a conflict, the difference, warnings, and the clients that move. */
+/**
+ * Shows the result of the dry run of a resource change, for the user to review: a conflict with
+ * another writer, the changed settings, warnings, and the clients that would move.
+ */
 
 import type {
   ResourceDocument,
@@ -19,31 +22,37 @@ import { KIND_WORDS, type Kind, type Trial } from "./trial.ts";
 const NAMES_MAX = 10;
 const VALUE_MAX = 300;
 
-/** A reset also ends a change that is stored and not served. */
+/**
+ * Whether the edit would change nothing. A reset always counts as a change, because it also removes
+ * a stored change that is not served.
+ */
 export function isIdle({ edit, result }: Trial): boolean {
-  const [old, now] = [edit.before?.value ?? null, result.resources[0]!.value];
-  return !edit.reset && differences(old, now).length === 0;
+  const [oldValue, newValue] = [edit.before?.value ?? null, result.resources[0]!.value];
+  return !edit.reset && differences(oldValue, newValue).length === 0;
 }
 
 export function TrialView({ trial }: { trial: Trial }) {
   const { edit, result } = trial;
-  const [old, now] = [edit.before?.value ?? null, result.resources[0]!];
-  const what = `${KIND_WORDS[edit.kind]} ${edit.id}`;
-  const overrides = edit.before?.source === "file" && now.source !== "file";
-  const isNameDeleted = edit.kind === "names" && now.value === null;
+  const [oldValue, updated] = [edit.before?.value ?? null, result.resources[0]!];
+  const resourceName = `${KIND_WORDS[edit.kind]} ${edit.id}`;
+  const overrides = edit.before?.source === "file" && updated.source !== "file";
+  const isNameDeleted = edit.kind === "names" && updated.value === null;
+
   return (
     <>
-      {trial.seen !== undefined && <Conflict what={what} seen={trial.seen} theirs={old} />}
+      {trial.seen !== undefined && (
+        <Conflict what={resourceName} seen={trial.seen} theirs={oldValue} />
+      )}
       <p>
-        <strong>{headline(trial, what)}</strong>{" "}
+        <strong>{buildHeadline(trial, resourceName)}</strong>{" "}
         {overrides && (
           <span class="soft">
             This overrides the configuration file, until the file says something else about it.
           </span>
         )}
       </p>
-      {!isIdle(trial) && <DuringRollout what={what} />}
-      <Differences label="Your change" before={old} after={now.value} />
+      {!isIdle(trial) && <DuringRollout what={resourceName} />}
+      <Differences label="Your change" before={oldValue} after={updated.value} />
       {edit.prune && (
         <Names text="Deleted with it" names={result.resources.slice(1).map(titleOf)} />
       )}
@@ -60,7 +69,10 @@ export function TrialView({ trial }: { trial: Trial }) {
   );
 }
 
-/** That a deleted name has no endpoint is its purpose, and no alarm. Only its traffic is news. */
+/**
+ * For a deleted name, shows only its remaining traffic. The usual alarm about losing all endpoints
+ * would be wrong, because that is intended.
+ */
 function FormerClients({ impact }: Pick<ResultDocument, "impact">) {
   if (!impact?.lost.queriesPerSecond) return null;
   return <p>It still gets about {sumText(impact.lost, impact.queriesPerSecond)}.</p>;
@@ -69,14 +81,17 @@ function FormerClients({ impact }: Pick<ResultDocument, "impact">) {
 export const titleOf = ({ kind, id }: ResourceDocument): string =>
   `${KIND_WORDS[kind as Kind] ?? kind} ${id}`;
 
-/** Only what did not pass is listed. */
+/**
+ * Shows the results of the probes that the dry run has sent. Only those that did not pass are
+ * listed.
+ */
 export function TriedProbes({ probes = [] }: { probes: readonly TriedProbe[] | undefined }) {
   if (probes.length === 0) return null;
-  const others = probes.filter(({ outcome }) => outcome !== "passed");
-  if (others.length === 0)
+  const notPassed = probes.filter(({ outcome }) => outcome !== "passed");
+  if (notPassed.length === 0)
     return <p class="good">{countText(probes.length, "trial probe")} passed.</p>;
 
-  const hasFailed = others.some(({ outcome }) => outcome === "failed");
+  const hasFailed = notPassed.some(({ outcome }) => outcome === "failed");
   return (
     <Notice tone={hasFailed ? "bad" : ""}>
       {hasFailed && (
@@ -86,13 +101,13 @@ export function TriedProbes({ probes = [] }: { probes: readonly TriedProbe[] | u
         </p>
       )}
       <ul>
-        {others.slice(0, NAMES_MAX).map(({ endpoint, probe, address, outcome, reason }) => (
+        {notPassed.slice(0, NAMES_MAX).map(({ endpoint, probe, address, outcome, reason }) => (
           <li key={`${endpoint} ${probe} ${address}`}>
             {endpoint} at {address}: {outcome === "untried" && "not tried; "}
             {reason}
           </li>
         ))}
-        {others.length > NAMES_MAX && <li>and {others.length - NAMES_MAX} more</li>}
+        {notPassed.length > NAMES_MAX && <li>and {notPassed.length - NAMES_MAX} more</li>}
       </ul>
     </Notice>
   );
@@ -103,8 +118,8 @@ export function Warnings(props: { warnings: readonly string[]; needsForce: boole
   return (
     <Notice tone={props.needsForce ? "bad" : "warn"}>
       <ul>
-        {props.warnings.map((one) => (
-          <li key={one}>{one}</li>
+        {props.warnings.map((warning) => (
+          <li key={warning}>{warning}</li>
         ))}
       </ul>
     </Notice>
@@ -126,14 +141,14 @@ function DuringRollout({ what }: { what: string }) {
   );
 }
 
-function headline(trial: Trial, what: string): string {
+function buildHeadline(trial: Trial, resourceName: string): string {
   const { edit, result } = trial;
   const isGone = result.resources[0]!.value === null;
-  if (isIdle(trial)) return `The ${what} already has these settings.`;
-  if (edit.reset && isGone) return `The files have no ${what}, so it will be deleted.`;
-  if (edit.reset) return `The ${what} will be reset to the files.`;
-  if (isGone) return `The ${what} will be deleted.`;
-  return `The ${what} will ${(edit.before?.value ?? null) === null ? "be created" : "change"}.`;
+  if (isIdle(trial)) return `The ${resourceName} already has these settings.`;
+  if (edit.reset && isGone) return `The files have no ${resourceName}, so it will be deleted.`;
+  if (edit.reset) return `The ${resourceName} will be reset to the files.`;
+  if (isGone) return `The ${resourceName} will be deleted.`;
+  return `The ${resourceName} will ${(edit.before?.value ?? null) === null ? "be created" : "change"}.`;
 }
 
 function Conflict({ what, seen, theirs }: { what: string; seen: unknown; theirs: unknown }) {
@@ -156,10 +171,12 @@ function Names({ text, names }: { text: string; names: readonly string[] }) {
 }
 
 function Differences({ label, before, after }: { label: string; before: unknown; after: unknown }) {
-  const none = isMapping(before ?? after) ? {} : undefined;
-  const rows = differences(before ?? none, after ?? none);
+  // A created or deleted mapping is compared with an empty one, so that each key gets a row.
+  const emptyValue = isMapping(before ?? after) ? {} : undefined;
+  const rows = differences(before ?? emptyValue, after ?? emptyValue);
   if (rows.length === 0) return null;
-  const side = (title: string, key: "before" | "after"): Column<Difference> => ({
+
+  const valueColumn = (title: string, key: "before" | "after"): Column<Difference> => ({
     title,
     kind: "long",
     cell: ({ [key]: value }) =>
@@ -171,6 +188,7 @@ function Differences({ label, before, after }: { label: string; before: unknown;
   });
   const nameOf = ({ path: [first = "", ...rest] }: Difference): string =>
     [KEY_WORDS.get(first) ?? (first || "Steering"), ...rest].join(" › ");
+
   return (
     <div class="steering-differences">
       <Table
@@ -181,8 +199,8 @@ function Differences({ label, before, after }: { label: string; before: unknown;
         empty=""
         columns={[
           { title: "Setting", kind: "name", cell: nameOf },
-          before !== null && side("Before", "before"),
-          after !== null && side("After", "after"),
+          before !== null && valueColumn("Before", "before"),
+          after !== null && valueColumn("After", "after"),
         ]}
       />
     </div>

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The requests for a change of a resource: its dry run, and the change itself. */
+/**
+ * Sends the requests that change one steering resource: first a dry run, whose result is a "trial",
+ * and then the change itself. If another writer has changed the resource meanwhile, the edit is
+ * merged into their version and tried again.
+ */
 import type {
   ResourceDocument,
   ResultDocument,
@@ -22,17 +26,17 @@ export const KIND_WORDS: Readonly<Record<Kind, string>> = {
 
 export interface ResourceEdit {
   readonly kind: Kind;
-  /** `edge`, `edge/fra1` or `www.example.org.` */
+  /** Such as `edge`, `edge/fra1` or `www.example.org.` */
   readonly id: string;
-  /** What the person has seen, from `readResource`; null for a new one. */
+  /** The version that the user has seen, from `readResource`; null for a new resource. */
   readonly before: ResourceDocument | null;
   /** As in azimuth.yaml; null deletes it. */
   readonly value: unknown;
-  /** In place of `value`: it returns to what the files say. */
+  /** Resets the resource to the configuration files, and ignores `value`. */
   readonly reset?: boolean;
-  /** Deletes the records that are in the way of a steered name. */
+  /** Deletes the records that conflict with a steered name. */
   readonly replace?: boolean;
-  /** Also deletes what loses its last user. */
+  /** Also deletes the resources that nothing else uses afterwards. */
   readonly prune?: boolean;
 }
 
@@ -48,24 +52,32 @@ export async function readResource(kind: Kind, id: string): Promise<ResourceDocu
 export interface Trial {
   /** After a conflict it starts from the version of the other writer. */
   readonly edit: ResourceEdit;
-  /** After a conflict: the value that the person had seen. */
+  /** After a conflict: the value that the user had seen. */
   readonly seen?: unknown;
-  /** Names would lose addresses; the warnings say which. */
+  /** True if names would lose addresses. The warnings list them. */
   readonly needsForce: boolean;
   readonly result: ResultDocument;
 }
 
-function bodyOf({ kind, id, before, value, reset }: ResourceEdit) {
-  const old = before?.value ?? null;
-  const named = { kind, id, ...(old === null ? { ifNoneMatch: "*" } : { ifMatch: before!.etag }) };
-  if (reset) return { changes: [{ ...named, reset }] };
-  if (value === null) return { changes: [{ ...named, delete: true }] };
-  // A pool may have more endpoints than a request can carry.
-  const isPatch = kind === "pools" && isMapping(old) && isMapping(value);
-  return { changes: [{ ...named, ...(isPatch ? { set: patchOf(old, value) } : { value }) }] };
+function buildRequestBody({ kind, id, before, value, reset }: ResourceEdit) {
+  const oldValue = before?.value ?? null;
+  const target = {
+    kind,
+    id,
+    ...(oldValue === null ? { ifNoneMatch: "*" } : { ifMatch: before!.etag }),
+  };
+  if (reset) return { changes: [{ ...target, reset }] };
+  if (value === null) return { changes: [{ ...target, delete: true }] };
+
+  // A pool is sent as a patch, because it may have more endpoints than a request can carry.
+  const isPatch = kind === "pools" && isMapping(oldValue) && isMapping(value);
+  return { changes: [{ ...target, ...(isPatch ? { set: patchOf(oldValue, value) } : { value }) }] };
 }
 
-/** A dry run that is refused for lack of force is repeated with it, so that a person sees what it does. */
+/**
+ * Runs a dry run. If it is refused for lack of `force`, it is repeated with it, so that the user
+ * can see its effect.
+ */
 export function withForceIfNeeded<T>(run: (force: boolean) => Promise<T>): Promise<T> {
   return run(false).catch((error) => {
     if (!refusalOf(error).errors.some(({ field }) => field === "force")) throw error;
@@ -81,12 +93,14 @@ function dryRun(edit: ResourceEdit): Promise<Trial> {
       replace: edit.replace,
       prune: edit.prune,
     });
-    const { data } = await request<ResultDocument>("POST", path, { body: bodyOf(edit) });
+    const { data } = await request<ResultDocument>("POST", path, { body: buildRequestBody(edit) });
     return { edit, needsForce: force, result: data };
   });
 }
 
-/** The dry run of the same change on the version that another writer has left. */
+/**
+ * Merges the edit into the version that another writer has left, and makes the dry run with that.
+ */
 async function dryRunOnTheirs(edit: ResourceEdit): Promise<Trial> {
   const theirs = await readResource(edit.kind, edit.id).catch((error) => {
     if (refusalOf(error).status !== 404) throw error;
@@ -97,7 +111,10 @@ async function dryRunOnTheirs(edit: ResourceEdit): Promise<Trial> {
   return { ...(await dryRun({ ...edit, before: theirs, value })), seen };
 }
 
-/** Rejects with a `Refusal` whose fields are paths inside the resource, or `id`. */
+/**
+ * Makes the dry run of an edit. Rejects with a `Refusal` whose fields are paths inside the
+ * resource, or `id`.
+ */
 export async function tryEdit(edit: ResourceEdit): Promise<Trial> {
   try {
     return await dryRun(edit).catch((error) => {
@@ -105,30 +122,38 @@ export async function tryEdit(edit: ResourceEdit): Promise<Trial> {
       return dryRunOnTheirs(edit);
     });
   } catch (error) {
-    throw atFields(edit, refusalOf(error));
+    throw mapErrorsToFields(edit, refusalOf(error));
   }
 }
 
-function atFields({ kind, id, before }: ResourceEdit, refusal: Refusal): Refusal {
+/**
+ * Renames the fields of a refusal to those of the form. A field of another resource gets a leading
+ * slash.
+ */
+function mapErrorsToFields({ kind, id, before }: ResourceEdit, refusal: Refusal): Refusal {
   const { status, message, reasons } = refusal;
   const errors = refusal.errors.map(({ field, detail }) => {
-    const own = fieldIn(kind, id, field);
-    if (own === null) return { field: `/${field}`, detail };
-    // A rule stands in a row of the form, so its path would only be in the way.
-    const text = own.startsWith("match.") ? detail.replace(`${field}: `, "") : detail;
-    return { field: own === "" && detail === message ? "id" : own, detail: text };
+    const formField = fieldIn(kind, id, field);
+    if (formField === null) return { field: `/${field}`, detail };
+    // The error about a rule is shown at the rule's row, so its path is removed from the text.
+    const text = formField.startsWith("match.") ? detail.replace(`${field}: `, "") : detail;
+    return { field: formField === "" && detail === message ? "id" : formField, detail: text };
   });
   if (status === 412 && before === null) errors.push({ field: "id", detail: message });
-  const isSaidTwice = errors.length === 1 && errors[0]!.detail === message;
+
+  const repeatsMessage = errors.length === 1 && errors[0]!.detail === message;
   return new Refusal({
     status,
-    detail: isSaidTwice ? "Correct the marked fields." : message,
-    reasons: isSaidTwice ? [message] : reasons,
+    detail: repeatsMessage ? "Correct the marked fields." : message,
+    reasons: repeatsMessage ? [message] : reasons,
     errors,
   });
 }
 
-/** Makes the change. If another writer was faster, it gives a new trial instead. */
+/**
+ * Makes the change. If another writer was faster, or the change needs `force` by now, it returns a
+ * new trial instead.
+ */
 export async function commit({ edit, needsForce }: Trial): Promise<ResultDocument | Trial> {
   const path = apiPath(["resources"], {
     force: needsForce,
@@ -136,7 +161,7 @@ export async function commit({ edit, needsForce }: Trial): Promise<ResultDocumen
     prune: edit.prune,
   });
   try {
-    return (await change<ResultDocument>("POST", path, { body: bodyOf(edit) })).data;
+    return (await change<ResultDocument>("POST", path, { body: buildRequestBody(edit) })).data;
   } catch (error) {
     const { status, errors } = refusalOf(error);
     if (status === 412 || errors.some(({ field }) => field === "force")) return tryEdit(edit);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The view Steering: which tab or page an address has. */
+/**
+ * The view Steering. It selects the tab, or the page of a policy, pool, POP or endpoint, from the
+ * address.
+ */
 import { Explain } from "../explain/explain.tsx";
 import { EndpointPage } from "./endpoint-page.tsx";
 import { Endpoints } from "./endpoints.tsx";
@@ -28,6 +31,7 @@ export function Steering({ parts }: { parts: readonly string[] }) {
     if (first === "pops") return <PopPage key={key} id={id} />;
     if (first === "endpoints" && name) return <EndpointPage key={key} pool={id} name={name} />;
   }
+
   const [tab, Content] = TABS.find(([title]) => title.toLowerCase() === first) ?? TABS[0];
   return (
     <Frame tab={tab}>

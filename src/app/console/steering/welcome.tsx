@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The first steps on a server that steers nothing yet. */
+/** The card "Get started", which the overview shows on a server that steers nothing yet. */
 
 import { useCaller, useMay } from "../data/caller.ts";
 import { Card } from "../parts/layout.tsx";

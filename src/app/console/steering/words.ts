@@ -1,16 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Policies and the states of endpoints in words. */
+/**
+ * Texts and colours for the view Steering: the health and load of endpoints, forced states, and
+ * what a policy does.
+ */
 
 import type { PolicySummary } from "../../../features/steering/schemas.ts";
 import type { EndpointStatus, ForcedStatus } from "../../../state/documents/documents.ts";
 import type { EndpointCounts } from "../../../steering/planning/report-shapes.ts";
 import { countText, regionText, type Tone, timeText } from "../parts/words.ts";
 
-/** Endpoints that are down matter more than those that somebody drains. */
+/**
+ * Sums up endpoint counts as text and a colour. It is "bad" only if none serves and some are down,
+ * not if all are merely drained.
+ */
 export function countsOf(counts: EndpointCounts): { readonly tone: Tone; readonly text: string } {
   const { total, up, degraded, draining, down, unknown } = counts;
   if (total === 0) return { tone: "", text: "no endpoints" };
   if (up === total) return { tone: "good", text: `${up} of ${total} up` };
+
   const others = Object.entries({ down, degraded, draining, "not confirmed": unknown })
     .filter(([, count]) => count > 0)
     .map(([state, count]) => (count === total ? `all ${state}` : `${count} ${state}`));
@@ -18,7 +25,7 @@ export function countsOf(counts: EndpointCounts): { readonly tone: Tone; readonl
   return { tone: up + degraded === 0 && down > 0 ? "bad" : "warn", text };
 }
 
-/** From the worst. */
+/** The sort order of tones, worst first. */
 export const RANKS: Readonly<Record<Tone, number>> = { bad: 0, warn: 1, good: 2, "": 3 };
 
 export function loadTone(fullRatio: number | null): Tone {
@@ -38,12 +45,15 @@ const FORCED_BY: Readonly<Record<ForcedStatus["source"], string>> = {
   discovery: "its source",
 };
 
-/** `POP fra drained by alice: new disks, until 3 Jan, 14:00:00`; without the subject if it is `own`. */
-export function forcedText(forced: ForcedStatus, own: string): string {
+/**
+ * Describes a forced state: `POP fra drained by alice: new disks, until 3 Jan, 14:00:00`. The
+ * subject is left out if it is `ownSubject`.
+ */
+export function forcedText(forced: ForcedStatus, ownSubject: string): string {
   const { subject, state, source, author, reason, until } = forced;
   const by = author || FORCED_BY[source];
   return [
-    subject === own ? "" : `${subject.replace(/^pop:/, "POP ").replace(/^pool:/, "pool ")} `,
+    subject === ownSubject ? "" : `${subject.replace(/^pop:/, "POP ").replace(/^pool:/, "pool ")} `,
     state === "draining" ? "drained" : `forced ${state}`,
     by && ` by ${by}`,
     reason && `: ${reason}`,
@@ -51,11 +61,20 @@ export function forcedText(forced: ForcedStatus, own: string): string {
   ].join("");
 }
 
-/** Why an endpoint is not simply up, the most important first. */
-export function findingsOf(one: EndpointStatus): readonly string[] {
-  const { endpoint, forced, addresses, unresolved, observed = [], downFor = [], load, delay } = one;
+/** Lists the reasons why an endpoint is not simply up, the most important first. */
+export function findingsOf(endpointStatus: EndpointStatus): readonly string[] {
+  const {
+    endpoint,
+    forced,
+    addresses,
+    unresolved,
+    observed = [],
+    downFor = [],
+    load,
+    delay,
+  } = endpointStatus;
   const failing = addresses.filter(({ status }) => status !== "up");
-  const end = delay?.until ? `until ${timeText(delay.until)}` : "until it is resumed";
+  const delayEnd = delay?.until ? `until ${timeText(delay.until)}` : "until it is resumed";
   return [
     forced && forcedText(forced, endpoint),
     unresolved,
@@ -63,8 +82,8 @@ export function findingsOf(one: EndpointStatus): readonly string[] {
       const text = reason || (status === "unknown" ? "no result yet" : status);
       return `${probe}${addresses.length > 1 ? ` at ${address}` : ""}: ${text}`;
     }),
-    delay?.phase === "failing" && `keeps its clients ${end}`,
-    delay?.phase === "waiting" && `healthy again, without clients ${end}`,
+    delay?.phase === "failing" && `keeps its clients ${delayEnd}`,
+    delay?.phase === "waiting" && `healthy again, without clients ${delayEnd}`,
     ...observed
       .filter(({ status }) => status === "down")
       .map(({ probe }) => `${probe} (only observes): down`),
@@ -76,8 +95,8 @@ export function findingsOf(one: EndpointStatus): readonly string[] {
   ].filter((text): text is string => Boolean(text));
 }
 
-export function answerTexts(one: EndpointStatus): readonly string[] {
-  const { v4, v6, host, target, recordTypes, memberOf } = one;
+export function answerTexts(endpoint: EndpointStatus): readonly string[] {
+  const { v4, v6, host, target, recordTypes, memberOf } = endpoint;
   return [
     v4,
     v6,
@@ -87,7 +106,7 @@ export function answerTexts(one: EndpointStatus): readonly string[] {
   ].filter((text): text is string => Boolean(text));
 }
 
-/** Which POPs of a pool a client gets. */
+/** Describes which POPs of a pool the policy gives to a client. */
 export function orderText({ order, spread, scorer, allocator, strategy }: PolicySummary): string {
   if (order === "weight") return "all endpoints of a pool, by weight";
   const isNearest = strategy === undefined && (scorer ?? "distance") === "distance";
@@ -99,15 +118,16 @@ export function orderText({ order, spread, scorer, allocator, strategy }: Policy
   ].join("");
 }
 
+/** Describes how many endpoints an answer has, and how they are picked. */
 export function answerText({ picker, answers }: PolicySummary): string {
-  const some = countText(answers, "endpoint");
+  const endpoints = countText(answers, "endpoint");
   const words: Readonly<Record<string, string>> = {
-    rendezvous: `${some}, the same for a client network`,
-    wrr: `${some}, in turn by weight`,
-    random: `${some}, at random by weight`,
+    rendezvous: `${endpoints}, the same for a client network`,
+    wrr: `${endpoints}, in turn by weight`,
+    random: `${endpoints}, at random by weight`,
     independent: "each endpoint independently",
     all: "all endpoints",
-    name: `${some} from a fixed subset for each name`,
+    name: `${endpoints} from a fixed subset for each name`,
   };
   return words[picker] ?? picker;
 }

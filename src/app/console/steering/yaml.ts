@@ -1,8 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Writes a resource as azimuth.yaml would have it. The server reads such text. */
+/**
+ * A small YAML writer, which shows a resource as it would appear in azimuth.yaml. The console has
+ * no YAML parser; the server parses such text.
+ */
 import { isMapping } from "./difference.ts";
 
-const WIDTH = 60;
+/** A value is written on one line if it takes at most this many characters. */
+const INLINE_WIDTH_MAX = 60;
+/**
+ * Strings that need no quotes: identifiers and paths, IPv4 addresses and networks, and percentages.
+ */
 const PLAIN = /^[A-Za-z_/][\w./-]*(?::[\w./-]+)*$|^\d+(\.\d+){3}(\/\d+)?$|^\d+(\.\d+)?%$/;
 const KEYWORD = /^(true|false|null|yes|no|on|off|y|n)$/i;
 
@@ -11,24 +18,27 @@ function scalarText(value: unknown): string {
   return isPlain ? value : JSON.stringify(value);
 }
 
+/** Writes a value on one line, in YAML's flow style. */
 function flowText(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(flowText).join(", ")}]`;
   if (!isMapping(value)) return scalarText(value);
-  const parts = Object.entries(value).map(([key, one]) => `${scalarText(key)}: ${flowText(one)}`);
+  const parts = Object.entries(value).map(
+    ([key, field]) => `${scalarText(key)}: ${flowText(field)}`,
+  );
   return parts.length === 0 ? "{}" : `{ ${parts.join(", ")} }`;
 }
 
-/** What follows a key: on its line if that is short, or else below it. */
+/** Writes the value after a key: on the same line if it is short, or else as a block below. */
 function nestedText(value: unknown, indent: string): string {
   const flow = flowText(value);
-  if (flow.length <= WIDTH || typeof value !== "object") return ` ${flow}\n`;
+  if (flow.length <= INLINE_WIDTH_MAX || typeof value !== "object") return ` ${flow}\n`;
   if (!Array.isArray(value)) return `\n${yamlText(value, `${indent}  `)}`;
-  return `\n${value.map((one) => `${indent}  - ${flowText(one)}\n`).join("")}`;
+  return `\n${value.map((element) => `${indent}  - ${flowText(element)}\n`).join("")}`;
 }
 
 export function yamlText(value: unknown, indent = ""): string {
   if (!isMapping(value)) return `${flowText(value)}\n`;
   return Object.entries(value)
-    .map(([key, one]) => `${indent}${scalarText(key)}:${nestedText(one, indent)}`)
+    .map(([key, field]) => `${indent}${scalarText(key)}:${nestedText(field, indent)}`)
     .join("");
 }
