@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The top of every view: one quiet line, or what is broken. It is green only while it knows. */
+/**
+ * The banner at the top of every view. It lists the current troubles (problems that the server has
+ * detected, worst first), or shows one line if there are none. It is green only if the data is
+ * current and complete. It also sets the icon of the browser tab, and announces new troubles to
+ * screen readers.
+ */
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { countedText } from "../../../base/common/coverage-text.ts";
@@ -14,15 +19,19 @@ import { Since, TroubleItem } from "./trouble.tsx";
 import { newsKey, newsText, placeOf, summaryText } from "./words.ts";
 
 type State = "critical" | "warning" | "calm" | "unknown";
+/** How many troubles are listed: none, the worst few, or all. */
 type Extent = "folded" | "worst" | "all";
 
-/** Troubles that are open at first. */
-const OPEN = { wide: 3, narrow: 1 } as const;
+/** How many troubles are listed at first, by the width of the screen. */
+const LISTED_MAX = { wide: 3, narrow: 1 } as const;
 const NARROW = "(max-width: 30rem)";
-/** Then a screen reader has said it. Milliseconds. */
+/** How long an announcement stays in the page, so that a screen reader can read it. */
 const ANNOUNCED_MS = 15_000;
 
-/** The colour of the icon of the tab, and its sign in a square of 16. */
+/**
+ * For each state: the colour of the browser tab's icon, and its symbol as a path in a 16 by 16
+ * square.
+ */
 const ICONS: Readonly<Record<State, readonly [string, string]>> = {
   critical: ["#cf221b", "M5 5l6 6M11 5l-6 6"],
   warning: ["#c77700", "M8 4v4.5M8 11.5v.5"],
@@ -30,7 +39,7 @@ const ICONS: Readonly<Record<State, readonly [string, string]>> = {
   unknown: ["#66738a", "M4.5 8h7"],
 };
 
-function stateOf({ troubles, coverage }: TroublesDocument): State {
+function deriveState({ troubles, coverage }: TroublesDocument): State {
   const worst = troubles[0]?.severity ?? "notice";
   if (worst !== "notice") return worst;
   if (coverage?.missingCount) return "unknown";
@@ -41,24 +50,25 @@ export function Troubles() {
   const { data, error } = useTroubles();
   const { isLimited } = useCaller();
   const [extent, setExtent] = useState<Extent>("worst");
+
   const troubles = data?.troubles ?? [];
-  const known = data === undefined ? "unknown" : stateOf(data);
-  const isBroken = known === "critical" || known === "warning";
-  const state = error === null ? known : "unknown";
-  const news = useNews(data);
-  const openMax = useIsNarrow() ? OPEN.narrow : OPEN.wide;
+  const reportedState = data === undefined ? "unknown" : deriveState(data);
+  const isBroken = reportedState === "critical" || reportedState === "warning";
+  const state = error === null ? reportedState : "unknown";
+
+  const announcement = useAnnouncement(data);
+  const listedMax = useIsNarrow() ? LISTED_MAX.narrow : LISTED_MAX.wide;
   useIcon(state);
-  useRefresh(data?.troubles.map(({ id, count }) => `${id} ${count}`).join());
-  const open = isBroken
-    ? troubles.filter(({ severity }) => severity !== "notice").slice(0, openMax)
+  useRefreshOnChange(data?.troubles.map(({ id, count }) => `${id} ${count}`).join());
+
+  const worst = isBroken
+    ? troubles.filter(({ severity }) => severity !== "notice").slice(0, listedMax)
     : [];
-  const shown = extent === "all" ? troubles : extent === "worst" ? open : [];
-  const calmText = `No troubles${isLimited ? " in your zones" : ""}${known === "unknown" ? " known" : ""}`;
-  const text = isBroken
-    ? summaryText(troubles)
-    : data === undefined
-      ? "Looking for troubles…"
-      : calmText;
+  const shown = { all: troubles, worst, folded: [] }[extent];
+  const calmText = `No troubles${isLimited ? " in your zones" : ""}${reportedState === "unknown" ? " known" : ""}`;
+  const unbrokenText = data === undefined ? "Looking for troubles…" : calmText;
+  const text = isBroken ? summaryText(troubles) : unbrokenText;
+
   return (
     <section class={`troubles troubles-${state}`} aria-label="Troubles">
       <div class={`troubles-line ${data === undefined && error === null ? "loading" : ""}`}>
@@ -75,7 +85,7 @@ export function Troubles() {
         {troubles.length > 0 && (
           <Buttons
             extent={extent}
-            hidden={troubles.length - open.length}
+            hidden={troubles.length - worst.length}
             isBroken={isBroken}
             set={setExtent}
           />
@@ -84,10 +94,10 @@ export function Troubles() {
       <Missing coverage={data?.coverage} />
       {shown.length > 0 && (
         <ol class={`troubles-list troubles-${extent}`}>
-          {shown.map((one) => (
+          {shown.map((trouble) => (
             <TroubleItem
-              key={one.id}
-              trouble={one}
+              key={trouble.id}
+              trouble={trouble}
               isWhole={extent === "all"}
               isLimited={isLimited}
               counted={data?.coverage?.counted ?? 1}
@@ -95,9 +105,9 @@ export function Troubles() {
           ))}
         </ol>
       )}
-      {news !== "" && (
-        <p key={news} class="unseen" role="alert">
-          {news}
+      {announcement !== "" && (
+        <p key={announcement} class="unseen" role="alert">
+          {announcement}
         </p>
       )}
     </section>
@@ -111,7 +121,7 @@ function Buttons(props: {
   set(to: Extent): void;
 }) {
   const { extent, hidden, isBroken, set } = props;
-  const more = isBroken && hidden > 0 ? `Show ${hidden} more` : "Details";
+  const moreText = isBroken && hidden > 0 ? `Show ${hidden} more` : "Details";
   return (
     <span class="troubles-buttons">
       <button
@@ -120,7 +130,7 @@ function Buttons(props: {
         aria-expanded={extent === "all"}
         onClick={() => set(extent === "all" ? "worst" : "all")}
       >
-        {extent === "all" ? "Show less" : more}
+        {extent === "all" ? "Show less" : moreText}
       </button>
       {isBroken && (
         <button
@@ -138,12 +148,12 @@ function Buttons(props: {
 function Notices({ notices }: { notices: readonly Trouble[] }) {
   return (
     <>
-      {notices.slice(0, 2).map((one) => {
-        const place = placeOf(one.kind, one.subject);
+      {notices.slice(0, 2).map((notice) => {
+        const place = placeOf(notice.kind, notice.subject);
         return (
-          <span key={one.id} class="troubles-notice">
-            {place ? <a href={href(place.parts, place.query)}>{one.title}</a> : one.title}{" "}
-            <Since trouble={one} />
+          <span key={notice.id} class="troubles-notice">
+            {place ? <a href={href(place.parts, place.query)}>{notice.title}</a> : notice.title}{" "}
+            <Since trouble={notice} />
           </span>
         );
       })}
@@ -152,9 +162,10 @@ function Notices({ notices }: { notices: readonly Trouble[] }) {
   );
 }
 
+/** The server's name, readiness and version, and the age of the data. */
 function Server(props: { of: TroublesDocument; state: State; isCurrent: boolean }) {
   const { of, state, isCurrent } = props;
-  // Beside what is broken, "ready" would sound like an all-clear.
+  // Beside a list of troubles, "ready" would sound like an all-clear.
   const ready = state === "critical" || state === "warning" ? "answers" : "is ready";
   const ageMs = useNow(5000) - answeredAtMs(TROUBLES);
   const parts = [
@@ -163,7 +174,7 @@ function Server(props: { of: TroublesDocument; state: State; isCurrent: boolean 
     of.version === "" ? "" : `version ${of.version}`,
     `updated ${agoText(-ageMs)}`,
   ];
-  return <span class="troubles-server">{parts.filter((one) => one !== "").join(" · ")}</span>;
+  return <span class="troubles-server">{parts.filter((part) => part !== "").join(" · ")}</span>;
 }
 
 function useIsNarrow(): boolean {
@@ -177,25 +188,33 @@ function useIsNarrow(): boolean {
   return isNarrow;
 }
 
-/** What has not been announced yet. It does not change with polls or as time passes. */
-function useNews(document: TroublesDocument | undefined): string {
-  const known = useRef<ReadonlySet<string>>(new Set());
-  const [news, setNews] = useState("");
+/**
+ * Returns the text that announces new troubles to a screen reader. Polls without new troubles do
+ * not repeat it.
+ */
+function useAnnouncement(document: TroublesDocument | undefined): string {
+  const announcedKeys = useRef<ReadonlySet<string>>(new Set());
+  const [announcement, setAnnouncement] = useState("");
+
   useEffect(() => {
     if (document === undefined) return;
-    const text = newsText(document.troubles, known.current);
-    known.current = new Set(document.troubles.map(newsKey));
-    if (text !== "" || document.troubles.length === 0) setNews(text);
+    const text = newsText(document.troubles, announcedKeys.current);
+    announcedKeys.current = new Set(document.troubles.map(newsKey));
+    if (text !== "" || document.troubles.length === 0) setAnnouncement(text);
   }, [document]);
+
   useEffect(() => {
-    const timer = setTimeout(() => setNews(""), ANNOUNCED_MS);
+    const timer = setTimeout(() => setAnnouncement(""), ANNOUNCED_MS);
     return () => clearTimeout(timer);
-  }, [news]);
-  return news;
+  }, [announcement]);
+  return announcement;
 }
 
-/** The view below must not show a healthy POP beside the news that it is down. */
-function useRefresh(troubles: string | undefined): void {
+/**
+ * Refreshes all documents when the troubles change, so that the view does not show a POP as healthy
+ * while the banner reports it down.
+ */
+function useRefreshOnChange(troubles: string | undefined): void {
   const last = useRef(troubles);
   useEffect(() => {
     if (last.current !== undefined && last.current !== troubles) void refresh();
@@ -203,7 +222,9 @@ function useRefresh(troubles: string | undefined): void {
   }, [troubles]);
 }
 
-/** A hidden page asks for nothing, so it must not stay green. */
+/**
+ * Sets the icon of the browser tab. A hidden page does not poll, so its icon must not stay green.
+ */
 function useIcon(state: State): void {
   useEffect(() => {
     const draw = (): void => {

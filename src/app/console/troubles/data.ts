@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The troubles of the server and its cluster. All components that use them share one request. */
+/**
+ * A hook that polls the troubles, the problems that the server and its cluster have detected. All
+ * components that use it share one request.
+ */
 import type { TroublesDocument } from "../../../features/troubles/schemas.ts";
 import { apiPath, CLUSTER } from "../data/client.ts";
 import { type Loaded, useDocument } from "../data/documents.ts";
@@ -7,6 +10,6 @@ import { type Loaded, useDocument } from "../data/documents.ts";
 export type { Trouble, TroublesDocument } from "../../../features/troubles/schemas.ts";
 
 export const TROUBLES = apiPath(["troubles"], CLUSTER);
-const EVERY_MS = 3000;
+const POLL_INTERVAL_MS = 3000;
 
-export const useTroubles = (): Loaded<TroublesDocument> => useDocument(TROUBLES, EVERY_MS);
+export const useTroubles = (): Loaded<TroublesDocument> => useDocument(TROUBLES, POLL_INTERVAL_MS);

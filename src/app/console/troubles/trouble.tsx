@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One trouble: what is broken, since when, whom it affects and what to do. */
+/**
+ * Renders one entry of the banner of troubles: what is broken, since when, which clients it
+ * affects, and what to do.
+ */
 import type { ComponentChildren } from "preact";
 import type { Clients, Subject } from "../../../features/troubles/schemas.ts";
 import { withSharedPaths } from "../cluster/standing.ts";
@@ -17,25 +20,25 @@ import type { Trouble } from "./data.ts";
 import { namesText, placeOf, withLocalTimes } from "./words.ts";
 
 const LABELS = { critical: "Critical", warning: "Warning", notice: "Notice" } as const;
-/** Countries and examples that fit beside the cause. */
-const SHOWN = 3;
+/** How many causes and countries a trouble shows unless it is expanded. */
+const BRIEF_MAX = 3;
 
 interface Props {
   readonly trouble: Trouble;
-  /** It shows all that the server has sent. */
+  /** Shows all details that the server has sent. */
   readonly isWhole: boolean;
-  /** The token may open only zones. */
+  /** The user may open only zones, so other subjects get no link. */
   readonly isLimited: boolean;
-  /** Servers whose troubles are known. */
+  /** The number of servers whose troubles are known. */
   readonly counted: number;
 }
 
-function placeFor({ trouble, isLimited }: Props, subject: Subject) {
+function findAllowedPage({ trouble, isLimited }: Props, subject: Subject) {
   return isLimited && subject.kind !== "zone" ? null : placeOf(trouble.kind, subject);
 }
 
 function Linked(props: { of: Props; subject: Subject; children: ComponentChildren }) {
-  const place = placeFor(props.of, props.subject);
+  const place = findAllowedPage(props.of, props.subject);
   if (place === null) return <>{props.children}</>;
   return <a href={href(place.parts, place.query)}>{props.children}</a>;
 }
@@ -43,8 +46,9 @@ function Linked(props: { of: Props; subject: Subject; children: ComponentChildre
 export function TroubleItem(props: Props) {
   const { trouble, isWhole } = props;
   const { severity, title, subject, details, effect, clients, advice } = trouble;
-  const place = placeFor(props, subject);
-  const causes = details.slice(0, isWhole ? undefined : SHOWN);
+  const place = findAllowedPage(props, subject);
+  const causes = details.slice(0, isWhole ? undefined : BRIEF_MAX);
+
   return (
     <li class={`trouble trouble-${severity}`}>
       <div class="trouble-what">
@@ -76,7 +80,7 @@ export function TroubleItem(props: Props) {
   );
 }
 
-/** Nothing for a trouble that all servers have. */
+/** Names the servers that report a trouble. Renders nothing if all do. */
 function Reporters({ trouble: { servers = [], serverCount = 0 }, counted }: Props) {
   if (servers.length === 0 || serverCount >= counted) return null;
   const more =
@@ -84,14 +88,15 @@ function Reporters({ trouble: { servers = [], serverCount = 0 }, counted }: Prop
   return <li>{`reported by ${servers.join(", ")}${more}`}</li>;
 }
 
-/** Those with the same cause share a line. */
+/** Lists some of the affected subjects. Those with the same cause share a line. */
 function Examples(props: Props) {
   const { trouble, isWhole } = props;
   const lines = [...Map.groupBy(trouble.examples, ({ detail }) => withSharedPaths(detail))].slice(
     0,
-    isWhole ? undefined : SHOWN - 1,
+    isWhole ? undefined : BRIEF_MAX - 1,
   );
-  const rest = trouble.count - lines.reduce((sum, [, same]) => sum + same.length, 0);
+  const notShownCount = trouble.count - lines.reduce((sum, [, same]) => sum + same.length, 0);
+
   return (
     <>
       {lines.map(([detail, same], line) => (
@@ -105,22 +110,25 @@ function Examples(props: Props) {
             </span>
           ))}
           {detail !== "" && ` – ${withLocalTimes(detail)}`}
-          {line === lines.length - 1 && rest > 0 && `; and ${numberText(rest)} more`}
+          {line === lines.length - 1 &&
+            notShownCount > 0 &&
+            `; and ${numberText(notShownCount)} more`}
         </li>
       ))}
     </>
   );
 }
 
-const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "short" });
+const clockFormat = new Intl.DateTimeFormat("en-GB", { timeStyle: "short" });
 
 export function Since({ trouble: { since, isSinceKnown } }: { trouble: Trouble }) {
   const [at, now] = [new Date(since), useNow()];
   const isToday = at.toDateString() === new Date(now).toDateString();
   const lasted = durationText(Math.max(1, (now - at.getTime()) / 1000));
+
   return (
     <time class="trouble-since" dateTime={since} title={timeText(since)}>
-      since {isToday ? clock.format(at) : timeText(since).slice(0, -3)}{" "}
+      since {isToday ? clockFormat.format(at) : timeText(since).slice(0, -3)}{" "}
       {isSinceKnown ? `(${lasted})` : "or earlier"}
     </time>
   );
@@ -128,13 +136,15 @@ export function Since({ trouble: { since, isSinceKnown } }: { trouble: Trouble }
 
 function Affected({ clients, of: { trouble, isWhole } }: { clients: Clients; of: Props }) {
   const { queriesPerSecond: rate, regionCount, names, nameCount, zoneCount } = clients;
-  const regions = clients.regions.slice(0, isWhole ? undefined : SHOWN);
+  const regions = clients.regions.slice(0, isWhole ? undefined : BRIEF_MAX);
   const before = trouble.count > 1 ? " before they failed" : " before it failed";
   const when = trouble.kind === "pop-down" ? before : "";
-  // A trouble counts a country once. The overview counts regions of the map, such as its states.
+  // A trouble counts each country once, so it does not use the word "region": the overview counts
+  // regions of the map, such as states.
   const areas = countText(regionCount, "country or area", "countries or areas");
   const where = regionCount > 0 ? `, for clients in ${areas}` : "";
   const zones = zoneCount > 1 ? `, in ${countText(zoneCount, "zone")}` : "";
+
   return (
     <>
       <p>

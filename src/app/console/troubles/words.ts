@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The words and addresses of troubles. */
+/**
+ * Helpers for showing troubles: the page of the console that each one links to, and the texts that
+ * sum them up and announce them.
+ */
 import type { Subject, Trouble } from "../../../features/troubles/schemas.ts";
 import { countText, numberText, timeText } from "../parts/words.ts";
 
-/** A view, as the parts and the query of its address. */
+/** A link to a page of the console: its text, and the parts and query of its address. */
 export interface Place {
   readonly title: string;
   readonly parts: readonly string[];
@@ -35,22 +38,26 @@ function serverPlace(kind: string): Place | null {
   return /^(catalogs|zones-loading)$/.test(kind) ? zonePlace(kind, "") : null;
 }
 
-/** Where one acts on a subject; null if that is on the machine. `kind` is that of its trouble. */
-export function placeOf(kind: string, { kind: of, id }: Subject): Place | null {
-  const listed = (list: string, one: string, many: string): Place =>
+/**
+ * Returns the page on which the user can act on a subject, or null if that must be done on the
+ * machine itself. `kind` is the kind of the trouble.
+ */
+export function placeOf(kind: string, { kind: subjectKind, id }: Subject): Place | null {
+  const steeringPlace = (list: string, singular: string, plural: string): Place =>
     id === ""
       ? {
-          title: `Open the ${many}`,
+          title: `Open the ${plural}`,
           parts: list === "policies" ? ["steering"] : ["steering", list],
         }
-      : { title: `Open the ${one}`, parts: ["steering", list, id] };
-  switch (of) {
+      : { title: `Open the ${singular}`, parts: ["steering", list, id] };
+
+  switch (subjectKind) {
     case "pop":
-      return listed("pops", "POP", "POPs");
+      return steeringPlace("pops", "POP", "POPs");
     case "pool":
-      return listed("pools", "pool", "pools");
+      return steeringPlace("pools", "pool", "pools");
     case "policy":
-      return listed("policies", "policy", "policies");
+      return steeringPlace("policies", "policy", "policies");
     case "endpoint":
     case "forced":
       return { title: "Open the endpoints", parts: ["steering", "endpoints"], query: { find: id } };
@@ -67,12 +74,12 @@ export function placeOf(kind: string, { kind: of, id }: Subject): Place | null {
   }
 }
 
-/** `1 critical, 2 warnings`. */
+/** Counts troubles by severity: `1 critical, 2 warnings`. */
 export function summaryText(troubles: readonly Trouble[]): string {
   const nouns = { critical: "critical", warning: "warning", notice: "notice" };
   return Object.entries(nouns)
     .flatMap(([severity, noun]) => {
-      const { length } = troubles.filter((one) => one.severity === severity);
+      const { length } = troubles.filter((trouble) => trouble.severity === severity);
       return length === 0
         ? []
         : countText(length, noun, severity === "critical" ? noun : undefined);
@@ -80,34 +87,37 @@ export function summaryText(troubles: readonly Trouble[]): string {
     .join(", ");
 }
 
-/** The first two, and how many more there are. */
+/** Lists the first two names, and how many more there are. */
 export function namesText(names: readonly string[], count: number): string {
   const shown = names.slice(0, 2).map((name) => name.replace(/(?<=.)\.$/, ""));
   const rest = count - shown.length;
   return shown.join(", ") + (rest > 0 ? ` and ${numberText(rest)} more` : "");
 }
 
-/** Times in a text of the server, in the time zone of the reader. */
+/** Rewrites the UTC timestamps in a text from the server to the browser's time zone. */
 export function withLocalTimes(text: string): string {
   return text.replace(/\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, (at) =>
     Number.isNaN(Date.parse(at)) ? at : timeText(at),
   );
 }
 
-/** A trouble is news once, and again if it gets worse. */
+/** Identifies an announcement. A trouble is announced once, and again if it gets worse. */
 export const newsKey = ({ id, severity }: Trouble): string => `${severity} ${id}`;
 
 /** For a screen reader: the troubles whose `newsKey` is not among `known`; "" if there are none. */
 export function newsText(troubles: readonly Trouble[], known: ReadonlySet<string>): string {
-  const news = troubles.filter(
-    (one) =>
-      one.severity !== "notice" &&
-      !known.has(newsKey(one)) &&
-      !known.has(newsKey({ ...one, severity: "critical" })),
+  const newTroubles = troubles.filter(
+    (trouble) =>
+      trouble.severity !== "notice" &&
+      !known.has(newsKey(trouble)) &&
+      !known.has(newsKey({ ...trouble, severity: "critical" })),
   );
-  const rest = news.length > 3 ? [`And ${news.length - 3} more.`] : [];
-  const words = news
+
+  const rest = newTroubles.length > 3 ? [`And ${newTroubles.length - 3} more.`] : [];
+  const words = newTroubles
     .slice(0, 3)
-    .map((one) => `${one.severity === "critical" ? "Critical" : "Warning"}: ${one.title}.`);
+    .map(
+      (trouble) => `${trouble.severity === "critical" ? "Critical" : "Warning"}: ${trouble.title}.`,
+    );
   return [...words, ...rest].join(" ");
 }
