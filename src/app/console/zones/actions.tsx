@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Buttons that ask the server to do something with a zone, and say what came of it. */
+/**
+ * Buttons for actions on a zone, such as reload, refresh or NOTIFY. Each sends a request and shows
+ * its result. `Ask` is the general button that first opens a dialog to confirm.
+ */
 
 import type { ComponentChildren } from "preact";
 import type { Condition, ZoneAction, ZoneStatus } from "../../../state/documents/documents.ts";
@@ -21,16 +24,21 @@ const ACTIONS: Readonly<Record<ZoneAction, readonly [button: string, done: strin
   notify: ["Send NOTIFY", "NOTIFY is being sent."],
 };
 
-/** Nothing if the caller may not do it. */
+/**
+ * Renders nothing if the user lacks the right. NOTIFY needs write access to the zone, and the other
+ * actions need "manage".
+ */
 export function ActionButton({ zone, action }: { zone: ZoneStatus; action: ZoneAction }) {
   const { run, isBusy } = useAction();
   if (zone.access !== "manage" && (action !== "notify" || zone.access !== "write")) return null;
+
   const [button, done] = ACTIONS[action];
   const send = async (): Promise<string> => {
     const { data } = await change<Condition>("POST", zonePath(zone.zone, [action]));
-    // A flush that has nothing to do says why.
+    // A flush that has nothing to do returns the reason.
     return data.reasons[0] ?? done;
   };
+
   if (action === "flush") {
     return (
       <Ask needs="flushZone" zone={zone} title={button} submit="Write the file" send={send}>
@@ -40,7 +48,8 @@ export function ActionButton({ zone, action }: { zone: ZoneStatus; action: ZoneA
       </Ask>
     );
   }
-  const ask = async (): Promise<void> => {
+
+  const sendAndReport = async (): Promise<void> => {
     try {
       tell(await send());
     } catch (error) {
@@ -49,8 +58,9 @@ export function ActionButton({ zone, action }: { zone: ZoneStatus; action: ZoneA
       openDialog({ title: button, content: () => <Problem error={refusal} /> });
     }
   };
+
   return (
-    <button type="button" aria-disabled={isBusy} onClick={() => run(ask)}>
+    <button type="button" aria-disabled={isBusy} onClick={() => run(sendAndReport)}>
       {button}
     </button>
   );
@@ -58,19 +68,22 @@ export function ActionButton({ zone, action }: { zone: ZoneStatus; action: ZoneA
 
 interface AskProps {
   readonly zone: ZoneStatus;
-  /** Of the button, and with the name of the zone of the dialog. */
+  /** The text of the button. With the zone's name appended, it is also the title of the dialog. */
   readonly title: string;
-  /** Its `operationId`. */
+  /** The `operationId` that the user must be allowed to call. */
   readonly needs: string;
   readonly submit?: string;
   readonly isPrimary?: boolean;
   readonly isDangerous?: boolean;
-  /** Returns what to tell. */
+  /** Sends the request, and returns the message to show. */
   readonly send: (values: Values) => Promise<string>;
   readonly children: ComponentChildren;
 }
 
-/** A button that opens a dialog; nothing without the right to manage the zone. */
+/**
+ * A button that opens a dialog to confirm an action. Renders nothing without the right to manage
+ * the zone.
+ */
 export function Ask({
   zone,
   title,
@@ -82,6 +95,7 @@ export function Ask({
   children,
 }: AskProps) {
   if (!useMay()(needs) || zone.access !== "manage") return null;
+
   const content = (close: () => void) => (
     <Form
       submit={submit}
@@ -93,6 +107,7 @@ export function Ask({
     </Form>
   );
   const open = () => openDialog({ title: `${title}: ${bareName(zone.zone)}`, content });
+
   return (
     <button type="button" class={isPrimary ? "primary" : undefined} onClick={open}>
       {title}

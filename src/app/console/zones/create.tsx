@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The dialog for a new zone: an empty primary, or a secondary. */
+/**
+ * The dialog that creates a zone: an empty primary zone, or a secondary. The dialogs for importing
+ * a zone and steering a name reuse its requests and fields.
+ */
 
 import { useState } from "preact/hooks";
 import type { ResourceDocument } from "../../../features/zones/schemas.ts";
@@ -20,27 +23,31 @@ export function openCreate(): void {
   openDialog({ title: "New zone", content: (close) => <Create close={close} /> });
 }
 
-/** Makes the zone, and goes to its page. */
+/** Creates the zone, and goes to its page. */
 export async function createZone(body: object): Promise<void> {
   const { zone, role } = await addZone(body);
   go(["zones", bareName(zone), ...(role === "secondary" ? ["transfers"] : [])]);
 }
 
-/** Makes the zone, and says so. With warnings the message stays until it is closed. */
+/** Creates the zone, and shows a message. With warnings, the message stays until it is closed. */
 export async function addZone(body: object): Promise<ResourceDocument> {
   const { data } = await change<ResourceDocument>("POST", apiPath(["zones"]), { body });
+
   const { zone, role, warnings = [] } = data;
   const name = zone === "." ? "The root zone" : bareName(zone);
   const done =
     role === "secondary" ? "is created, and is being transferred" : "is created and served";
-  const [first, ...others] = warnings.map((one) => findingOf(one).text);
+  const [first, ...others] = warnings.map((line) => findingOf(line).text);
   const more = others.length > 0 ? ` (and ${others.length} more)` : "";
   const warning = first === undefined ? "" : ` Warning: ${first}${more}.`;
   tell(`${name} ${done}.${absentText(data)}${warning}`, undefined, warning !== "");
   return data;
 }
 
-/** Throws a refusal for the field `zone`. */
+/**
+ * Returns the typed zone name in ASCII. Throws a `Refusal` for the field `zone` if it looks like a
+ * mistake.
+ */
 export function zoneIn({ zone = "" }: Values): string {
   const detail = doubtAbout(zone);
   if (detail === "") return asciiName(zone);
@@ -52,7 +59,7 @@ export function primaryOf(values: Values) {
   return { zone: zoneIn(values), nameservers, settings: values["dnssec"] ? { dnssec: "on" } : {} };
 }
 
-function bodyOf(values: Values, isSecondary: boolean) {
+function buildRequestBody(values: Values, isSecondary: boolean) {
   if (!isSecondary) return primaryOf(values);
   const { zone, settings } = primaryOf(values);
   const key = values["settings.key"]!.trim() || undefined;
@@ -63,7 +70,7 @@ function Create({ close }: { close: () => void }) {
   const [role, setRole] = useState("primary");
   const isSecondary = role === "secondary";
   const create = async (values: Values): Promise<void> => {
-    const body = bodyOf(values, isSecondary);
+    const body = buildRequestBody(values, isSecondary);
     if ("primaries" in body.settings && body.settings.primaries.length === 0)
       throw new Error("A secondary needs at least one primary.");
     await createZone(body);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What an operator does about signing: turn it on and off, roll a key, and say what the parent has done. */
+/**
+ * The buttons of a zone's DNSSEC tab. They turn signing on and off, begin a key rollover, and
+ * confirm that the parent zone has added or removed the DS.
+ */
 
 import type { DnssecDocument } from "../../../features/dnssec/schemas.ts";
 import type { ResourceDocument } from "../../../features/zones/schemas.ts";
@@ -13,6 +16,10 @@ import { Ask } from "./actions.tsx";
 
 type Props = { zone: ZoneStatus; dnssec: DnssecDocument };
 
+/**
+ * Turns signing on or off. Only zones that were created by API offer it; others are set in the
+ * configuration.
+ */
 export function SwitchButton({
   zone,
   to,
@@ -23,13 +30,15 @@ export function SwitchButton({
   isSigned?: boolean;
 }) {
   if (zone.origin !== "api") return null;
+
   const send = async (values: Values): Promise<string> => {
     const body = { settings: { dnssec: values["settings.dnssec"]?.trim() || to } };
     const path = zonePath(zone.zone, ["settings"]);
     const { data } = await change<ResourceDocument>("POST", path, { body });
-    const said = to === "on" ? "Signing is turned on." : "Signing ends when the DS is gone.";
-    return said + absentText(data);
+    const message = to === "on" ? "Signing is turned on." : "Signing ends when the DS is gone.";
+    return message + absentText(data);
   };
+
   if (to === "off") {
     return (
       <Ask needs="editZoneSettings" zone={zone} title="Turn signing off" isDangerous send={send}>
@@ -71,14 +80,17 @@ export function RollButton({ zone, dnssec: { phase, keys } }: Props) {
   const choices = [
     ...(hasZsk ? [{ value: "zsk", title: "The zone-signing key (the DS stays)" }] : []),
     { value: "ksk", title: `The ${hasZsk ? "key-signing" : "single"} key (the DS changes)` },
+    /** 13 is ECDSA P-256, the default. */
     ...(keys.some(({ algorithm }) => algorithm !== 13)
       ? [{ value: "algorithm", title: "The algorithm (the DS changes)" }]
       : []),
   ];
+
   const send = async ({ key }: Values): Promise<string> => {
     await change("POST", zonePath(zone.zone, ["dnssec", "roll"]), { body: { key } });
     return "The rollover has begun.";
   };
+
   return (
     <Ask needs="rollKey" zone={zone} title="Roll a key" submit="Begin the rollover" send={send}>
       <Field label="Replace" name="key" choices={choices} />
@@ -93,12 +105,14 @@ export function RollButton({ zone, dnssec: { phase, keys } }: Props) {
 export function ConfirmButton({ zone, dnssec: { phase } }: Props) {
   const isGone = phase === "unsigning";
   const send = async ({ ttlSecs = "" }: Values): Promise<string> => {
-    // What is no number is sent as it is, for the server to refuse at the field.
+    // Text that is not a number is sent unchanged, so that the server reports the error at the
+    // field.
     const ttl = /^\s*\d+\s*$/.test(ttlSecs) ? Number(ttlSecs) : ttlSecs.trim() || undefined;
     const body = { ds: isGone ? "gone" : "seen", ttlSecs: ttl };
     await change("POST", zonePath(zone.zone, ["dnssec", "confirm"]), { body });
     return "Your confirmation is accepted.";
   };
+
   const title = isGone ? "Confirm that the DS is gone" : "Confirm the DS";
   return (
     <Ask

@@ -1,17 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The phases of signing as steps in words, and the records for a registrar by their fields. */
+/**
+ * Data for a zone's DNSSEC tab. It maps the phase of signing to a list of steps for the progress
+ * display, and splits DS and DNSKEY records into the fields that registrars ask for.
+ */
 import type { DnssecDocument } from "../../../features/dnssec/schemas.ts";
 
 type Phase = DnssecDocument["phase"];
 
+/** A procedure of several phases, such as first signing or a key rollover. */
 export interface Course {
   readonly title: string;
   readonly steps: readonly string[];
-  /** Index of the step under way; the number of steps if all are done. */
+  /** The index of the current step; the number of steps if all are done. */
   readonly at: number;
 }
 
-const COURSES: readonly (readonly [string, Partial<Record<Phase, string>>])[] = [
+/** The title of each procedure, and the text of each of its phases, in order. */
+const PROCEDURES: readonly (readonly [string, Partial<Record<Phase, string>>])[] = [
   [
     "Signing",
     {
@@ -53,14 +58,22 @@ const COURSES: readonly (readonly [string, Partial<Record<Phase, string>>])[] = 
   ],
 ];
 
+/**
+ * Returns the procedure that a phase belongs to. "secure" ends several, and is shown as completed
+ * signing.
+ */
 export function courseOf(phase: Phase): Course {
-  const [title, steps] = COURSES.find(([, some]) => phase in some) ?? COURSES[0]!;
+  const [title, steps] =
+    PROCEDURES.find(([, stepsByPhase]) => phase in stepsByPhase) ?? PROCEDURES[0]!;
   const phases = Object.keys(steps);
   const at = phase === "secure" ? phases.length : phases.indexOf(phase);
   return { title, steps: Object.values(steps), at };
 }
 
-/** A DS is safe only when no cache has the unsigned zone, and must go when signing ends. */
+/**
+ * Returns the keys whose DS the parent should have. There are none while caches may hold the
+ * unsigned zone, or once signing is being turned off.
+ */
 export function keysForParent({ phase, keys }: Pick<DnssecDocument, "phase" | "keys">) {
   const isEarlyOrLate = ["pending", "signing", "unsigning", "off"].includes(phase);
   return isEarlyOrLate ? [] : keys.filter(({ ds }) => ds !== null);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** How a zone is signed: the step it is in, what comes next and who does it, the DS, and the keys. */
+/**
+ * The tab "DNSSEC" of a zone. It shows the progress of signing or of a rollover, the next step and
+ * whether the operator must take it, the DS for the registrar, and the keys.
+ */
 
 import type { DnssecDocument } from "../../../features/dnssec/schemas.ts";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
@@ -21,6 +24,7 @@ export function DnssecTab({ zone }: { zone: ZoneStatus }) {
   const isSigned = zone.dnssec !== undefined && zone.dnssec.phase !== "off";
   const loaded = useDocument<DnssecDocument>(isSigned ? zonePath(zone.zone, ["dnssec"]) : null);
   if (!isSigned) return <Unsigned zone={zone} />;
+
   return (
     <Await of={loaded}>
       {(dnssec) => (
@@ -54,12 +58,15 @@ function Unsigned({ zone }: { zone: ZoneStatus }) {
       <p class="soft">
         Signatures that come with its file or from its primaries are served as they are.
       </p>
-      <ByFile zone={zone} to="on" />
+      <ConfigurationHint zone={zone} to="on" />
     </Card>
   );
 }
 
-function ByFile({ zone: { origin }, to }: { zone: ZoneStatus; to: "on" | "off" }) {
+/**
+ * For a zone that was not created by API: explains where in the configuration signing is switched.
+ */
+function ConfigurationHint({ zone: { origin }, to }: { zone: ZoneStatus; to: "on" | "off" }) {
   if (origin === "api") return null;
   return (
     <p class="soft">
@@ -128,6 +135,7 @@ function NextStep({ zone, dnssec }: Props) {
   }
   if (nextAt === null && (phase === "secure" || phase === "off"))
     return <p>There is nothing to do. Signatures are renewed automatically.</p>;
+
   return (
     <Notice>
       <p>
@@ -185,7 +193,7 @@ function Labelled({ name, text }: { name: string; text: string }) {
 
 const ROLES = { csk: "Single key", ksk: "Key-signing key", zsk: "Zone-signing key" };
 
-function workOf({ published, signsKeys, signsZone }: Key): string {
+function describeKeyUse({ published, signsKeys, signsZone }: Key): string {
   const signed = [signsKeys && "the keys", signsZone && "the zone"].filter(Boolean).join(" and ");
   return `signs ${signed || "nothing"}${published ? "" : ", not published"}`;
 }
@@ -194,7 +202,7 @@ const KEY_COLUMNS: readonly Column<Key>[] = [
   { title: "Key tag", kind: "name", cell: ({ tag }) => tag },
   { title: "Role", cell: ({ role }) => ROLES[role] },
   { title: "Algorithm", cell: ({ algorithm }) => algorithmText(algorithm) },
-  { title: "Use", cell: workOf },
+  { title: "Use", cell: describeKeyUse },
   { title: "Since", cell: ({ since }) => <Ago at={since} /> },
 ];
 
@@ -215,6 +223,7 @@ function Keys({ zone, dnssec }: Props) {
     "Signing policy": policy === "on" ? "default" : policy !== "off" && policy,
     "Signed steered answers": variants > 0 && numberText(variants),
   };
+
   return (
     <Card title="Keys and signatures" actions={actions}>
       <Table
@@ -230,7 +239,7 @@ function Keys({ zone, dnssec }: Props) {
           {sentence(note)}
         </p>
       ))}
-      <ByFile zone={zone} to={to} />
+      <ConfigurationHint zone={zone} to={to} />
     </Card>
   );
 }

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The second step of an import: what the dry run has found, and the button that makes the change. */
+/**
+ * The second step of the dialog that imports a zone. It shows the result of the dry run, which is
+ * the contents of a new zone or the differences to an existing one, and has the button that makes
+ * the import.
+ */
 
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { ImportDocument, ResourceDocument } from "../../../features/zones/schemas.ts";
@@ -14,7 +18,10 @@ import { Badge } from "../parts/values.tsx";
 import { absentText, bareName, countText, numberText } from "../parts/words.ts";
 import { createZone } from "./create.tsx";
 
-/** `body`: of the request, without the name of the zone. */
+/**
+ * The result of an import's dry run: `created` for a new zone, `changed` for an existing one.
+ * `body` is the request without the zone's name.
+ */
 export type Trial = { readonly body: object } & (
   | { readonly created: ResourceDocument }
   | { readonly changed: ImportDocument }
@@ -35,13 +42,15 @@ export function Preview({
     lines,
     types = [],
     rest = "",
-  } = "created" in trial ? contentsOf(trial.created) : differencesOf(trial.changed);
+  } = "created" in trial ? summariseNewZone(trial.created) : summariseDifferences(trial.changed);
   const top = useRef<HTMLParagraphElement>(null);
   useLayoutEffect(() => top.current!.focus(), []);
+
   const send = async (): Promise<void> => {
     await ("created" in trial ? createZone({ ...trial.body, zone }) : importInto(zone, trial.body));
     close();
   };
+
   const { format, notes } = imported!;
   return (
     <Form submit="Import zone" cancel="Back" onCancel={back} onSubmit={send}>
@@ -49,8 +58,8 @@ export function Preview({
         <strong>{bareName(zone)}</strong> {lead} Format: {format}.
       </p>
       <p class="row">
-        {types.map((one) => (
-          <Badge key={one}>{one}</Badge>
+        {types.map((label) => (
+          <Badge key={label}>{label}</Badge>
         ))}
       </p>
       {notes.length + warnings.length > 0 && (
@@ -62,8 +71,8 @@ export function Preview({
                 {records.length > 0 ? <pre>{records.join("\n")}</pre> : "."}
               </li>
             ))}
-            {warnings.map((one) => (
-              <li key={one}>{one.replace(/^line /, "Line ")}</li>
+            {warnings.map((warning) => (
+              <li key={warning}>{warning.replace(/^line /, "Line ")}</li>
             ))}
           </ul>
         </Notice>
@@ -74,36 +83,39 @@ export function Preview({
   );
 }
 
-interface Shown {
+interface ImportSummary {
+  /** The rest of the sentence that begins with the zone's name. */
   readonly lead: string;
   readonly lines: readonly string[];
   readonly types?: readonly string[];
+  /** A note below the lines, if they are truncated. */
   readonly rest?: string;
 }
 
-function contentsOf({ serial, contents }: ResourceDocument): Shown {
+function summariseNewZone({ serial, contents }: ResourceDocument): ImportSummary {
   const { records, types, lines } = contents!;
   return {
     lead: `will be served with ${countText(records, "record")} and serial ${serial}.`,
     lines,
-    types: types.map((one) => `${numberText(one.records)} ${one.type}`),
+    types: types.map((count) => `${numberText(count.records)} ${count.type}`),
     rest: records > lines.length ? `These are the first ${lines.length}.` : "",
   };
 }
 
-function differencesOf({ removed = [], added = [] }: ImportDocument): Shown {
+function summariseDifferences({ removed = [], added = [] }: ImportDocument): ImportSummary {
   const linesOf = (sets: readonly RecordSet[]) =>
     new Set(
       sets.flatMap(({ name, ttl, type, data }) =>
-        data.map((one) => `${name} ${ttl} IN ${type} ${one}`),
+        data.map((rdata) => `${name} ${ttl} IN ${type} ${rdata}`),
       ),
     );
+
   const [before, after] = [linesOf(removed), linesOf(added)];
-  const gone = [...before].filter((line) => !after.has(line)).map((line) => `- ${line}`);
-  const come = [...after].filter((line) => !before.has(line)).map((line) => `+ ${line}`);
+  const removedLines = [...before].filter((line) => !after.has(line)).map((line) => `- ${line}`);
+  const addedLines = [...after].filter((line) => !before.has(line)).map((line) => `+ ${line}`);
   return {
-    lead: `exists. It will lose ${countText(gone.length, "record")}, and gain ${numberText(come.length)}.`,
-    lines: [...gone, ...come],
+    lead: `exists. It will lose ${countText(removedLines.length, "record")}, and gain ${numberText(addedLines.length)}.`,
+    lines: [...removedLines, ...addedLines],
   };
 }
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The dialog that imports a zone: the file, a dry run that shows what will be served, and the change. The
- * server recognises and converts the file. A zone that exists gets the differences.
+ * The dialog that imports a zone from a file or pasted text. A dry run first shows what will be
+ * served (import-preview.tsx). The server detects the format and converts it. If the zone exists,
+ * only the differences are applied.
  */
 import { useState } from "preact/hooks";
 import { fileFields, NEW_RECORDS_MAX, NEW_ZONE_BODY_MAX } from "../../../base/common/new-zone.ts";
@@ -17,7 +18,7 @@ import { zoneIn } from "./create.tsx";
 import { Preview, type Trial } from "./import-preview.tsx";
 import { asciiName, wordsOf } from "./words.ts";
 
-/** A browser needs seconds to lay out a longer text in a field. Characters. */
+/** The most characters that the text field shows. A browser needs seconds to lay out more. */
 const EDITED_MAX = 100_000;
 const ERRORS_SHOWN = 10;
 
@@ -35,25 +36,33 @@ type ZoneFile = ReturnType<typeof fileFields> & { readonly name?: string };
 
 async function tryImport({ name = "", ...file }: ZoneFile, values: Values): Promise<Trial> {
   if (file.text.trim() === "") throw new Error("Choose a zone file, or paste its text.");
+
   const nameservers = wordsOf(values["nameservers"]).map(asciiName);
   const body = { ...file, nameservers, dropSignatures: Boolean(values["dropSignatures"]) };
   const typed = zoneIn(values) || undefined;
   if (new Blob([JSON.stringify({ ...body, typed })]).size > NEW_ZONE_BODY_MAX)
     throw new Error(TOO_LARGE);
-  const guess = asciiName(name.replace(/^db\.|\.(zone|db|txt|dns|hosts|json|ya?ml)$/gi, ""));
+
+  // If neither the form nor the text names the zone, the file name is tried.
+  const zoneFromFileName = asciiName(
+    name.replace(/^db\.|\.(zone|db|txt|dns|hosts|json|ya?ml)$/gi, ""),
+  );
   return await dryRun(body, typed)
     .catch((error) => {
       const { status, errors } = refusalOf(error);
       const isNameless = !typed && status === 400 && errors[0]?.field === "zone";
-      if (isNameless && guess.includes(".")) return dryRun(body, guess);
+      if (isNameless && zoneFromFileName.includes(".")) return dryRun(body, zoneFromFileName);
       throw error;
     })
     .catch((error) => {
-      throw withLines(refusalOf(error), file.text);
+      throw quoteFaultyLines(refusalOf(error), file.text);
     });
 }
 
-/** Without `zone` the server takes the name from the file. */
+/**
+ * Tries to create the zone, or else to import into the existing one. Without `zone` the server
+ * takes the name from the file.
+ */
 async function dryRun(body: object, zone: string | undefined): Promise<Trial> {
   try {
     const path = apiPath(["zones"], { dryRun: true });
@@ -62,34 +71,39 @@ async function dryRun(body: object, zone: string | undefined): Promise<Trial> {
   } catch (error) {
     const { status, reasons } = refusalOf(error);
     if (status !== 409) throw error;
+    // The first reason of the conflict is the name of the existing zone.
     const path = zonePath(zone ?? reasons[0]!, ["import"], { dryRun: true });
     return { body, changed: (await request<ImportDocument>("POST", path, { body })).data };
   }
 }
 
-/** Each error with the text of its line, since a field shows no numbers. */
-function withLines(refusal: Refusal, text: string): Refusal {
-  const [ofText, others] = [true, false].map((is) =>
-    refusal.errors.filter(({ field }) => (field === "text") === is),
-  );
-  if (ofText!.length === 0) return refusal;
-  if (ofText!.some(({ code }) => code === "too-many-records"))
+/**
+ * Adds the text of its line to each error in the zone file, because the text field has no line
+ * numbers.
+ */
+function quoteFaultyLines(refusal: Refusal, text: string): Refusal {
+  const textErrors = refusal.errors.filter(({ field }) => field === "text");
+  const otherErrors = refusal.errors.filter(({ field }) => field !== "text");
+  if (textErrors.length === 0) return refusal;
+  if (textErrors.some(({ code }) => code === "too-many-records"))
     return new Refusal({ detail: TOO_LARGE });
+
   const lines = text.split(text.includes("\n") ? "\n" : "\r");
-  const reasons = ofText!.slice(0, ERRORS_SHOWN).map(({ detail, code, line }) => {
+  const reasons = textErrors.slice(0, ERRORS_SHOWN).map(({ detail, code, line }) => {
     if (code === "has-signatures") return "It has DNSSEC signatures.";
     if (line === undefined) return detail;
 
     const content = lines[line - 1]?.trim() ?? "";
     return capitalised(detail) + (content && ` — “${shorten(content, 100)}”`);
   });
-  const more = ofText!.length > ERRORS_SHOWN ? ` These are the first ${ERRORS_SHOWN}.` : "";
-  const isSigned = ofText!.some(({ code }) => code === "has-signatures");
+
+  const more = textErrors.length > ERRORS_SHOWN ? ` These are the first ${ERRORS_SHOWN}.` : "";
+  const isSigned = textErrors.some(({ code }) => code === "has-signatures");
   return new Refusal({
     detail: `The zone file has errors.${more}`,
     ...(isSigned && { code: "has-signatures" }),
     reasons,
-    errors: others!,
+    errors: otherErrors,
   });
 }
 
@@ -97,6 +111,7 @@ function Import({ close }: { close: () => void }) {
   const [file, setFile] = useState<ZoneFile>({ text: "" });
   const [isSigned, setSigned] = useState(false);
   const [trial, setTrial] = useState<Trial | null>(null);
+
   const preview = async (values: Values): Promise<void> => {
     try {
       setTrial(await tryImport(file, values));
@@ -105,9 +120,10 @@ function Import({ close }: { close: () => void }) {
       throw error;
     }
   };
+
   return (
     <>
-      {/* It stays, so that nothing that was typed is lost. */}
+      {/* The form stays mounted, so that going back keeps what was typed. */}
       <div hidden={trial !== null}>
         <Form submit="Preview" onCancel={close} onSubmit={preview}>
           <Source file={file} take={setFile} />
@@ -143,10 +159,11 @@ function Import({ close }: { close: () => void }) {
 function Source({ file, take }: { file: ZoneFile; take: (file: ZoneFile) => void }) {
   const { run, error } = useAction();
   const { text } = file;
+
   const read = async (chosen: File | undefined): Promise<void> => {
     if (chosen === undefined) return;
     take({ text: "" });
-    // UTF-16 has two octets for a character.
+    // The limit is doubled, because a file in UTF-16 has two octets for each character.
     if (chosen.size > 2 * NEW_ZONE_BODY_MAX) throw new Error(TOO_LARGE);
     const octets = new Uint8Array(await chosen.arrayBuffer());
     try {
@@ -155,6 +172,7 @@ function Source({ file, take }: { file: ZoneFile; take: (file: ZoneFile) => void
       throw new Error(`The file cannot be read: ${refusalOf(thrown).message}.`);
     }
   };
+
   return (
     <>
       <label class="zones-file">

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The list of zones. The server searches, sorts and counts. */
+/**
+ * The list of zones in the view Zones, with its search and filters. The server does the searching,
+ * sorting and counting.
+ */
 import type { SearchDocument } from "../../../features/zones/zone-search-shapes.ts";
 import { href, useQuery } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
@@ -17,8 +20,8 @@ import { briefFinding, kindText, signingWords, stateWords } from "./words.ts";
 
 type Row = SearchDocument["zones"][number];
 
-const PAGE = 50;
-const EVERY_MS = 10_000;
+const PAGE_SIZE = 50;
+const POLL_INTERVAL_MS = 10_000;
 
 const KINDS = [
   { value: "", title: "All kinds" },
@@ -33,17 +36,19 @@ export function ZoneList() {
   const [state, setState] = useQuery("state");
   const [kind, setKind] = useQuery("kind");
   const { cursor, pager } = useCursor(`${state} ${kind} ${find}`);
-  const path = apiPath(["zone-search"], { find, state, kind, cursor, limit: PAGE });
-  const found = useDocument<SearchDocument>(path, EVERY_MS);
-  const { total = 0, matched = 0, troubled = 0 } = found.data ?? {};
-  const mayCreate = useMay()("createZone") && found.data?.mayCreate === true;
+  const path = apiPath(["zone-search"], { find, state, kind, cursor, limit: PAGE_SIZE });
+  const searchResult = useDocument<SearchDocument>(path, POLL_INTERVAL_MS);
+
+  const { total = 0, matched = 0, troubled = 0 } = searchResult.data ?? {};
+  const mayCreate = useMay()("createZone") && searchResult.data?.mayCreate === true;
   const states = [
     { value: "", title: "All" },
     { value: "trouble", title: `In trouble (${numberText(troubled)})` },
-    // Other views link to single states.
+    // Other views link here with a single state, such as "stale", which then gets a button too.
     ...(state === "" || state === "trouble" ? [] : [{ value: state, title: state }]),
   ];
   const counted = `${matched === total ? "" : `${numberText(matched)} of `}${countText(total, "zone")}`;
+
   return (
     <View title="Zones" actions={mayCreate && <Buttons />}>
       <div class="card zones-list">
@@ -52,12 +57,12 @@ export function ZoneList() {
           <Switch label="State" choices={states} value={state} onChoose={setState} />
           <Select label="Kind" choices={KINDS} value={kind} onChoose={setKind} />
           <span class="actions soft" role="status">
-            {found.data && counted}
+            {searchResult.data && counted}
           </span>
         </div>
-        <Await of={found}>
+        <Await of={searchResult}>
           {({ zones, next }) => (
-            <div class={found.isOutdated ? "loading" : undefined}>
+            <div class={searchResult.isOutdated ? "loading" : undefined}>
               <Table
                 label="Zones"
                 columns={columnsFor(zones)}
@@ -66,7 +71,7 @@ export function ZoneList() {
                 toneOf={toneOf}
                 empty={emptyText(total, mayCreate, state === "trouble" && troubled === 0)}
               />
-              <Pager {...pager(found.isOutdated ? cursor : next)} />
+              <Pager {...pager(searchResult.isOutdated ? cursor : next)} />
             </div>
           )}
         </Await>
@@ -88,8 +93,8 @@ function Buttons() {
   );
 }
 
-function emptyText(total: number, mayCreate: boolean, isAllWell: boolean): string {
-  if (total > 0) return isAllWell ? "No zone is in trouble." : "No zone matches.";
+function emptyText(total: number, mayCreate: boolean, hasNoTroubles: boolean): string {
+  if (total > 0) return hasNoTroubles ? "No zone is in trouble." : "No zone matches.";
   return `There are no zones yet.${mayCreate ? " Create one, or import a zone file." : ""}`;
 }
 
@@ -97,7 +102,7 @@ const toneOf = ({ trouble }: Row): Tone =>
   trouble === null ? "" : trouble.severity === "error" ? "bad" : "warn";
 
 function columnsFor(rows: readonly Row[]): (Column<Row> | false)[] {
-  const number = (value: number | null) => (value ? numberText(value) : null);
+  const countUnlessZero = (value: number | null) => (value ? numberText(value) : null);
   return [
     { title: "Zone", kind: "name", cell: (row) => <Name row={row} /> },
     { title: "State", cell: stateCell },
@@ -112,16 +117,16 @@ function columnsFor(rows: readonly Row[]): (Column<Row> | false)[] {
     { title: "Kind", cell: (row) => <span class="nowrap">{kindText(row)}</span> },
     rows.some(signingCell) && { title: "DNSSEC", cell: signingCell },
     { title: "Serial", kind: "number", cell: ({ serial }) => serial || null },
-    { title: "Names", kind: "number", cell: ({ owners }) => number(owners) },
+    { title: "Names", kind: "number", cell: ({ owners }) => countUnlessZero(owners) },
     rows.some(({ steeredCount }) => steeredCount) && {
       title: "Steered",
       kind: "number",
-      cell: ({ steeredCount }) => number(steeredCount),
+      cell: ({ steeredCount }) => countUnlessZero(steeredCount),
     },
     rows.some(({ answers }) => answers) && {
       title: "Answers",
       kind: "number",
-      cell: ({ answers }) => number(answers),
+      cell: ({ answers }) => countUnlessZero(answers),
     },
   ];
 }

@@ -35,12 +35,14 @@ export function ZonePage({ name, tab }: { name: string; tab: string }) {
   const loaded = useZone(asciiName(name));
   const zone = loaded.data;
   const state = zone && stateWords(zone.state, troubleTone(zone));
+
   const offered = TABS.filter(({ path }) => zone?.source !== "forward" || path === "settings");
-  const { title, Content, path: open } = offered.find(({ path }) => path === tab) ?? offered[0]!;
-  const tabs = offered.map((one) => ({
-    title: one.title,
-    href: href(["zones", name, ...(one.path === "" ? [] : [one.path])]),
+  const { title, Content, path: openTab } = offered.find(({ path }) => path === tab) ?? offered[0]!;
+  const tabs = offered.map((offeredTab) => ({
+    title: offeredTab.title,
+    href: href(["zones", name, ...(offeredTab.path === "" ? [] : [offeredTab.path])]),
   }));
+
   return (
     <View
       title={bareName(zone?.unicode ?? zone?.zone ?? name)}
@@ -52,7 +54,7 @@ export function ZonePage({ name, tab }: { name: string; tab: string }) {
         {(status) => (
           <>
             <Summary zone={status} />
-            <ZoneTroubles zone={status} tab={open} />
+            <ZoneTroubles zone={status} tab={openTab} />
             <Tabs label="Parts of the zone" tabs={tabs} current={title} />
             <Content zone={status} />
           </>

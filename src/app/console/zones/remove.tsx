@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The dialog that deletes a zone: a dry run first, and its name has to be typed. */
+/**
+ * The dialog that deletes a zone. It first makes a dry run, and the user must type the zone's name.
+ * The deletion fails if the serial has changed since the dry run.
+ */
 
 import { useEffect, useState } from "preact/hooks";
 import type { ResourceDocument } from "../../../features/zones/schemas.ts";
@@ -20,18 +23,24 @@ export function openRemove(zone: ZoneStatus): void {
   openDialog({ title, content: (close) => <Remove first={zone} close={close} /> });
 }
 
+/**
+ * `first` is the zone's status from when the dialog was opened. It is used if no polled one is
+ * available.
+ */
 function Remove({ first, close }: { first: ZoneStatus; close: () => void }) {
   const { zone, owners, steeredCount = 0, dnssec } = useZone(first.zone).data ?? first;
   const name = bareName(zone);
-  const [tried, setTried] = useState<ResourceDocument | null>(null);
-  const serial = tried?.serial ?? null;
+  const [dryRunResult, setDryRunResult] = useState<ResourceDocument | null>(null);
+  const serial = dryRunResult?.serial ?? null;
   const [typed, setTyped] = useState("");
   const { run, error } = useAction();
-  const tryIt = async (): Promise<void> => {
+
+  const makeDryRun = async (): Promise<void> => {
     const path = zonePath(zone, [], { dryRun: true });
-    setTried((await request<ResourceDocument>("DELETE", path)).data);
+    setDryRunResult((await request<ResourceDocument>("DELETE", path)).data);
   };
-  useEffect(() => run(tryIt), []);
+  useEffect(() => run(makeDryRun), []);
+
   const remove = async (): Promise<void> => {
     try {
       const ifMatch = `"${serial}"`;
@@ -44,12 +53,13 @@ function Remove({ first, close }: { first: ZoneStatus; close: () => void }) {
       go(["zones"]);
     } catch (thrown) {
       if (refusalOf(thrown).status !== 412) throw thrown;
-      await tryIt();
+      await makeDryRun();
       throw new Error(
         "Its records have just changed, so nothing was deleted. Review them, or delete it anyway.",
       );
     }
   };
+
   const isBlocked = serial === null || !isSameName(typed, zone);
   return (
     <Form submit="Delete zone" isDangerous isBlocked={isBlocked} onCancel={close} onSubmit={remove}>
@@ -60,7 +70,7 @@ function Remove({ first, close }: { first: ZoneStatus; close: () => void }) {
         under Activity for a while, unless the zone is very large. Export it first if you may need
         it again.
       </p>
-      {tried?.warnings?.map((line) => (
+      {dryRunResult?.warnings?.map((line) => (
         <Notice key={line} tone="warn">
           <p>{line}</p>
         </Notice>

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The dialog that changes the settings of a zone that was made by API. */
+/**
+ * The dialog that changes the settings of a zone that was created by API. If somebody else saves
+ * first, it shows their changes and lets the user save again.
+ */
 
 import { useState } from "preact/hooks";
 import type { ResourceDocument } from "../../../features/zones/schemas.ts";
@@ -22,16 +25,21 @@ export function openSettings(seen: Version): void {
   });
 }
 
+/**
+ * `seen` is the version that the form started from. After a conflict, `theirs` is the current one.
+ */
 function SettingsForm({ seen, close }: { seen: Version; close: () => void }) {
   const { zone, role, settings } = seen.data;
   const [theirs, setTheirs] = useState<Version | null>(null);
   const [hasPrimaries, setPrimaries] = useState(role === "secondary");
   const path = zonePath(zone, ["settings"]);
   const losesRecords = hasPrimaries && (theirs ?? seen).data.role === "primary";
+
   const save = async (values: Values): Promise<void> => {
     const body = editOf(settings, values);
     if (losesRecords && "primaries" in body.settings && !values["loses"])
       throw new Error("Confirm that the records are deleted, or leave the primaries empty.");
+
     try {
       const ifMatch = (theirs ?? seen).tag;
       const { data } = await change<ResourceDocument>("POST", path, { body, ifMatch });
@@ -42,6 +50,7 @@ function SettingsForm({ seen, close }: { seen: Version; close: () => void }) {
       setTheirs(await request<ResourceDocument>("GET", path));
     }
   };
+
   return (
     <Form
       submit={theirs === null ? "Save" : "Save my changes too"}
@@ -54,8 +63,8 @@ function SettingsForm({ seen, close }: { seen: Version; close: () => void }) {
         empty list.
       </p>
       <div class="columns zones-fields">
-        {SETTINGS.map((one) => (
-          <SettingField key={one.key} setting={one} value={settings[one.key]} />
+        {SETTINGS.map((setting) => (
+          <SettingField key={setting.key} setting={setting} value={settings[setting.key]} />
         ))}
       </div>
       {losesRecords && (
@@ -89,18 +98,21 @@ function SettingField({ setting, value }: { setting: Setting; value: unknown }) 
   );
 }
 
-const showIt = (element: HTMLElement | null): void => element?.scrollIntoView({ block: "center" });
+const scrollIntoView = (element: HTMLElement | null): void =>
+  element?.scrollIntoView({ block: "center" });
 
 function Conflict({ seen, theirs }: { seen: ResourceDocument; theirs: ResourceDocument }) {
   const dnssec: Setting = { key: "dnssec", label: "DNSSEC", kind: "word" };
-  const changes = [...SETTINGS, dnssec].flatMap((one) => {
-    const [was, is] = [seen, theirs].map(
-      ({ settings }) => textOf(one, settings[one.key]) || "default",
+  const changes = [...SETTINGS, dnssec].flatMap((setting) => {
+    const [oldText, newText] = [seen, theirs].map(
+      ({ settings }) => textOf(setting, settings[setting.key]) || "default",
     );
-    return was === is ? [] : `${one.label}: ${is} (was ${was})`.replaceAll("\n", ", ");
+    return oldText === newText
+      ? []
+      : `${setting.label}: ${newText} (was ${oldText})`.replaceAll("\n", ", ");
   });
   return (
-    <div ref={showIt} class="notice notice-warn" role="alert">
+    <div ref={scrollIntoView} class="notice notice-warn" role="alert">
       <p>
         <strong>Somebody else has changed this zone meanwhile.</strong> Nothing is saved yet. If you
         save, only the fields that you have changed are replaced.

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The settings of a zone as the texts of a form, and back. */
+/**
+ * Lists the settings of a zone that the console can edit, and converts between their values and the
+ * text of their form fields. It also formats access rules and servers for display.
+ */
 import type { TransfersDocument } from "../../../features/zones/schemas.ts";
 import { wordsOf } from "./words.ts";
 
@@ -11,13 +14,17 @@ type Texts = Readonly<Record<string, string>>;
 export interface Setting {
   readonly key: string;
   readonly label: string;
+  /**
+   * `words` is a list on one line, `rules` has one entry on each line, `word` is a single value,
+   * and `flag` a boolean.
+   */
   readonly kind: "words" | "rules" | "word" | "flag";
   readonly hint?: string;
-  /** By value. */
+  /** The label of each allowed value. */
   readonly choices?: Texts;
 }
 
-const RULES =
+const RULES_HINT =
   "One rule per line: an address, network, remote or any, then key:ID and tls if needed.";
 const YES_NO = { true: "Yes", false: "No" };
 
@@ -36,10 +43,10 @@ export const SETTINGS: readonly Setting[] = [
     hint: "For the servers that are given by address.",
   },
   { key: "notifyNs", label: "Notify its name servers", kind: "flag", choices: YES_NO },
-  { key: "allowQuery", label: "May query", kind: "rules", hint: RULES },
-  { key: "allowTransfer", label: "May transfer", kind: "rules", hint: RULES },
+  { key: "allowQuery", label: "May query", kind: "rules", hint: RULES_HINT },
+  { key: "allowTransfer", label: "May transfer", kind: "rules", hint: RULES_HINT },
   { key: "allowUpdate", label: "May send UPDATE", kind: "rules", hint: "Each rule needs key:ID." },
-  { key: "allowUpdateForwarding", label: "Forward UPDATE from", kind: "rules", hint: RULES },
+  { key: "allowUpdateForwarding", label: "Forward UPDATE from", kind: "rules", hint: RULES_HINT },
   {
     key: "allowNotify",
     label: "May send NOTIFY",
@@ -62,10 +69,10 @@ export const SETTINGS: readonly Setting[] = [
   { key: "strict", label: "Refuse records with warnings", kind: "flag", choices: YES_NO },
 ];
 
-/** A list that is empty, where no text stands for the default. */
+/** The text for an empty list. An empty field means the default instead. */
 const NONE = "none";
 
-function ruleWords(rule: string | Rule): string {
+function ruleToFieldText(rule: string | Rule): string {
   if (typeof rule === "string") return rule;
   const words = [
     rule.prefix,
@@ -79,17 +86,22 @@ function ruleWords(rule: string | Rule): string {
 export function textOf({ kind }: Setting, value: unknown): string {
   if (!Array.isArray(value)) return typeof value === "object" ? "true" : String(value ?? "");
   if (value.length === 0) return NONE;
-  return kind === "words" ? value.join(", ") : value.map(ruleWords).join("\n");
+  return kind === "words" ? value.join(", ") : value.map(ruleToFieldText).join("\n");
 }
 
-function rulesOf(line: string): unknown[] {
+/**
+ * Parses one line, such as `192.0.2.0/24 key:a tls`, into a rule for each address or remote on it.
+ */
+function parseRuleLine(line: string): unknown[] {
   const words = wordsOf(line);
   const key = words.find((word) => word.startsWith("key:"))?.slice(4);
   const tls = words.includes("tls") || undefined;
   const certificate = words.find((word) => word.startsWith("certificate:"))?.slice(12);
+
   const conditions = ["tls", `key:${key}`, `certificate:${certificate}`];
   const places = words.filter((word) => !conditions.includes(word));
   if (key === undefined && certificate === undefined && !tls) return places;
+
   return (places.length === 0 ? ["any"] : places).map((place) => {
     return {
       ...(place !== "any" && { prefix: place }),
@@ -100,24 +112,27 @@ function rulesOf(line: string): unknown[] {
   });
 }
 
-function valueIn({ key, kind }: Setting, text: string): unknown {
+function parseSetting({ key, kind }: Setting, text: string): unknown {
   if (kind === "word") return text;
   if (kind === "flag") return text === "true";
   if (text === NONE) return [];
   if (kind === "words") return wordsOf(text);
   const lines = text.split("\n").map((line) => line.trim());
-  return key === "catalogGroups" ? lines.filter(Boolean) : lines.flatMap(rulesOf);
+  return key === "catalogGroups" ? lines.filter(Boolean) : lines.flatMap(parseRuleLine);
 }
 
-/** Only what was changed is sent, so what a text cannot express, and another's change, stay. */
+/**
+ * Builds the request from the fields whose text was changed. So values that the text cannot
+ * express, and other writers' changes, are kept.
+ */
 export function editOf(before: Readonly<Record<string, unknown>>, typed: Texts) {
   const settings: Record<string, unknown> = {};
   const unset: string[] = [];
-  for (const one of SETTINGS) {
-    const text = typed[`settings.${one.key}`]!.replaceAll("\r", "").trim();
-    if (text === textOf(one, before[one.key])) continue;
-    if (text === "") unset.push(one.key);
-    else settings[one.key] = valueIn(one, text);
+  for (const setting of SETTINGS) {
+    const text = typed[`settings.${setting.key}`]!.replaceAll("\r", "").trim();
+    if (text === textOf(setting, before[setting.key])) continue;
+    if (text === "") unset.push(setting.key);
+    else settings[setting.key] = parseSetting(setting, text);
   }
   return { settings, unset };
 }
@@ -137,7 +152,8 @@ export function serverText({
   key,
   tls,
 }: TransfersDocument["primaries"][number]): string {
-  const at = addresses.join(", ");
-  const place = remote === null ? at : at === "" ? remote : `${remote} (${at})`;
+  const addressList = addresses.join(", ");
+  const place =
+    remote === null ? addressList : addressList === "" ? remote : `${remote} (${addressList})`;
   return ruleText({ prefix: place, key, tls });
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The settings of a zone as they are in force, its file, and its deletion. */
+/**
+ * The tab "Settings" of a zone. It shows the settings in force and the zone file, with buttons to
+ * edit the settings and to delete the zone.
+ */
 
 import type { ResourceDocument, TransfersDocument } from "../../../features/zones/schemas.ts";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
@@ -17,18 +20,19 @@ import { ruleText, serverText } from "./settings-values.ts";
 import { useTransfers } from "./transfers.tsx";
 
 export function SettingsTab({ zone }: { zone: ZoneStatus }) {
-  const own = useDocument<ResourceDocument>(zonePath(zone.zone, ["settings"]));
+  const resource = useDocument<ResourceDocument>(zonePath(zone.zone, ["settings"]));
   const transfers = useTransfers(zone.zone);
   const isEditable =
     useMay()("editZoneSettings") && zone.origin === "api" && zone.access === "manage";
-  const edit = isEditable && own.answer && (
-    <button type="button" onClick={() => openSettings(own.answer!)}>
+  const editButton = isEditable && resource.answer && (
+    <button type="button" onClick={() => openSettings(resource.answer!)}>
       Edit settings
     </button>
   );
+
   return (
     <>
-      <Card title="Settings in force" actions={edit}>
+      <Card title="Settings in force" actions={editButton}>
         {zone.origin !== "api" && (
           <Notice>
             <WhereToChange zone={zone} />
@@ -37,12 +41,14 @@ export function SettingsTab({ zone }: { zone: ZoneStatus }) {
         {zone.source === "forward" ? (
           <p>Queries for this zone are passed on to other resolvers. It has no records here.</p>
         ) : (
-          <Await of={transfers}>{(all) => <InForce transfers={all} own={own.data} />}</Await>
+          <Await of={transfers}>
+            {(transferSettings) => <InForce transfers={transferSettings} own={resource.data} />}
+          </Await>
         )}
       </Card>
-      {Object.keys(own.data?.attributes ?? {}).length > 0 && (
+      {Object.keys(resource.data?.attributes ?? {}).length > 0 && (
         <Card title="Attributes">
-          <Facts facts={own.data!.attributes} />
+          <Facts facts={resource.data!.attributes} />
         </Card>
       )}
       {zone.file !== "" && zone.source !== "secondary" && <ZoneFile zone={zone} />}
@@ -81,29 +87,32 @@ function InForce({
   transfers: TransfersDocument;
   own: ResourceDocument | undefined;
 }) {
-  const lines = (texts: readonly string[], none: string) =>
+  const renderLines = (texts: readonly string[], emptyText: string) =>
     texts.length === 0 ? (
-      <span class="soft">{none}</span>
+      <span class="soft">{emptyText}</span>
     ) : (
       texts.map((text, i) => <div key={i}>{text}</div>)
     );
+
   const { primaries, notify, notifyNs, allowTransfer, allowUpdate, allowNotify } = transfers;
   const notified = notify.map(serverText).concat(notifyNs ? ["its name servers"] : []);
   const isSecondary = primaries.length > 0;
   const facts = {
-    Primaries: isSecondary && lines(primaries.map(serverText), ""),
-    "May send NOTIFY": isSecondary && lines(["its primaries", ...allowNotify.map(ruleText)], ""),
-    "Sends NOTIFY to": lines(notified, "nobody"),
-    "May query": transfers.allowQuery && lines(transfers.allowQuery.map(ruleText), "nobody"),
-    "May transfer": lines(allowTransfer.map(ruleText), "nobody"),
-    "May send UPDATE": !isSecondary && lines(allowUpdate.map(ruleText), "nobody"),
+    Primaries: isSecondary && renderLines(primaries.map(serverText), ""),
+    "May send NOTIFY":
+      isSecondary && renderLines(["its primaries", ...allowNotify.map(ruleText)], ""),
+    "Sends NOTIFY to": renderLines(notified, "nobody"),
+    "May query": transfers.allowQuery && renderLines(transfers.allowQuery.map(ruleText), "nobody"),
+    "May transfer": renderLines(allowTransfer.map(ruleText), "nobody"),
+    "May send UPDATE": !isSecondary && renderLines(allowUpdate.map(ruleText), "nobody"),
     "Forwards UPDATE from":
-      isSecondary && lines(transfers.allowUpdateForwarding?.map(ruleText) ?? [], "nobody"),
+      isSecondary && renderLines(transfers.allowUpdateForwarding?.map(ruleText) ?? [], "nobody"),
     "Transfers with steered names":
       transfers.transferSteered === "refuse" ? "refused" : "with the public endpoints",
     "Records with warnings": own?.settings["strict"] === true && "refused",
     "Groups in catalogs": transfers.catalogGroups.join(", "),
   };
+
   return (
     <div class="zones-facts">
       <Facts facts={facts} />
@@ -113,7 +122,7 @@ function InForce({
 
 function ZoneFile({ zone }: { zone: ZoneStatus }) {
   const path = withSharedPaths(zone.file);
-  // The copy of a shared file is neither edited nor written.
+  // A file that the cluster shares is only a copy here, so it has no buttons to reload or write it.
   if (path !== zone.file) {
     return (
       <Card title="Zone file">
@@ -126,6 +135,7 @@ function ZoneFile({ zone }: { zone: ZoneStatus }) {
       </Card>
     );
   }
+
   const actions = (
     <>
       <ActionButton zone={zone} action="reload" />

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A steered name as it is written: the id of a policy, a mapping, or a list of those for different types. */
+/**
+ * Edits the configuration value of a steered name, which assigns a policy to each record type. The
+ * value is the id of a policy (for A and AAAA), a mapping of `policy` and `types`, or a list of
+ * those.
+ */
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
 
 export type Steered = ZoneStatus["steered"][number];
@@ -7,29 +11,29 @@ type Steering = Pick<Steered, "policy" | "types">;
 
 const USUAL_TYPES = ["A", "AAAA"];
 
-function read(value: unknown): Steering[] {
-  return [value ?? []].flat().map((one) => {
+function parseSteering(value: unknown): Steering[] {
+  return [value ?? []].flat().map((entry) => {
     const { policy, types = USUAL_TYPES } =
-      typeof one === "string" ? { policy: one } : (one as Steering);
+      typeof entry === "string" ? { policy: entry } : (entry as Steering);
     return { policy, types };
   });
 }
 
-/** In the shortest form; null if nothing is steered. */
-function write(all: readonly Steering[]): unknown {
-  const [first = null, second] = all;
-  if (second !== undefined) return all;
+/** Writes the value in its shortest form; null if nothing is steered. */
+function formatSteering(entries: readonly Steering[]): unknown {
+  const [first = null, second] = entries;
+  if (second !== undefined) return entries;
   return first?.types.join() === USUAL_TYPES.join() ? first.policy : first;
 }
 
-export function withoutTypes(value: unknown, gone: readonly string[]): unknown {
-  const left = read(value).map(({ policy, types }) => {
-    return { policy, types: types.filter((type) => !gone.includes(type.toUpperCase())) };
+export function withoutTypes(value: unknown, removedTypes: readonly string[]): unknown {
+  const remaining = parseSteering(value).map(({ policy, types }) => {
+    return { policy, types: types.filter((type) => !removedTypes.includes(type.toUpperCase())) };
   });
-  return write(left.filter(({ types }) => types.length > 0));
+  return formatSteering(remaining.filter(({ types }) => types.length > 0));
 }
 
-/** Its types are taken from the policies that had them. */
+/** Adds a policy for some types, and removes those types from the other policies. */
 export function withSteering(value: unknown, added: Steering): unknown {
-  return write([...read(withoutTypes(value, added.types)), added]);
+  return formatSteering([...parseSteering(withoutTypes(value, added.types)), added]);
 }

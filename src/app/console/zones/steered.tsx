@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The names of a zone that policies answer, and the targets of its ALIAS records. */
+/**
+ * The tab "Steered names" of a zone. It lists the names that policies answer, with dialogs to
+ * assign, change and remove a policy, and the targets of the zone's ALIAS records.
+ */
 
 import type { PolicyStatus, ZoneStatus } from "../../../state/documents/documents.ts";
 import type { ResourceDocument } from "../../../state/documents/schema-resources.ts";
@@ -22,17 +25,18 @@ import { nameIn, wordsOf } from "./words.ts";
 
 type Alias = NonNullable<ZoneStatus["aliases"]>[number];
 
-const PAGE = 50;
+const PAGE_SIZE = 50;
 
 export function SteeredTab({ zone }: { zone: ZoneStatus }) {
   const may = useMay();
   const [find, setFind] = useQuery("find");
   const { cursor, pager } = useCursor(find);
-  const path = zonePath(zone.zone, ["steered"], { find, cursor, limit: PAGE });
+  const path = zonePath(zone.zone, ["steered"], { find, cursor, limit: PAGE_SIZE });
   const names = useDocument<Steered[]>(path, 15_000);
   const { run, error } = useAction();
   const mayChange = may("changeResources");
   const count = zone.steeredCount ?? 0;
+
   const actions = (
     <>
       {(count > 10 || find !== "") && (
@@ -46,6 +50,7 @@ export function SteeredTab({ zone }: { zone: ZoneStatus }) {
       <SteerButton zone={zone.zone} />
     </>
   );
+
   const columns: (Column<Steered> | false)[] = [
     { title: "Name", kind: "name", cell: ({ owner }) => bareName(owner) },
     { title: "Types", cell: ({ types }) => types.join(", ") },
@@ -56,11 +61,12 @@ export function SteeredTab({ zone }: { zone: ZoneStatus }) {
       cell: (row) => <RowActions zone={zone.zone} row={row} run={mayChange && run} />,
     },
   ];
-  const none =
+  const noNamesText =
     "No name of this zone is steered. A steered name is answered by a policy, which picks the endpoints for each client.";
+
   return (
     <>
-      {zone.aliases?.some(isUnwell) && <Aliases aliases={zone.aliases} />}
+      {zone.aliases?.some(hasProblem) && <Aliases aliases={zone.aliases} />}
       <Card
         title={count === 0 ? "Steered names" : countText(count, "steered name")}
         actions={actions}
@@ -74,14 +80,14 @@ export function SteeredTab({ zone }: { zone: ZoneStatus }) {
                 columns={columns}
                 rows={rows}
                 keyOf={({ owner, types }) => `${owner} ${types}`}
-                empty={find === "" ? none : "No name matches."}
+                empty={find === "" ? noNamesText : "No name matches."}
               />
               <Pager {...pager(names.answer!.next)} />
             </div>
           )}
         </Await>
       </Card>
-      {zone.aliases?.some(isUnwell) === false && <Aliases aliases={zone.aliases} />}
+      {zone.aliases?.some(hasProblem) === false && <Aliases aliases={zone.aliases} />}
     </>
   );
 }
@@ -94,13 +100,14 @@ function PolicyLink({ policy }: { policy: string }) {
 interface RowProps {
   readonly zone: string;
   readonly row: Steered;
-  /** False without the right to change it. */
+  /** Runs an action and shows its error. False if the user may not change steering. */
   readonly run: false | ((work: () => Promise<unknown>) => void);
 }
 
 function RowActions({ zone, row, run }: RowProps) {
   const { owner, types } = row;
   const name = bareName(owner);
+
   const remove = async (): Promise<void> => {
     const before = await readResource("names", owner);
     const value = withoutTypes(before.value, types);
@@ -108,6 +115,7 @@ function RowActions({ zone, row, run }: RowProps) {
   };
   const edit = async () => openForm(zone, row, await readResource("names", owner));
   const question = { name: name.replace(/^\*/, "any"), type: types[0] };
+
   return (
     <>
       <a
@@ -151,8 +159,8 @@ interface NameFormProps {
   readonly close: () => void;
 }
 
-/** A name may be steered already, for other types. */
-async function presentOf(id: string): Promise<ResourceDocument | null> {
+/** Reads the steering of a name, which may exist already for other types. Null if there is none. */
+async function readExistingSteering(id: string): Promise<ResourceDocument | null> {
   return readResource("names", id).catch((error) => {
     if (error instanceof Refusal && [400, 404].includes(error.status)) return null;
     throw error;
@@ -161,14 +169,16 @@ async function presentOf(id: string): Promise<ResourceDocument | null> {
 
 function NameForm({ zone, row, before: seen, close }: NameFormProps) {
   const policies = useDocument<PolicyStatus[]>(apiPath(["policies"]), Number.POSITIVE_INFINITY);
+
   const editOf = async (values: Values) => {
     const id = row?.owner ?? nameIn(zone, values["id"]!);
-    const before = seen ?? (await presentOf(id));
+    const before = seen ?? (await readExistingSteering(id));
     const types = wordsOf(values["types"]!.toUpperCase());
-    const rest = withoutTypes(before?.value ?? null, row?.types ?? []);
-    const value = withSteering(rest, { policy: values["policy"]!, types });
+    const otherTypes = withoutTypes(before?.value ?? null, row?.types ?? []);
+    const value = withSteering(otherTypes, { policy: values["policy"]!, types });
     return { kind: "names", id, before, value, replace: Boolean(values["replace"]) } as const;
   };
+
   return (
     <ChangeForm close={close} editOf={editOf}>
       {row === null && (
@@ -201,16 +211,16 @@ const TONES: Readonly<Record<Alias["state"], Tone>> = {
   ok: "good",
 };
 
-const isUnwell = ({ state }: Alias): boolean => state !== "ok";
+const hasProblem = ({ state }: Alias): boolean => state !== "ok";
 
-function answerOf({ policy, regions }: Alias) {
+function answerCell({ policy, regions }: Alias) {
   if (policy !== null) return <PolicyLink policy={policy} />;
-  const all = [...new Set(regions.flatMap(({ addresses }) => addresses))];
-  const more = all.length > 4 ? ` and ${all.length - 4} more` : "";
-  return all.length === 0 ? (
+  const distinctAddresses = [...new Set(regions.flatMap(({ addresses }) => addresses))];
+  const more = distinctAddresses.length > 4 ? ` and ${distinctAddresses.length - 4} more` : "";
+  return distinctAddresses.length === 0 ? (
     <span class="soft">no address</span>
   ) : (
-    all.slice(0, 4).join(", ") + more
+    distinctAddresses.slice(0, 4).join(", ") + more
   );
 }
 
@@ -220,7 +230,7 @@ function Aliases({ aliases }: { aliases: readonly Alias[] }) {
     { title: "Target", kind: "name", cell: ({ target }) => bareName(target) },
     { title: "Type", cell: ({ type }) => type },
     { title: "State", cell: ({ state }) => <Badge tone={TONES[state]}>{state}</Badge> },
-    { title: "Answer", kind: "long", cell: answerOf },
+    { title: "Answer", kind: "long", cell: answerCell },
     { title: "Notes", kind: "long", cell: ({ notes }) => notes.join("; ") || null },
   ];
   return (
@@ -229,8 +239,8 @@ function Aliases({ aliases }: { aliases: readonly Alias[] }) {
         label="Targets of ALIAS records"
         columns={columns}
         rows={aliases.toSorted((a, b) => rank(a) - rank(b))}
-        keyOf={(one) => `${one.target} ${one.type} ${aliases.indexOf(one)}`}
-        toneOf={(one) => (isUnwell(one) ? TONES[one.state] : "")}
+        keyOf={(alias) => `${alias.target} ${alias.type} ${aliases.indexOf(alias)}`}
+        toneOf={(alias) => (hasProblem(alias) ? TONES[alias.state] : "")}
         empty="Their targets are being looked up."
       />
     </Card>

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Where a zone comes from, who gets it from here, and how that has gone. */
+/**
+ * The tab "Transfers" of a zone. It shows transfers from its primaries and to its secondaries, the
+ * NOTIFY messages sent, and its catalogs, each with the latest results.
+ */
 
 import type { TransfersDocument } from "../../../features/zones/schemas.ts";
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
@@ -44,7 +47,7 @@ export function TransfersTab({ zone }: { zone: ZoneStatus }) {
   );
 }
 
-const BUSY = {
+const ACTIVITY_WORDS = {
   nothing: "",
   soa: "asking for the serial",
   steps: "fetching the changes",
@@ -60,12 +63,15 @@ function Incoming({ zone, transfers: { primaries } }: Props) {
     </>
   );
   const facts = {
-    Primaries: primaries.map((one) => <div key={serverText(one)}>{serverText(one)}</div>),
+    Primaries: primaries.map((server) => <div key={serverText(server)}>{serverText(server)}</div>),
     "Last primary": primaries.length > 1 && confirmedAt ? primary : "",
     "Last success": confirmedAt ? <Ago at={confirmedAt} /> : "never",
-    "Next try": BUSY[busy] ? `now: ${BUSY[busy]}` : nextAt && <Ago at={nextAt} />,
+    "Next try": ACTIVITY_WORDS[busy]
+      ? `now: ${ACTIVITY_WORDS[busy]}`
+      : nextAt && <Ago at={nextAt} />,
     [zone.state === "expired" ? "Expired" : "Expires"]: expiresAt && <Ago at={expiresAt} />,
   };
+
   return (
     <Card title="From its primaries" actions={actions}>
       <Facts facts={facts} />
@@ -97,9 +103,10 @@ const SENT_COLUMNS: readonly Column<Sent>[] = [
 function Outgoing({ zone, transfers: { allowTransfer, transferSteered, sent } }: Props) {
   const isOpen = allowTransfer.length > 0;
   const isBlocked = isOpen && transferSteered === "refuse" && (zone.steeredCount ?? 0) > 0;
-  const settings = <a href={href(["zones", bareName(zone.zone), "settings"])}>Settings</a>;
+  const settingsLink = <a href={href(["zones", bareName(zone.zone), "settings"])}>Settings</a>;
+
   return (
-    <Card title="To secondaries" actions={settings}>
+    <Card title="To secondaries" actions={settingsLink}>
       {isBlocked && (
         <Notice tone="warn">
           <p>
@@ -131,7 +138,7 @@ function Outgoing({ zone, transfers: { allowTransfer, transferSteered, sent } }:
   );
 }
 
-function notifyWords({ last }: Target): readonly [string, Tone] {
+function describeNotifyResult({ last }: Target): readonly [string, Tone] {
   if (last === null) return ["not sent", ""];
   if (last.state === "acknowledged") return ["acknowledged", "good"];
   if (last.state === "refused") return [`rejected: ${last.rcode}`, "warn"];
@@ -143,14 +150,16 @@ const NOTIFY_COLUMNS: readonly Column<Target>[] = [
   { title: "Server", kind: "name", cell: serverText },
   {
     title: "Result",
-    cell: (row) => <Badge tone={notifyWords(row)[1]}>{notifyWords(row)[0]}</Badge>,
+    cell: (row) => (
+      <Badge tone={describeNotifyResult(row)[1]}>{describeNotifyResult(row)[0]}</Badge>
+    ),
   },
   { title: "Serial", kind: "number", cell: ({ last }) => last?.serial },
   { title: "Sent", cell: ({ last }) => last?.at && <Ago at={last.at} /> },
 ];
 
 function Notified({ zone, transfers: { notify, notifyNs } }: Props) {
-  const rank = (row: Target) => ["bad", "warn", "", "good"].indexOf(notifyWords(row)[1]);
+  const rank = (row: Target) => ["bad", "warn", "", "good"].indexOf(describeNotifyResult(row)[1]);
   const hasTargets = notify.length > 0 || notifyNs;
   return (
     <Card title="NOTIFY" actions={hasTargets && <ActionButton zone={zone} action="notify" />}>
@@ -179,6 +188,7 @@ function Catalog({ zone: { member, catalog }, transfers: { catalogGroups } }: Pr
       : "",
     "Groups in own catalogs": catalogGroups.join(", "),
   };
+
   return (
     <Card title="Catalog">
       <Facts facts={facts} />

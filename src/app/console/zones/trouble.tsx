@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is wrong with a zone, at the top of its page: what clients get, why, and what to do. */
+/**
+ * The notices at the top of a zone's page. They explain what is wrong with the zone, how that
+ * affects clients, and what to do.
+ */
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
 import { href } from "../data/address.ts";
 import { Notice } from "../parts/layout.tsx";
@@ -16,11 +19,12 @@ export function ZoneTroubles({ zone, tab }: { zone: ZoneStatus; tab: string }) {
   const failed = zone.aliases?.filter(({ state }) => state === "failed") ?? [];
   const targets = [...new Set(failed.map(({ target }) => target))];
   const link = (path: string) => <a href={href(["zones", bareName(zone.zone), path])}>Details</a>;
-  const isWell = zone.state === "loaded" || zone.state === "loading";
+  const isHealthy = zone.state === "loaded" || zone.state === "loading";
+
   return (
     <>
-      {(!isWell || zone.secondary?.error) && <Unserved zone={zone} findings={findings} />}
-      {isWell && findings.length > 0 && (
+      {(!isHealthy || zone.secondary?.error) && <Unserved zone={zone} findings={findings} />}
+      {isHealthy && findings.length > 0 && (
         <details class="zones-warnings">
           <summary>{countText(findings.length, "warning")} about its records</summary>
           <Findings findings={findings} />
@@ -54,27 +58,30 @@ export function ZoneTroubles({ zone, tab }: { zone: ZoneStatus; tab: string }) {
   );
 }
 
-function headline({ state, serial, source }: ZoneStatus): string {
+function buildHeadline({ state, serial, source }: ZoneStatus): string {
   if (state === "expired") return "This zone has expired: its clients get SERVFAIL.";
   if (state === "stale") return `The latest version is refused. Serial ${serial} is still served.`;
   if (state === "loaded") return `Transfers fail. Serial ${serial} is still served.`;
   return `This zone is not served${source === "secondary" ? ": no transfer has succeeded" : ""}.`;
 }
 
+/** The notice for a zone whose latest version is not served, or whose transfers fail. */
 function Unserved({ zone, findings }: { zone: ZoneStatus; findings: readonly Finding[] }) {
   const { state, secondary } = zone;
   const errors = findings.filter(({ isError }) => isError);
-  // Without a line, that of a secondary only says that nothing was received.
+  // For a secondary, a finding without a line only repeats that nothing was received, so it is left
+  // out.
   const shown = (errors.length > 0 ? errors : findings).filter(
     ({ line }) => line > 0 || zone.source !== "secondary" || state === "stale",
   );
   const hasFile = zone.source !== "secondary" && zone.file !== "";
+
   return (
     <Notice tone={state === "stale" || state === "loaded" ? "warn" : "bad"}>
       <div class="zones-trouble">
         <div class="stack">
           <p>
-            <strong>{headline(zone)}</strong>{" "}
+            <strong>{buildHeadline(zone)}</strong>{" "}
             {secondary?.expiresAt && state !== "expired" && (
               <>
                 It expires <Ago at={secondary.expiresAt} />.

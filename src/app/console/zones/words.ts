@@ -1,9 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Names, kinds, states and findings of zones in words. */
+/**
+ * Text helpers of the view Zones. They parse typed names, describe the kind and state of a zone,
+ * and split up findings, the errors and warnings about a zone's records.
+ */
 import type { ZoneStatus } from "../../../state/documents/documents.ts";
 import { bareName, type Tone } from "../parts/words.ts";
 
-/** International labels in Punycode. What cannot be converted is left for the server to refuse. */
+/**
+ * Converts international labels to Punycode. A label that cannot be converted is left for the
+ * server to refuse.
+ */
 export function asciiName(name: string): string {
   const convert = (label: string): string => {
     if (/^[ -~]*$/.test(label) || /[\s/\\:@?#%]/.test(label)) return label;
@@ -12,7 +18,10 @@ export function asciiName(name: string): string {
   return name.trim().split(".").map(convert).join(".");
 }
 
-/** DNS allows such names, but they come from pasting the wrong thing. "" if there is no doubt. */
+/**
+ * Returns an error text for a name that DNS allows, but that probably comes from pasting the wrong
+ * thing. "" if the name looks right.
+ */
 export function doubtAbout(typed: string): string {
   if (typed.includes("://")) return "Write the name alone, not a URL.";
   return /(?<!\\)[\s,]/.test(typed.trim()) ? "Write one name, without spaces or commas." : "";
@@ -21,7 +30,7 @@ export function doubtAbout(typed: string): string {
 export const isSameName = (a: string, b: string): boolean =>
   bareName(asciiName(a)).toLowerCase() === bareName(asciiName(b)).toLowerCase();
 
-/** `www`, `@` or a whole name, as an absolute name in the zone. */
+/** Turns `www`, `@` or a full name into an absolute name in the zone. */
 export function nameIn(zone: string, typed: string): string {
   const name = asciiName(typed).toLowerCase();
   if (name === "@" || name === "") return zone;
@@ -31,11 +40,11 @@ export function nameIn(zone: string, typed: string): string {
 
 export const wordsOf = (text = ""): string[] => text.split(/[\s,]+/).filter((word) => word !== "");
 
-/** The server writes parts of sentences. */
+/** Turns a message of the server, which is a sentence fragment, into a sentence. */
 export function sentence(text: string): string {
   // A name or a path keeps its case.
-  const first = /^[a-z]+(\s|$)/.test(text) ? text[0]!.toUpperCase() + text.slice(1) : text;
-  return /[.!?]$/.test(first) ? first : `${first}.`;
+  const capitalised = /^[a-z]+(\s|$)/.test(text) ? text[0]!.toUpperCase() + text.slice(1) : text;
+  return /[.!?]$/.test(capitalised) ? capitalised : `${capitalised}.`;
 }
 
 export function kindText({ source, origin }: Pick<ZoneStatus, "source" | "origin">): string {
@@ -53,13 +62,19 @@ const STATES: Readonly<Record<ZoneStatus["state"], readonly [string, Tone]>> = {
   expired: ["expired", "bad"],
 };
 
-/** `trouble`: the tone of what else is wrong, so that a zone that is served is not green in spite of it. */
+/**
+ * Returns the text and colour of a zone's badge. `trouble` is the tone of its other problems, so
+ * that a served zone with problems is not green.
+ */
 export function stateWords(state: ZoneStatus["state"], trouble: Tone): readonly [string, Tone] {
   if (trouble === "" || trouble === "good" || state !== "loaded") return STATES[state];
   return [trouble === "bad" ? "failing" : "at risk", trouble];
 }
 
-/** The same judgement as that of the list, from the status of one zone. */
+/**
+ * Derives the tone of a zone's problems from its status, by the same rules that the list of zones
+ * uses.
+ */
 export function troubleTone({ dnssec, aliases = [], secondary, catalog }: ZoneStatus): Tone {
   const signing = dnssec && signingWords(dnssec)[1];
   const has = (wanted: string) => aliases.some(({ state }) => state === wanted);
@@ -87,29 +102,35 @@ const CONDITIONS: Readonly<Record<string, readonly [string, Tone]>> = {
   expired: ["signatures expired", "bad"],
 };
 
-export function signingWords(of: { phase: string; condition: string }): readonly [string, Tone] {
-  const tone = of.phase === "secure" ? "good" : "";
-  return CONDITIONS[of.condition] ?? [PHASES[of.phase] ?? "key rollover", tone];
+export function signingWords(dnssec: {
+  phase: string;
+  condition: string;
+}): readonly [string, Tone] {
+  const tone = dnssec.phase === "secure" ? "good" : "";
+  return CONDITIONS[dnssec.condition] ?? [PHASES[dnssec.phase] ?? "key rollover", tone];
 }
 
 export interface Finding {
   readonly file: string;
-  /** 0 if it is about no line. */
+  /** 0 if the finding has no line. */
   readonly line: number;
   readonly isError: boolean;
   readonly text: string;
 }
 
-/** Reads `file:line:column severity CODE detail`. Any other text is all detail. */
+/**
+ * Parses `file:line:column severity CODE detail`. Any other text is taken as the detail of an
+ * error.
+ */
 export function findingOf(fault: string): Finding {
-  const found = /^(?:(.*?)(?::(\d+):\d+)? )??(error|warning|note) [A-Z][A-Z\d_]+ (.*)$/s.exec(
+  const match = /^(?:(.*?)(?::(\d+):\d+)? )??(error|warning|note) [A-Z][A-Z\d_]+ (.*)$/s.exec(
     fault,
   );
-  const [, file = "", line = "0", severity = "error", text = fault] = found ?? [];
+  const [, file = "", line = "0", severity = "error", text = fault] = match ?? [];
   return { file, line: Number(line), isError: severity === "error", text };
 }
 
-/** With the name of the file alone, for a row of a list. */
+/** Formats a finding for a row of a list, with the file's name but not its folder. */
 export function briefFinding(fault: string): string {
   const { file, line, text } = findingOf(fault);
   return line === 0 ? text : `${file.split("/").at(-1)}, line ${line}: ${text}`;
