@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks the result of an import as `azimuth check` will, so that an import never succeeds in vain. */
+/**
+ * Checks the result of an import as `azimuth check` will, so that an import does not report success
+ * for a configuration that is refused later. It also drops invalid records, and generates failover
+ * tests.
+ */
 import { rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { errorsOf, fault, severityOf } from "../../base/common/faults.ts";
@@ -11,29 +15,33 @@ import { failoverTests } from "./steering/tests.ts";
 import { dropStrays } from "./strays.ts";
 import { noteWarnings } from "./warnings.ts";
 
-/** The name of the printed configuration in places of faults. */
+/** The file name that faults show for the printed configuration. */
 const OUTPUT = "(output)";
 const NO_ZONES = { file: OUTPUT, line: 0, text: "the configuration has no zones" };
 
 export interface CheckOptions {
   /** The kind of the other server. */
   readonly from?: string;
-  /** For copies of zones with stray records. */
+  /** The folder for copies of zones from which invalid records were dropped. */
   readonly zonesFolder?: string;
   readonly progress?: Progress | undefined;
 }
 
-/** The report with the findings of its configuration, and with its tests. All paths in that are absolute. */
+/**
+ * Adds the errors, warnings and generated tests of the configuration to the report. The check runs
+ * in a temporary folder, so all paths in the configuration must be absolute.
+ */
 export async function withErrors(
   report: ImportReport,
   options: CheckOptions = {},
 ): Promise<ImportReport> {
   if (report.yaml === null) return report;
+
   let folder: string | null = null;
   try {
-    // Only its owner can read this folder: the text has secrets.
+    // Only its owner can read this folder, because the configuration has secrets.
     folder = createScratchFolder();
-    return await checkAs(join(folder, "azimuth.yaml"), report, options);
+    return await writeAndCheck(join(folder, "azimuth.yaml"), report, options);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
     const detail = `it cannot be checked: ${reasonOf(error)}`;
@@ -44,7 +52,7 @@ export async function withErrors(
   }
 }
 
-async function checkAs(
+async function writeAndCheck(
   file: string,
   converted: ImportReport,
   { from, zonesFolder = "azimuth-zones", progress }: CheckOptions,
@@ -54,20 +62,22 @@ async function checkAs(
     writeFileSync(file, yaml!);
     return checkConfig(file);
   };
-  const first = await check(converted);
-  const cleaned = dropStrays(converted, errorsOf(first.faults), resolve(zonesFolder));
-  const report = cleaned ?? converted;
-  const { faults, summary } = cleaned === null ? first : await check(cleaned);
 
-  // That no server has looked up hosts for the scratch folder says nothing about the result.
+  const firstResult = await check(converted);
+  const cleaned = dropStrays(converted, errorsOf(firstResult.faults), resolve(zonesFolder));
+  const report = cleaned ?? converted;
+  const { faults, summary } = cleaned === null ? firstResult : await check(cleaned);
+
+  // No server has looked up hosts for the temporary folder, so that warning is meaningless here.
   const warnings = faults.filter(
-    (found) => severityOf(found) === "warning" && found.key !== "CONFIG_NOT_LOOKED_UP",
+    (finding) => severityOf(finding) === "warning" && finding.key !== "CONFIG_NOT_LOOKED_UP",
   );
   const errors = errorsOf(faults);
-  const rename = <T extends { readonly file: string }>(place: T): T =>
+
+  const hideTempFile = <T extends { readonly file: string }>(place: T): T =>
     place.file === file ? { ...place, file: OUTPUT } : place;
-  const notes = [...report.notes, ...noteWarnings(file, warnings, from).map(rename)];
-  // An empty or wrong file converts without any other note.
+  const notes = [...report.notes, ...noteWarnings(file, warnings, from).map(hideTempFile)];
+  // Without this note, an empty or wrong input file would convert silently.
   if (summary["zones"] === 0) notes.push(NO_ZONES);
 
   const hasTests = errors.length === 0 && Boolean(summary["policies"]);
@@ -76,8 +86,8 @@ async function checkAs(
   return {
     ...report,
     notes,
-    errors: errors.map((found) => ({ ...found, place: rename(found.place) })),
-    warnings: warnings.map((found) => ({ ...found, place: rename(found.place) })),
+    errors: errors.map((finding) => ({ ...finding, place: hideTempFile(finding.place) })),
+    warnings: warnings.map((finding) => ({ ...finding, place: hideTempFile(finding.place) })),
     ...(tests !== null && { tests }),
   };
 }

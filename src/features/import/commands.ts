@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth import`: prints the new configuration on stdout, and what it lacks on stderr. */
+/**
+ * The command `azimuth import`. It prints the new configuration on stdout, and notes on what was
+ * not converted on stderr.
+ */
 
 import {
   type Call,
@@ -20,8 +23,8 @@ import type { ImportReport, ImportSource, Progress } from "./offline.ts";
 import type { PowerDnsSource } from "./powerdns/client.ts";
 import { countText, failureText, kindOf, notesText } from "./report.ts";
 
-/** Imported on first use. */
-const own = {
+/** The actions of the command. Their modules are loaded on first use. */
+const importActions = {
   importConfig: async (
     from: ImportSource,
     file: string,
@@ -49,7 +52,7 @@ const own = {
   copyPowerDns: lazy(async () => (await import("./powerdns/copy.ts")).copyPowerDns),
 };
 
-export type ImportActions = typeof own;
+export type ImportActions = typeof importActions;
 
 const sources: readonly (ImportSource | "powerdns")[] = [
   "bind",
@@ -129,7 +132,10 @@ const verbs: readonly Verb<ImportActions>[] = [
   },
 ];
 
-export const commands: Commands = { heading: "Configuration", verbs: withActions(own, verbs) };
+export const commands: Commands = {
+  heading: "Configuration",
+  verbs: withActions(importActions, verbs),
+};
 
 interface Options {
   readonly zones: string;
@@ -139,35 +145,43 @@ interface Options {
   readonly view?: string;
 }
 
-function convert(
+function runImporter(
   call: Call<Options, ImportActions>,
   zones: string,
   progress: Progress,
 ): Promise<ImportReport> {
   const { actions, args } = call;
-  const [from, where = ""] = args;
+  const [from, fileOrUrl = ""] = args;
   if (from !== "powerdns") {
     return actions.importConfig(
       from as ImportSource,
-      pathOf(call, where),
+      pathOf(call, fileOrUrl),
       zones,
       call.options.view,
       progress,
     );
   }
-  // An address without `http://` gets the advice of the client.
-  const isUrl = /:\/\/|^[^/]*:\d+(?:\/|$)/.test(where);
-  return actions.importPowerDns(isUrl ? sourceOf(call) : pathOf(call, where), zones, progress);
+
+  // `host:port` counts as a URL too, so that the API client can advise to add `http://`.
+  const isUrl = /:\/\/|^[^/]*:\d+(?:\/|$)/.test(fileOrUrl);
+  return actions.importPowerDns(
+    isUrl ? buildPowerDnsSource(call) : pathOf(call, fileOrUrl),
+    zones,
+    progress,
+  );
 }
 
 const PROGRESS_EVERY_MS = 10_000;
 
-/** A terminal gets every step in one line, since a single step can take long. A log gets few lines. */
+/**
+ * Creates the progress display. A terminal shows every step on one rewritten line, since a step can
+ * take long. A log gets a line only every PROGRESS_EVERY_MS.
+ */
 function createProgress({ err, errIsTerminal }: Terminal) {
   let dueAtMs: number | undefined;
   const show: Progress = (step) => {
     dueAtMs ??= performance.now() + PROGRESS_EVERY_MS;
-    // A line that wraps could not be rewritten.
+    // Shorten the middle of a long step, because a line that wraps could not be rewritten.
     if (errIsTerminal) err(`\r${printable(step).replace(/(?<=^.{30}).{4,}(?=.{45}$)/, "…")}\x1b[K`);
     if (errIsTerminal || performance.now() < dueAtMs) return;
 
@@ -177,14 +191,17 @@ function createProgress({ err, errIsTerminal }: Terminal) {
   return { show, end: () => void (errIsTerminal && err("\r\x1b[K")) };
 }
 
-function sourceOf(call: Call<Options, ImportActions>): PowerDnsSource {
+function buildPowerDnsSource(call: Call<Options, ImportActions>): PowerDnsSource {
   const { terminal, args, options } = call;
   const path = (file: string | undefined) => (file === undefined ? null : pathOf(call, file));
   const key = terminal.environment["PDNS_API_KEY"] ?? "";
   return { url: args[1] ?? "", key, keyFile: path(options.keyFile), ca: path(options.ca) };
 }
 
-/** A lost zone or name is always a failure. */
+/**
+ * Whether the notes make the command fail. A lost zone or name always does; with --strict, so does
+ * any noticeable difference.
+ */
 function isRefused({ options }: Call<Options>, notes: ImportReport["notes"]): boolean {
   const kinds = notes.filter(({ isUncertain }) => !isUncertain).map(kindOf);
   return kinds.some((kind) => kind === "lost" || (options.strict && kind !== "none"));
@@ -194,22 +211,26 @@ async function runCopy(call: Call<Options, ImportActions>, config: string): Prom
   if (call.args[0] !== "powerdns") return { misuse: "--into is only for powerdns" };
   return withServer({ ...call, options: { config } }, async (server) => {
     const { copied, failed, isAborted, notes } = await call.actions.copyPowerDns(
-      sourceOf(call),
+      buildPowerDnsSource(call),
       (path, body) => request(server, path, body ? "POST" : "GET", body),
     );
+
     call.terminal.err(notesText(notes));
     call.terminal.out(`Zones copied: ${copied}${failed > 0 ? `, not copied: ${failed}` : ""}\n`);
-    const isBad = isAborted || failed > 0 || isRefused(call, notes);
-    return isBad ? exitCodes.NEGATIVE : exitCodes.GOOD;
+    const hasFailed = isAborted || failed > 0 || isRefused(call, notes);
+    return hasFailed ? exitCodes.NEGATIVE : exitCodes.GOOD;
   });
 }
 
-/** Tests that an operator has written or edited stay, and do not stop the import. */
+/**
+ * Writes azimuth.tests.yaml. A file that an operator has written or edited is kept, which does not
+ * fail the import.
+ */
 async function writeTests(call: Call<Options, ImportActions>, text: string): Promise<void> {
   const file = "azimuth.tests.yaml";
   const [refusal] = await call.actions.writeImported([{ path: pathOf(call, file), text }]);
-  const done = refusal ? `did not write ${file}: ${printable(refusal.text)}` : `wrote ${file}`;
-  call.terminal.err(`azimuth: ${done}\n`);
+  const message = refusal ? `did not write ${file}: ${printable(refusal.text)}` : `wrote ${file}`;
+  call.terminal.err(`azimuth: ${message}\n`);
 }
 
 async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
@@ -217,22 +238,27 @@ async function runImport(call: Call<Options, ImportActions>): Promise<Outcome> {
   if (options.view !== undefined && args[0] !== "bind")
     return { misuse: "--view is only for bind" };
   if (options.into !== undefined) return runCopy(call, options.into);
+
   const zones = pathOf(call, options.zones);
   const progress = createProgress(terminal);
-  const report = await convert(call, zones, progress.show).finally(progress.end);
+  const report = await runImporter(call, zones, progress.show).finally(progress.end);
+
   const { yaml, notes, written = [], errors = [], warnings = [] } = report;
   terminal.err(yaml === null ? failureText(notes) : notesText(notes));
   if (yaml === null) return exitCodes.NEGATIVE;
+
   if (written.length > 0) {
     const count = written.length === 1 ? "1 zone file" : `${written.length} zone files`;
     terminal.err(`azimuth: wrote ${count} to ${printable(zones)}\n`);
   }
+
   terminal.out(yaml);
   printFaults(call, [...warnings, ...errors]);
   if (errors.length > 0) {
     terminal.err("azimuth: the configuration was printed, but `azimuth check` refuses it\n");
     return exitCodes.NEGATIVE;
   }
+
   if (report.tests !== undefined) await writeTests(call, report.tests);
   if (report.zones) terminal.err(countText(notes, report.zones));
   return isRefused(call, notes) ? exitCodes.NEGATIVE : exitCodes.GOOD;

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The data that an importer collects from the configuration of another server, and its output as
- * YAML.
+ * The draft: the Azimuth configuration that an importer builds up from the configuration of another
+ * server, together with notes for the operator on what was not converted. This file has its types,
+ * the functions that add keys, servers, zones and notes to it, its output as YAML, and helpers for
+ * included files.
  *
  * A draft never allows more than the original: an access rule without an equivalent is left out
  * with a note, so no client has more rights after a migration than before.
@@ -21,15 +23,15 @@ import { parseServer } from "../../steering/resource/server-address.ts";
 import { type Sections, STEERING_SECTIONS } from "../../steering/translate/ids.ts";
 import { rightsOf, type ZoneRule } from "./rights.ts";
 
-/** Something that was not mapped. */
+/** A message for the operator about something that was not converted exactly. */
 export interface ImportNote {
   readonly file: string;
   /** 0 for the file as a whole. */
   readonly line: number;
   readonly text: string;
-  /** Not given: a setting that clients or other servers may notice. */
+  /** Absent for a setting whose difference clients or other servers may notice. */
   readonly effect?: Effect;
-  /** Perhaps nothing differs, so `--strict` does not fail for it. */
+  /** Set if possibly nothing differs. `--strict` does not fail for such a note. */
   readonly isUncertain?: boolean;
 }
 
@@ -40,14 +42,14 @@ export interface Subject {
 }
 
 /**
- * `approximated`: some clients get other answers. `lost`: it is not served. `waiting`: it will be when it has
- * its keys. `none`: no answer changes.
+ * What a note means for clients. `approximated`: some get other answers. `lost`: the subject is not
+ * served. `waiting`: it will be served once it has its DNSSEC keys. `none`: no answer changes.
  */
 export type Effect =
   | (Subject & { readonly kind: "approximated" | "lost" | "waiting" })
   | { readonly kind: "none" };
 
-/** A file that the new configuration needs beside itself. */
+/** An additional file that the new configuration needs. */
 export interface ImportedFile {
   /** Absolute. */
   readonly path: string;
@@ -62,7 +64,7 @@ export interface Imported {
   readonly notes: readonly ImportNote[];
 }
 
-/** Text of a file, or why there is none. */
+/** Returns the text of a file, or the reason why it cannot be read. */
 export type ReadText = (file: string) => { readonly text: string } | { readonly error: string };
 
 export interface Place {
@@ -73,7 +75,7 @@ export interface Place {
 export interface DraftAccess {
   readonly prefix?: string;
   readonly key?: string;
-  /** Over TLS alone. */
+  /** The rule applies only to requests over TLS. */
   readonly tls?: true;
   /** Only in `allowTransfer`. */
   readonly certificate?: string;
@@ -111,9 +113,10 @@ export interface DraftZone {
   readonly steer?: Readonly<Record<string, string | object>>;
 }
 
-/** Sections that steer clients, in the order of the print. */
-
-/** Settings of a catalog's members. What stands here is not taken from the catalog's row. */
+/**
+ * The settings of a catalog's member zones. A setting given here is not inherited from the catalog
+ * zone.
+ */
 export type DraftMembers = Pick<
   DraftZone,
   | "primaries"
@@ -142,31 +145,37 @@ interface DraftRemote {
 
 export interface Draft {
   readonly listen: string[];
-  /** Options of the node beside `listen`. */
+  /** The options of the section `node` other than `listen`. */
   readonly node: Map<string, unknown>;
-  /** Rows by id. */
+  /** The entries of each steering section, by id. */
   readonly steering: Sections;
   readonly files: ImportedFile[];
-  /** For zone files that had to be changed. Absolute. */
+  /** The absolute path of the folder for zone files that had to be changed. */
   readonly zonesFolder: string;
-  /** Policies by id. */
+  /** The signing policies, by id. */
   readonly signing: Map<string, object>;
-  /** By lower-case name on the wire, with the id. */
+  /** The TSIG keys, by their lower-case name. */
   readonly keys: Map<string, { readonly id: string; readonly fields: DraftKey }>;
+  /**
+   * The remote servers, keyed by their addresses and settings, so that equal ones are written once.
+   */
   readonly remotes: Map<string, { readonly id: string; readonly fields: DraftRemote }>;
   readonly zones: Map<string, DraftZone>;
-  /** What keys may change, by zone and id. A key in `allowUpdate` without an entry may change all. */
+  /**
+   * The update rules, by zone and key id. A key in `allowUpdate` without an entry may change
+   * everything.
+   */
   readonly updateRules: Map<string, ReadonlyMap<string, readonly ZoneRule[]>>;
   /** Catalogs that are produced, by apex. */
   readonly catalogs: Map<string, object>;
   readonly notes: ImportNote[];
   /** Keys of `notes`, so that a setting that zones share gets one note. */
   readonly noteKeys: Set<string>;
-  /** Gets the step that begins. */
+  /** Called with a description of each step as it begins. */
   readonly progress?: ((step: string) => void) | undefined;
 }
 
-/** Why a text could not be read, and where. */
+/** A fault in the source configuration that ends the import. */
 export class ImportError extends Error {
   readonly at: Place;
   constructor(at: Place, message: string) {
@@ -175,7 +184,10 @@ export class ImportError extends Error {
   }
 }
 
-/** What `fill` makes of a file; an ImportError that it throws becomes a note. */
+/**
+ * Runs an importer's `fill` on a new draft, and returns the result. If it throws an ImportError,
+ * that becomes a note and there is no YAML.
+ */
 export function imported(
   file: string,
   fill: (draft: Draft) => void,
@@ -184,18 +196,22 @@ export function imported(
   const draft = createDraft(zonesFolder);
   try {
     fill(draft);
-    if (draft.listen.length === 0) listenHere(draft, file);
+    if (draft.listen.length === 0) listenOnLoopback(draft, file);
   } catch (error) {
     if (!(error instanceof ImportError)) throw error;
     note(draft, error.at, error.message);
     return { yaml: null, notes: draft.notes };
   }
+
   const { files, notes, zones } = draft;
   return { yaml: draftYaml(draft, file), files, notes, zones: [...zones.keys()] };
 }
 
-/** Without a listen address the server would use its default; loopback allows the least. */
-function listenHere(draft: Draft, file: string): void {
+/**
+ * Without a listen address the server would use its default. Loopback is the choice that allows the
+ * least.
+ */
+function listenOnLoopback(draft: Draft, file: string): void {
   const text =
     "no listen address could be converted, so only this machine gets answers: set node.listen";
   note(draft, { file, line: 0 }, text);
@@ -226,6 +242,7 @@ export function createDraft(zonesFolder = resolve("azimuth-zones")): Draft {
   };
 }
 
+/** Adds a note to the draft, unless it already has the same one. */
 export function note(draft: Draft, { file, line }: Place, text: string, effect?: Effect): void {
   const key = `${file}:${line}:${text}:${JSON.stringify(effect)}`;
   if (draft.noteKeys.has(key)) return;
@@ -233,7 +250,7 @@ export function note(draft: Draft, { file, line }: Place, text: string, effect?:
   draft.notes.push({ file, line, text, ...(effect && { effect }) });
 }
 
-/** Asks the operator to check something that may well change nothing. */
+/** Adds a note that asks the operator to check something that may make no difference. */
 export function noteUncertain(draft: Draft, at: Place, text: string): void {
   const index = draft.notes.length;
   note(draft, at, text);
@@ -251,7 +268,10 @@ export const lostMembers = (zone: string): Effect => ({ kind: "lost", zone, name
 
 const PLAIN_ID = /^[a-z0-9][a-z0-9._-]{0,62}$/;
 
-/** A key that others share with this server; one of an unsupported algorithm is left out. */
+/**
+ * Adds a TSIG key. A key with an unsupported algorithm or without a secret is left out, with a
+ * note.
+ */
 export function addKey(
   draft: Draft,
   at: Place,
@@ -260,29 +280,37 @@ export function addKey(
   const wire = wireName(key.name);
   const algorithm = tsigAlgorithmOf(key.algorithm);
   if (algorithm === null) {
-    const named = wireName(key.algorithm) || "its algorithm";
-    note(draft, at, `key ${wire} is left out: ${named} is not supported`);
+    const algorithmName = wireName(key.algorithm) || "its algorithm";
+    note(draft, at, `key ${wire} is left out: ${algorithmName} is not supported`);
     return;
   }
   if (key.secret === "") {
     note(draft, at, `key ${wire} is left out: its secret is not in this file`);
     return;
   }
-  const taken = new Set([...draft.keys.values()].map((one) => one.id));
-  const plain = PLAIN_ID.test(wire) && !taken.has(wire);
+
+  const takenIds = new Set([...draft.keys.values()].map((existing) => existing.id));
+  const canUseNameAsId = PLAIN_ID.test(wire) && !takenIds.has(wire);
   let number = draft.keys.size + 1;
-  while (taken.has(`key-${number}`)) number += 1;
-  const id = plain ? wire : `key-${number}`;
-  const named = plain ? {} : { name: wire };
-  draft.keys.set(wire, { id, fields: { ...named, algorithm, secret: key.secret } });
+  while (takenIds.has(`key-${number}`)) number += 1;
+  const id = canUseNameAsId ? wire : `key-${number}`;
+
+  const nameField = canUseNameAsId ? {} : { name: wire };
+  draft.keys.set(wire, { id, fields: { ...nameField, algorithm, secret: key.secret } });
 }
 
-/** Id of a key by its name on the wire; null if the draft has none (I1). */
+/**
+ * Returns the id of the key with this name, or null if the draft has none, so that no reference
+ * dangles (I1).
+ */
 export function keyId(draft: Draft, name: string): string | null {
   return draft.keys.get(wireName(name))?.id ?? null;
 }
 
-/** Id of another server, which is written once; null, with a note, if it cannot be expressed. */
+/**
+ * Adds a remote server with one address, unless an equal one exists, and returns its id. Returns
+ * null, with a note, if it cannot be expressed.
+ */
 export function remoteId(
   draft: Draft,
   at: Place,
@@ -299,8 +327,8 @@ export function remoteId(
 }
 
 /**
- * The local address for messages to `host`: the first of its family among `written`, which may have
- * ports, as in `192.0.2.1@5300`. Undefined for any.
+ * Chooses the local address for messages to `host`: the first of its family in `written`, whose
+ * entries may have ports, as in `192.0.2.1@5300`. Returns undefined for "any address".
  */
 export function sourceFor(
   draft: Draft,
@@ -308,17 +336,22 @@ export function sourceFor(
   host: string,
   written: readonly string[],
 ): string | undefined {
-  const own = written.filter((one) => one.includes(":") === host.includes(":"));
-  const [source = "*", port = "0"] = own[0]?.split("@") ?? [];
+  const sameFamily = written.filter((entry) => entry.includes(":") === host.includes(":"));
+  const [source = "*", port = "0"] = sameFamily[0]?.split("@") ?? [];
   if (port !== "0") note(draft, at, `the source port ${port} is not mapped: ports are random`);
-  if (own.length > 1)
-    note(draft, at, `only the first of the source addresses ${own.join(", ")} is used`);
+  if (sameFamily.length > 1)
+    note(draft, at, `only the first of the source addresses ${sameFamily.join(", ")} is used`);
+
   const address = parseAddress(source);
   if (address === null && source !== "*") note(draft, at, `the source ${source} is not an address`);
   return address?.octets.some((octet) => octet !== 0) ? source : undefined;
 }
 
-/** The same for a server that has a name, or several addresses that are tried in their order. */
+/**
+ * Adds a remote server, unless an equal one exists, and returns its id. It may have a name, and
+ * several addresses that are tried in order. Returns null if no address is valid or its key is
+ * missing.
+ */
 export function serverId(
   draft: Draft,
   at: Place,
@@ -330,13 +363,20 @@ export function serverId(
     readonly tls?: RemoteTls | undefined;
   },
 ): string | null {
-  const all = server.addresses.flatMap(({ host, port }) => {
+  const validAddresses = server.addresses.flatMap(({ host, port }) => {
     const address = parseServer(host, port);
     if (typeof address !== "string") return [addressText(address)];
     note(draft, at, `server ${host} is left out: ${address}`);
     return [];
   });
-  const addresses = fitted(draft, at, `server ${server.name}: addresses`, all, LIST_MAX.addresses);
+  const addresses = limitList(
+    draft,
+    at,
+    `server ${server.name}: addresses`,
+    validAddresses,
+    LIST_MAX.addresses,
+  );
+
   const key = server.key === null ? null : keyId(draft, server.key);
   if (server.key !== null && key === null) {
     const name = server.name ?? server.addresses[0]!.host;
@@ -344,32 +384,40 @@ export function serverId(
     return null;
   }
   if (addresses.length === 0) return null;
+
   const { source, tls } = server;
-  const same = `${addresses.join()} ${key} ${source} ${JSON.stringify(tls)}`;
-  const existing = draft.remotes.get(same);
+  const identity = `${addresses.join()} ${key} ${source} ${JSON.stringify(tls)}`;
+  const existing = draft.remotes.get(identity);
   if (existing !== undefined) return existing.id;
-  const id = freeId(draft, server.name);
+
+  const id = chooseRemoteId(draft, server.name);
   const fields = { addresses, ...(key !== null && { key }), ...(tls && { tls }) };
-  draft.remotes.set(same, { id, fields: source === undefined ? fields : { ...fields, source } });
+  draft.remotes.set(identity, {
+    id,
+    fields: source === undefined ? fields : { ...fields, source },
+  });
   return id;
 }
 
-/** Each entry once, and no more than `most`: a shorter list never allows more. */
-function fitted<T>(
+/**
+ * Removes duplicates and cuts the list to `maxLength`. That is safe, because a shorter list never
+ * allows more.
+ */
+function limitList<T>(
   draft: Draft,
   at: Place,
   what: string,
   list: readonly T[],
-  most: number,
+  maxLength: number,
 ): readonly T[] {
-  const unique = [...new Map(list.map((one) => [JSON.stringify(one), one])).values()];
-  if (unique.length > most) {
-    note(draft, at, `${what}: only the first ${most} of ${unique.length} entries are kept`);
+  const unique = [...new Map(list.map((entry) => [JSON.stringify(entry), entry])).values()];
+  if (unique.length > maxLength) {
+    note(draft, at, `${what}: only the first ${maxLength} of ${unique.length} entries are kept`);
   }
-  return unique.slice(0, most);
+  return unique.slice(0, maxLength);
 }
 
-const LISTS = [
+const LIST_LIMITS = [
   ["primaries", LIST_MAX.primaries],
   ["notify", LIST_MAX.notify],
   ["allowQuery", LIST_MAX.access],
@@ -392,31 +440,36 @@ function preventInheritance(members: DraftMembers, outer: DraftZone): DraftMembe
 
 /** Adds or replaces a zone. Its lists, and those of its members, are cut to the lengths that we allow. */
 export function putZone(draft: Draft, at: Place, apex: string, zone: DraftZone): void {
-  const fit = (row: DraftZone): DraftZone => {
-    const lists = LISTS.flatMap(([key, most]) => {
+  const limitLists = (row: DraftZone): DraftZone => {
+    const lists = LIST_LIMITS.flatMap(([key, maxLength]) => {
       const list: readonly unknown[] | undefined = row[key];
       return list === undefined
         ? []
-        : [[key, fitted(draft, at, `zone ${apex}: ${key}`, list, most)]];
+        : [[key, limitList(draft, at, `zone ${apex}: ${key}`, list, maxLength)]];
     });
     return { ...row, ...Object.fromEntries(lists) };
   };
+
   if (zone.catalog === undefined) {
-    draft.zones.set(apex, fit(zone));
+    draft.zones.set(apex, limitLists(zone));
     return;
   }
-  const members = fit(preventInheritance(zone.catalog.members, zone));
+
+  const members = limitLists(preventInheritance(zone.catalog.members, zone));
   const groups = Object.entries(zone.catalog.groups ?? {}).map(([id, row]) => [
     id,
-    fit(preventInheritance(row, members)),
+    limitLists(preventInheritance(row, members)),
   ]);
   const catalog =
     groups.length === 0 ? { members } : { members, groups: Object.fromEntries(groups) };
-  draft.zones.set(apex, { ...fit(zone), catalog });
+  draft.zones.set(apex, { ...limitLists(zone), catalog });
 }
 
-/** The name that a server has there, if it can be an id here. */
-function freeId({ remotes }: Draft, name: string | null): string {
+/**
+ * Returns the server's name on the other system if that is a valid, unused id, and otherwise a
+ * numbered id.
+ */
+function chooseRemoteId({ remotes }: Draft, name: string | null): string {
   const taken = new Set([...remotes.values()].map(({ id }) => id));
   if (name !== null && PLAIN_ID.test(name) && !taken.has(name)) return name;
   let number = remotes.size + 1;
@@ -428,7 +481,7 @@ function addressText({ host, port }: { readonly host: string; readonly port: num
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** A row of an access list; null, with a note, if it cannot be expressed. */
+/** Builds one rule of an access list. Returns null, with a note, if it cannot be expressed. */
 export function accessRow(
   draft: Draft,
   at: Place,
@@ -439,13 +492,17 @@ export function accessRow(
     note(draft, at, `an access rule is left out: key ${rule.key} does not exist`);
     return null;
   }
+
   const signed = key === null ? {} : { key };
   const limits: DraftAccess = rule.tls === true ? { ...signed, tls: true } : signed;
   const isShort = Object.keys(limits).length === 0;
   if (rule.prefix === null) return isShort ? "any" : limits;
-  const whole = rule.prefix.includes("/");
-  const wrong = whole ? typeof parsePrefix(rule.prefix) === "string" : !isAddress(rule.prefix);
-  if (wrong) {
+
+  const isNetwork = rule.prefix.includes("/");
+  const isInvalid = isNetwork
+    ? typeof parsePrefix(rule.prefix) === "string"
+    : !isAddress(rule.prefix);
+  if (isInvalid) {
     note(
       draft,
       at,
@@ -453,30 +510,34 @@ export function accessRow(
     );
     return null;
   }
-  return isShort ? rule.prefix : { prefix: network(rule.prefix), ...limits };
+  return isShort ? rule.prefix : { prefix: withPrefixLength(rule.prefix), ...limits };
 }
 
-/** The row, only for clients with a certificate for `name`. */
+/** Restricts an access rule to clients with a certificate for `name`. */
 export function requireCertificate(row: string | DraftAccess, name: string): DraftAccess {
   if (typeof row !== "string") return { ...row, certificate: name };
-  return row === "any" ? { certificate: name } : { prefix: network(row), certificate: name };
+  return row === "any"
+    ? { certificate: name }
+    : { prefix: withPrefixLength(row), certificate: name };
 }
 
 function isAddress(text: string): boolean {
   return typeof parseServer(text, 53) !== "string" && !/^\[|\.\d+:\d+$/.test(text);
 }
 
-/** An address or a network as a network; null if it is neither. */
+/**
+ * Writes an address or a network as a network with a prefix length. Returns null if it is neither.
+ */
 export function networkOf(text: string): string | null {
-  return typeof parsePrefix(network(text)) === "string" ? null : network(text);
+  return typeof parsePrefix(withPrefixLength(text)) === "string" ? null : withPrefixLength(text);
 }
 
-function network(prefix: string): string {
+function withPrefixLength(prefix: string): string {
   if (prefix.includes("/")) return prefix;
   return prefix.includes(":") ? `${prefix}/128` : `${prefix}/32`;
 }
 
-/** The lists of a zone that have something in them. */
+/** Returns the given lists of a zone without the empty ones. */
 export function zoneRules(
   lists: Pick<
     DraftZone,
@@ -488,31 +549,33 @@ export function zoneRules(
   );
 }
 
-/** Lower case, no final dot. */
+/** Normalizes a domain name: lower case, without the final dot. */
 export function wireName(name: string): string {
   return name.toLowerCase().replace(/(?<=.)\.$/, "");
 }
 
 /** The draft as azimuth.yaml. */
 export function draftYaml(draft: Draft, source: string): string {
-  const rows = <T>(map: ReadonlyMap<string, { readonly id: string; readonly fields: T }>) =>
+  const toSection = <T>(map: ReadonlyMap<string, { readonly id: string; readonly fields: T }>) =>
     Object.fromEntries([...map.values()].map(({ id, fields }) => [id, fields]));
   const steering = STEERING_SECTIONS.filter((name) => draft.steering[name].size > 0);
   const document = {
     node: { listen: [...new Set(draft.listen)], ...Object.fromEntries(draft.node) },
     ...Object.fromEntries(steering.map((name) => [name, Object.fromEntries(draft.steering[name])])),
-    ...(draft.keys.size === 0 ? {} : { keys: keyRows(draft) }),
-    ...(draft.remotes.size === 0 ? {} : { remotes: rows(draft.remotes) }),
+    ...(draft.keys.size === 0 ? {} : { keys: buildKeysSection(draft) }),
+    ...(draft.remotes.size === 0 ? {} : { remotes: toSection(draft.remotes) }),
     ...(draft.signing.size === 0 ? {} : { signing: Object.fromEntries(draft.signing) }),
     zones: Object.fromEntries(draft.zones),
     ...(draft.catalogs.size === 0 ? {} : { catalogs: Object.fromEntries(draft.catalogs) }),
   };
+
   const tree = new Document(document, { aliasDuplicateObjects: false });
-  if (steering.length > 0) visit(tree, { Collection: (_, node) => shorten(node) });
+  if (steering.length > 0) visit(tree, { Collection: (_, node) => useFlowStyleIfShort(node) });
   return `# Made from ${JSON.stringify(source)}.\n${tree.toString({ lineWidth: 0 })}`;
 }
 
-function keyRows({ keys, zones, updateRules }: Draft): object {
+/** Builds the section `keys`. Each key gets the rights for the zones that it may update. */
+function buildKeysSection({ keys, zones, updateRules }: Draft): object {
   const byKey = new Map<string, Map<string, readonly ZoneRule[]>>();
   for (const [apex, { allowUpdate = [] }] of zones) {
     for (const row of allowUpdate) {
@@ -521,30 +584,34 @@ function keyRows({ keys, zones, updateRules }: Draft): object {
       byKey.set(id, (byKey.get(id) ?? new Map()).set(apex, rules));
     }
   }
+
   const rows = [...keys.values()].map(({ id, fields }) => {
     return [id, { ...fields, rights: rightsOf(byKey.get(id) ?? new Map()) }];
   });
   return Object.fromEntries(rows);
 }
 
-/** Characters that a mapping or list may have to stand on one line. */
-const SHORT = 90;
+/** The most characters of a mapping or list that is printed on one line. */
+const FLOW_LENGTH_MAX = 90;
 
-/** Thousands of endpoints are easier to read with one on each line. */
-function shorten(node: YAMLMap | YAMLSeq): void {
+/**
+ * Prints a short, flat collection on one line, because thousands of endpoints are easier to read
+ * that way.
+ */
+function useFlowStyleIfShort(node: YAMLMap | YAMLSeq): void {
   const isFlat = node.items.every((item) => isScalar(isPair(item) ? item.value : item));
-  if (isFlat && node.items.length <= 8) node.flow = JSON.stringify(node).length <= SHORT;
+  if (isFlat && node.items.length <= 8) node.flow = JSON.stringify(node).length <= FLOW_LENGTH_MAX;
 }
 
 /**
- * Files that an include names: itself, or what its pattern matches, sorted. Folders among the matches
- * are passed over.
+ * Returns the files that an include names: the path itself, or the sorted matches of its pattern,
+ * without folders.
  */
 export function includedFiles(pattern: string, folder: string): readonly string[] {
   const path = resolve(folder, pattern);
   return /[*?[{]/.test(path)
     ? globSync(path)
-        .filter((one) => !isFolder(one))
+        .filter((match) => !isFolder(match))
         .sort()
     : [path];
 }
@@ -554,13 +621,13 @@ export const isFolder = (path: string): boolean =>
 
 export const folderOf = (file: string): string => dirname(resolve(file));
 
-/** Includes inside includes: more are a circle. */
+/** The limit on nested includes. Deeper nesting is taken for a cycle. */
 export const INCLUDE_DEPTH_MAX = 16;
 
 /** The text of a file that `from` includes, `depth` files deep. Throws an ImportError. */
 export function readIncluded(file: string, read: ReadText, depth: number, from: Place): string {
   if (depth > INCLUDE_DEPTH_MAX) throw new ImportError(from, "the file includes itself");
-  const got = read(file);
-  if ("error" in got) throw new ImportError(from, `${file}: ${got.error}`);
-  return got.text;
+  const result = read(file);
+  if ("error" in result) throw new ImportError(from, `${file}: ${result.error}`);
+  return result.text;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Recognises lists that have all addresses, however they are written: `::0/0`, or two halves. */
+/**
+ * Recognises a list of networks that covers all addresses, and so restricts nothing, however it is
+ * written: as `::0/0`, say, or as two halves.
+ */
 import { type Prefix, parseNetwork, parsePrefix } from "../../steering/geo/prefix.ts";
 import { subtractPrefixes } from "../../steering/geo/subtract.ts";
 
@@ -7,11 +10,11 @@ import { subtractPrefixes } from "../../steering/geo/subtract.ts";
 export const EVERYBODY = ["0.0.0.0/0", "::/0"].map((text) => parsePrefix(text) as Prefix);
 
 export function coversEverybody(texts: readonly string[]): boolean {
-  const networks = texts.map(parseNetwork).filter((read) => typeof read !== "string");
-  return EVERYBODY.every((whole) => {
-    const own = networks.filter(({ family }) => family === whole.family);
-    // Subtracting the networks of a country would take seconds.
-    const isEnough = own.reduce((part, { length }) => part + 2 ** -length, 0) >= 1;
-    return isEnough && subtractPrefixes(whole, own).length === 0;
+  const networks = texts.map(parseNetwork).filter((parsed) => typeof parsed !== "string");
+  return EVERYBODY.every((addressSpace) => {
+    const sameFamily = networks.filter(({ family }) => family === addressSpace.family);
+    // Check the total size first, because subtracting the networks of a country would take seconds.
+    const isLargeEnough = sameFamily.reduce((part, { length }) => part + 2 ** -length, 0) >= 1;
+    return isLargeEnough && subtractPrefixes(addressSpace, sameFamily).length === 0;
   });
 }

@@ -22,40 +22,46 @@ export interface FileRefusal {
 /** Writes all files, or none if one of them must not be replaced. */
 export function writeImported(files: readonly ImportedFile[]): readonly FileRefusal[] {
   const refusals = files.flatMap(({ path }) => {
-    const text = refusalOf(path);
+    const text = findReasonToKeep(path);
     return text === null ? [] : [{ file: path, text }];
   });
   if (refusals.length > 0) return refusals;
+
   for (const { path, text } of files) {
-    const aside = `${path}.new`;
+    const tempPath = `${path}.new`;
     try {
       makeFolder(dirname(path));
-      writeFileSync(aside, `${markOf(path, text)}${text}`);
-      renameSync(aside, path);
+      writeFileSync(tempPath, `${buildMarkLine(path, text)}${text}`);
+      renameSync(tempPath, path);
     } catch (error) {
-      if (existsSync(aside)) rmSync(aside, { force: true });
+      if (existsSync(tempPath)) rmSync(tempPath, { force: true });
       return [{ file: path, text: `it cannot be written: ${reasonOf(error)}` }];
     }
   }
   return [];
 }
 
-const digestOf = (text: string | Uint8Array): string =>
+const computeDigest = (text: string | Uint8Array): string =>
   createHash("sha256").update(text).digest("hex").slice(0, 16);
 
 const isTests = (path: string): boolean => path.endsWith(".tests.yaml");
 
-const markOf = (path: string, text: string | Uint8Array): string =>
-  `${isTests(path) ? "#" : ";"} azimuth import ${digestOf(text)}\n`;
-const MARK_SIZE = markOf("", "").length;
+const buildMarkLine = (path: string, text: string | Uint8Array): string =>
+  `${isTests(path) ? "#" : ";"} azimuth import ${computeDigest(text)}\n`;
+const MARK_SIZE = buildMarkLine("", "").length;
 
-/** Why a file must stay; null if it is missing, or as an import has left it. */
-function refusalOf(path: string): string | null {
+/**
+ * Returns the reason why a file must not be replaced, or null if it is missing or unchanged since
+ * an import wrote it.
+ */
+function findReasonToKeep(path: string): string | null {
   if (!existsSync(path)) return null;
   const octets = readRegular(path);
   if (typeof octets === "string") return octets;
+
   const mark = new TextDecoder().decode(octets.subarray(0, MARK_SIZE));
-  if (mark === markOf(path, octets.subarray(MARK_SIZE))) return null;
+  if (mark === buildMarkLine(path, octets.subarray(MARK_SIZE))) return null;
+
   const remedy = isTests(path) ? "move it" : "move it, or choose another folder with --zones";
   return `this file was not written by an import, or has been edited: ${remedy}`;
 }

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Settings of other servers that change no answer: their process, files, logs, tuning, control and resolver. */
+/**
+ * Recognises the settings of other servers that change no answer: those for their process, files,
+ * logs, tuning, control and resolver. Such a setting still gets a "not mapped" note, but one that
+ * is marked as harmless.
+ */
 import { type Draft, note, type Place } from "./draft.ts";
 
 const HARMLESS = new RegExp(
@@ -27,7 +31,10 @@ const HARMLESS = new RegExp(
   "i",
 );
 
-/** `text` ends with the name of the setting, unless `key` has it. In `key` a space and the value may follow. */
+/**
+ * Adds the note "`text` is not mapped". `key` is the name of the setting, optionally followed by a
+ * space and its value. It defaults to the last word of `text`.
+ */
 export function noteUnmapped(
   draft: Draft,
   at: Place,

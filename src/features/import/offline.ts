@@ -26,28 +26,29 @@ export interface ImportReport {
   readonly zones?: readonly string[] | undefined;
   /** Files that the configuration needs and that were written for it. */
   readonly written?: readonly string[];
-  /** For which `check` refuses the configuration. */
+  /** The errors for which `azimuth check` refuses the configuration. */
   readonly errors?: readonly Fault[];
-  /** Those of `check`. */
+  /** The warnings of `azimuth check`. */
   readonly warnings?: readonly Fault[];
   /** An azimuth.tests.yaml with the failover of its steered names. */
   readonly tests?: string;
 }
 
-/** Gets the step that begins. */
+/** Called with a description of each step as it begins. */
 export type Progress = (step: string) => void;
 
-/** Several maps have the same database. */
-function databases(progress?: Progress): (file: string) => WalkedDatabase | string {
+/** Creates a reader of GeoIP databases with a cache, since several maps may use the same one. */
+function createDatabaseReader(progress?: Progress): (file: string) => WalkedDatabase | string {
   const cache = new Map<string, WalkedDatabase | string>();
   return (file) => {
-    const before = cache.get(file);
-    if (before !== undefined) return before;
+    const cached = cache.get(file);
+    if (cached !== undefined) return cached;
+
     progress?.(`reading ${file}`);
     const { value, faults } = readMmdb(file);
-    const found = value ?? faults[0]!.detail;
-    cache.set(file, found);
-    return found;
+    const result = value ?? faults[0]!.detail;
+    cache.set(file, result);
+    return result;
   };
 }
 
@@ -62,7 +63,7 @@ type Importer = (
 const importers: Readonly<Record<ImportSource, Importer>> = {
   bind: importBind,
   gdnsd: (file, read, zonesFolder, _, progress) =>
-    importGdnsd(file, read, { readDatabase: databases(progress), zonesFolder }),
+    importGdnsd(file, read, { readDatabase: createDatabaseReader(progress), zonesFolder }),
   knot: importKnot,
   nsd: importNsd,
   route53: importRoute53,
@@ -88,5 +89,5 @@ export function withFiles({ yaml, notes, zones, files = [] }: Imported): ImportR
   if (yaml === null) return { yaml, notes };
   const refusals = writeImported(files);
   if (refusals.length === 0) return { yaml, notes, zones, written: files.map(({ path }) => path) };
-  return { yaml: null, notes: [...notes, ...refusals.map((one) => ({ ...one, line: 0 }))] };
+  return { yaml: null, notes: [...notes, ...refusals.map((refusal) => ({ ...refusal, line: 0 }))] };
 }

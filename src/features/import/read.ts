@@ -14,13 +14,15 @@ export const readText: ReadText = (file) => {
 };
 
 /**
- * The same for texts in which `\\` and three digits are an octet, as in zone files: octets that are no UTF-8
- * become such escapes, so that a zone in an old code page is written again as it was.
+ * Like `readText`, for texts in which a backslash and three digits are an octet, as in zone files.
+ * If the file is not UTF-8, its non-ASCII octets become such escapes, so that a zone in an old code
+ * page keeps its data.
  */
 export const readOctets: ReadText = (file) => {
   const octets = readRegular(file, SOURCE_SIZE_MAX);
   if (typeof octets === "string") return { error: octets };
   if (encodingOf(octets) !== "utf-8" || isUtf8(octets)) return { text: textOf(octets) };
+
   const escaped = Array.from(octets, (octet) =>
     octet < 0x80 ? String.fromCharCode(octet) : `\\${octet}`,
   );

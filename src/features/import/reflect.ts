@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How a REFLECT record differs from the names of other servers that show the client. Its empty answer
- * lasts no longer than the record, since a resolver may send its next query in the other family.
+ * Describes, for the notes of an import, how a REFLECT record (which answers with the client's
+ * address) differs from its equivalent on other servers. Its empty answer for the other address
+ * family is cached no longer than the record's TTL, since a resolver may send its next query over
+ * that family.
  */
 
-/** Null if the old server's denials, which follow the SOA, lasted no longer either. */
+/**
+ * Returns null if the old server's negative TTL, from the SOA, was no longer than the record's TTL.
+ */
 export function describeShorterDenial(ttlSecs: number, negativeTtlSecs: number): string | null {
   if (ttlSecs >= negativeTtlSecs) return null;
   return `the empty answer for the other address family lasts ${ttlSecs} seconds instead of ${negativeTtlSecs}`;

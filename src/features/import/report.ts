@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The notes of an import as an operator reads them: what changes answers first, and a count at the end. */
+/**
+ * Formats the notes of an import for the operator: grouped by their effect, the most serious first,
+ * and a count of zones at the end.
+ */
 import { printable } from "../../runtime/terminal/table.ts";
 import type { ImportNote } from "./draft.ts";
 
@@ -13,41 +16,53 @@ const HEADINGS = {
 
 export const kindOf = ({ effect }: ImportNote): keyof typeof HEADINGS => effect?.kind ?? "other";
 
-const lineOf = ({ file, line, text }: ImportNote): string =>
+const formatNote = ({ file, line, text }: ImportNote): string =>
   `${printable(line === 0 ? file : `${file}:${line}`)}: ${printable(text)}\n`;
 
-/** Of an import without a result. Its last note is the reason, and no heading fits that. */
+/**
+ * Formats the notes of an import that failed. They get no headings, because the last one is the
+ * reason for the failure.
+ */
 export const failureText = (notes: readonly ImportNote[]): string =>
   notes
-    .filter((one) => kindOf(one) !== "none")
-    .map(lineOf)
+    .filter((note) => kindOf(note) !== "none")
+    .map(formatNote)
     .join("");
 
 export function notesText(notes: readonly ImportNote[]): string {
   const byKind = Map.groupBy(notes, kindOf);
   const groups = Object.entries(HEADINGS).flatMap(([kind, heading]) => {
-    const own = byKind.get(kind as keyof typeof HEADINGS);
-    return own === undefined ? [] : `${heading}\n${[...new Set(own.map(lineOf))].join("")}\n`;
+    const group = byKind.get(kind as keyof typeof HEADINGS);
+    return group === undefined
+      ? []
+      : `${heading}\n${[...new Set(group.map(formatNote))].join("")}\n`;
   });
   return groups.join("");
 }
 
-/** `served`: the apexes in the new configuration. */
+/**
+ * Counts the exact, inexact and lost zones and names. `served` are the apexes in the new
+ * configuration.
+ */
 export function countText(notes: readonly ImportNote[], served: readonly string[]): string {
   const effects = notes.flatMap(({ effect }) => (effect && "zone" in effect ? effect : []));
   const lost = effects.filter(({ kind }) => kind === "lost");
-  const zonesOf = (some: typeof effects) => new Set(some.map(({ zone }) => zone));
-  const namesOf = (some: typeof effects) =>
-    new Set(some.flatMap(({ zone, name }) => (name ? `${name} ${zone}` : [])));
-  const lostZones = zonesOf(lost.filter(({ name }) => name === undefined));
-  const noted = zonesOf(effects);
-  const waiting = zonesOf(effects.filter(({ kind }) => kind === "waiting"));
-  const exact = served.filter((one) => !noted.has(one));
-  const inexact = served.filter((one) => noted.has(one) && !waiting.has(one));
-  const signed = waiting.size === 0 ? "" : `, ${waiting.size} waiting for keys`;
-  const zones = `${exact.length} exact, ${inexact.length} not exact, ${lostZones.size} lost${signed}`;
-  const [all, lostNames] = [namesOf(effects).size, namesOf(lost).size];
+  const collectZones = (subset: typeof effects) => new Set(subset.map(({ zone }) => zone));
+  const collectNames = (subset: typeof effects) =>
+    new Set(subset.flatMap(({ zone, name }) => (name ? `${name} ${zone}` : [])));
+
+  const lostZones = collectZones(lost.filter(({ name }) => name === undefined));
+  const noted = collectZones(effects);
+  const waiting = collectZones(effects.filter(({ kind }) => kind === "waiting"));
+  const exact = served.filter((apex) => !noted.has(apex));
+  const inexact = served.filter((apex) => noted.has(apex) && !waiting.has(apex));
+  const waitingText = waiting.size === 0 ? "" : `, ${waiting.size} waiting for keys`;
+  const zones = `${exact.length} exact, ${inexact.length} not exact, ${lostZones.size} lost${waitingText}`;
+
+  const [nameCount, lostNameCount] = [collectNames(effects).size, collectNames(lost).size];
   const names =
-    all === 0 ? "" : ` Names in them: ${all - lostNames} approximated, ${lostNames} lost.`;
+    nameCount === 0
+      ? ""
+      : ` Names in them: ${nameCount - lostNameCount} approximated, ${lostNameCount} lost.`;
   return `Zones: ${zones}.${names}\n`;
 }

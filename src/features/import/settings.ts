@@ -19,7 +19,10 @@ export interface Origin {
   readonly what: string;
 }
 
-/** `path`: below `node`, such as `limits.tcpIdleSecs`. Notes have no text of a value: it may be secret. */
+/**
+ * Sets an option. `path` is below `node`, such as `limits.tcpIdleSecs`. Notes never quote a text
+ * value, which may be secret.
+ */
 export function setOption(origin: Origin, path: string, value: unknown): void {
   const { draft, at, what } = origin;
   const [key = "", inner] = path.split(".");
@@ -30,32 +33,34 @@ export function setOption(origin: Origin, path: string, value: unknown): void {
     draft.node.set(key, inner === undefined ? value : { ...others, [inner]: value });
     return;
   }
+
   const { minimum, maximum } = issue as { readonly minimum?: number; readonly maximum?: number };
   const bound = typeof value === "number" ? (minimum ?? maximum) : undefined;
   if (bound === undefined) {
     note(draft, at, `${what} is not mapped: node.${path} does not take this value`);
     return;
   }
+
   note(draft, at, `${what}: node.${path} cannot be ${value}, and is set to ${bound}`);
   setOption(origin, path, bound);
 }
 
-/** NaN for anything but digits, which no option takes. */
+/** Parses a whole number. Anything but digits gives NaN, which no option accepts. */
 export const countOf = (text: string): number =>
   /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
 
-/** An empty text hides it. */
+/** Sets one field of `node.identity`. An empty text hides it. */
 export function setIdentity(
   origin: Origin,
   field: "nsid" | "serverId" | "version",
   text: string,
 ): void {
-  // What the operator has hidden behind a text must stay hidden if that text is refused.
+  // Turn it off first, so that the real value stays hidden if the replacement text is refused.
   setOption(origin, `identity.${field}`, OFF);
   if (text !== "") setOption(origin, `identity.${field}`, text);
 }
 
-/** An NSID in hexadecimal digits. Ours is text. */
+/** Sets an NSID that is given in hexadecimal digits. Ours must be text. */
 export function setHexNsid(origin: Origin, digits: string): void {
   const text = Buffer.from(digits, "hex").toString();
   const isText = Buffer.from(text).toString("hex") === digits.toLowerCase();
@@ -71,7 +76,7 @@ export function setUdpSize(origin: Origin, v4: number, v6: number): void {
   }
 }
 
-/** Addresses and networks that have no rate limit. */
+/** Exempts addresses and networks from the rate limit. */
 export function setExempt(origin: Origin, clients: readonly string[]): void {
   const { draft, at, what } = origin;
   const networks = clients.flatMap((text) => {
@@ -79,6 +84,7 @@ export function setExempt(origin: Origin, clients: readonly string[]): void {
     if (network === null) note(draft, at, `${what}: ${text} is left out: write it as networks`);
     return network ?? [];
   });
+
   const unique = [...new Set(networks)];
   if (unique.length > LIMIT_ALLOW_MAX) {
     note(draft, at, `${what}: only the first ${LIMIT_ALLOW_MAX} networks are exempt`);

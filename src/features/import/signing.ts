@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Zones that the other server signs. They get a policy with `imported`, so Azimuth neither makes a key
- * for them nor serves them unsigned, and a note has the command that brings their keys.
+ * Converts the zones that the other server signs with DNSSEC. They get a signing policy with
+ * `imported`, so Azimuth neither generates a key for them nor serves them unsigned. A note gives
+ * the command that imports their keys.
  *
  * No policy names an algorithm: the keys decide it, and another one would begin a rollover.
  */
@@ -17,7 +18,10 @@ import { zoneFileName } from "../../runtime/keys/key-folder.ts";
 import { DAY_SECS, DEFAULT_SIGNING } from "../../steering/resource/signing.ts";
 import { type Draft, type DraftZone, note, type Place } from "./draft.ts";
 
-/** Seconds. Not given: our default, and for lifetimes unlimited. */
+/**
+ * How the other server signs a zone. An absent time means our default, and an absent key lifetime
+ * means unlimited.
+ */
 export interface FormerSigner {
   /** The name of its policy. */
   readonly name: string;
@@ -25,7 +29,7 @@ export interface FormerSigner {
   readonly keys: string | readonly string[] | null;
   readonly hasNsec3?: boolean;
   readonly validitySecs?: number | undefined;
-  /** So long before its end a signature is replaced. */
+  /** How long before its expiry a signature is replaced. */
   readonly refreshSecs?: number | undefined;
   readonly zskSecs?: number | undefined;
   readonly kskSecs?: number | undefined;
@@ -53,7 +57,10 @@ export const isFromSigner = (type: number, isApex: boolean): boolean =>
 
 const SECS_MAX = 30 * DAY_SECS;
 
-/** The row of a zone that `signer` signs. */
+/**
+ * Returns the zone with a signing policy and a file without signatures, and notes that it waits for
+ * its keys.
+ */
 export function signedZone(
   draft: Draft,
   at: Place,
@@ -68,7 +75,8 @@ export function signedZone(
     `zone ${apex}: it is signed, and is not served until its keys are imported: ${command}`,
     { kind: "waiting", zone: apex },
   );
-  const file = zone.file === undefined ? {} : { file: unsignedFile(draft, at, apex, zone.file) };
+  const file =
+    zone.file === undefined ? {} : { file: removeSignatures(draft, at, apex, zone.file) };
   return { ...zone, ...file, dnssec: policyId(draft, signer) };
 }
 
@@ -81,60 +89,70 @@ export function importCommand({ listen }: Draft, apex: string, { keys }: FormerS
   return `azimuth dnssec import ${words.join(" ")}`;
 }
 
-/** Adds the policy, unless the draft has it. */
+/** Adds the signer's policy to the draft, unless an equal one exists, and returns its id. */
 export function policyId({ signing }: Draft, signer: FormerSigner): string {
-  const fields = policyFields(signer);
-  const plain = signer.name
+  const fields = buildPolicyFields(signer);
+  const baseId = signer.name
     .toLowerCase()
     .replaceAll(/[^a-z0-9._-]/g, "-")
     .slice(0, 40);
   for (let number = 1; ; number += 1) {
-    const id = `from-${plain}${number === 1 ? "" : `-${number}`}`;
+    const id = `from-${baseId}${number === 1 ? "" : `-${number}`}`;
     if (!signing.has(id)) signing.set(id, fields);
     if (JSON.stringify(signing.get(id)) === JSON.stringify(fields)) return id;
   }
 }
 
-function policyFields(signer: FormerSigner): object {
-  const usual = DEFAULT_SIGNING;
-  const { validitySecs = usual.validitySecs, refreshSecs = 0, parents = [] } = signer;
-  const days = (secs = 0) => (secs > 0 ? Number((secs / DAY_SECS).toFixed(5)) : undefined);
-  const unless = (secs: number | undefined, ours: number) =>
-    secs === undefined || secs === ours ? undefined : Math.min(secs, SECS_MAX);
-  // Ours are replaced earlier than those of most signers, which leaves more time for a repair.
+function buildPolicyFields(signer: FormerSigner): object {
+  const defaults = DEFAULT_SIGNING;
+  const { validitySecs = defaults.validitySecs, refreshSecs = 0, parents = [] } = signer;
+  const toDays = (secs = 0) => (secs > 0 ? Number((secs / DAY_SECS).toFixed(5)) : undefined);
+  const unlessDefault = (secs: number | undefined, defaultSecs: number) =>
+    secs === undefined || secs === defaultSecs ? undefined : Math.min(secs, SECS_MAX);
+
+  // By default we renew signatures earlier than most signers, which leaves more time for a repair.
+  // So the old value is used only if it is earlier still.
   const ageSecs = validitySecs - refreshSecs;
-  const isEarlier = ageSecs < (validitySecs * usual.renewSecs) / usual.validitySecs;
+  const isEarlier = ageSecs < (validitySecs * defaults.renewSecs) / defaults.validitySecs;
+
   const fields = {
     imported: true,
     denial: signer.hasNsec3 ? "nsec3" : undefined,
-    validityDays: validitySecs === usual.validitySecs ? undefined : days(validitySecs),
-    renewDays: isEarlier ? days(ageSecs) : undefined,
-    zskDays: days(signer.zskSecs),
-    kskDays: days(signer.kskSecs),
-    dnskeyTtlSecs: unless(signer.dnskeyTtlSecs || undefined, usual.dnskeyTtlSecs),
-    marginSecs: unless(signer.marginSecs, usual.marginSecs),
+    validityDays: validitySecs === defaults.validitySecs ? undefined : toDays(validitySecs),
+    renewDays: isEarlier ? toDays(ageSecs) : undefined,
+    zskDays: toDays(signer.zskSecs),
+    kskDays: toDays(signer.kskSecs),
+    dnskeyTtlSecs: unlessDefault(signer.dnskeyTtlSecs || undefined, defaults.dnskeyTtlSecs),
+    marginSecs: unlessDefault(signer.marginSecs, defaults.marginSecs),
     parents: parents.length > 0 ? parents : undefined,
   };
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
 
-/** The file, or a copy without what the signer has added. The check reports a file that is unreadable. */
-function unsignedFile(draft: Draft, at: Place, apex: string, file: string): string {
+/**
+ * Returns the file, or a copy without the records that the signer has added. An unreadable file is
+ * left for the check to report.
+ */
+function removeSignatures(draft: Draft, at: Place, apex: string, file: string): string {
   const octets = readRegular(file);
   if (typeof octets === "string") return file;
+
   const { value: zone, faults } = scanZone(octets, { apex: nameFromText(apex)!, file });
   const records = Array.from({ length: zone.recordCount }, (_, i) => i);
   if (!records.some((i) => isSignature(recordType(zone, i)))) return file;
+
   const error = mainFault(errorsOf(faults));
   if (error) {
     note(draft, error.place, `zone ${apex}: its signatures cannot be removed: ${error.detail}`);
     return file;
   }
+
   const lines = records.map((i) => {
     const [owner, type] = [recordOwner(zone, i), recordType(zone, i)];
     if (isFromSigner(type, equalName(owner, zone.apex))) return "";
     return linesOf({ owner, type, ttl: recordTtl(zone, i), rdatas: [recordRdata(zone, i)] });
   });
+
   const path = join(draft.zonesFolder, `${zoneFileName(apex === "." ? apex : `${apex}.`)}.zone`);
   draft.files.push({ path, text: lines.join("") });
   note(
@@ -145,13 +163,13 @@ function unsignedFile(draft: Draft, at: Place, apex: string, file: string): stri
   return path;
 }
 
-/** The sum of numbers with these units, as in `1d12h`; undefined for another text. */
+/** Parses a duration such as `1d12h`, with these units. Returns undefined for any other text. */
 export function secondsOf(
   text: string,
   units: Readonly<Record<string, number>>,
 ): number | undefined {
   const parts = [...text.matchAll(/(\d+)(\D?)/g)];
-  if (parts.length === 0 || parts.map(([all]) => all).join("") !== text) return undefined;
+  if (parts.length === 0 || parts.map(([match]) => match).join("") !== text) return undefined;
   const secs = parts.reduce((sum, [, n, unit]) => sum + Number(n) * (unit ? units[unit]! : 1), 0);
   return Number.isNaN(secs) ? undefined : secs;
 }

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Drops the records for which `check` refuses a zone, and names them. Other servers tolerate such
- * records, and one of them must not make the whole import unusable.
+ * Drops the stray records of an import, which are those for which `azimuth check` refuses a zone,
+ * and adds a note for each. Other servers tolerate such records, and one of them must not make the
+ * whole import unusable.
  *
- * This runs only after a check has failed, so sound zones are not read once more.
+ * This runs only after a check has failed, so valid zones are not read again.
  *
  * Invariant
  *   originals-stay  A zone gets a copy; the file of the other server is not changed. If that file
@@ -28,7 +29,7 @@ import {
   type ZoneFile,
 } from "./zone-records.ts";
 
-/** Errors of one entry, which leave the others readable. */
+/** Errors in a single entry of a zone file, which leave the other entries readable. */
 const UNREADABLE: ReadonlySet<FaultKey> = new Set([
   "ZONE_OWNER",
   "ZONE_TTL",
@@ -37,6 +38,7 @@ const UNREADABLE: ReadonlySet<FaultKey> = new Set([
   "ZONE_META_TYPE",
   "ZONE_RDATA",
 ]);
+/** Errors of valid records that are not allowed at their name. */
 const MISPLACED: ReadonlySet<FaultKey> = new Set([
   "ZONE_SOA_MANY",
   "ZONE_SOA_NOT_AT_APEX",
@@ -78,7 +80,7 @@ export function dropStrays(
 
     const path = isOurs ? zone.file : locateCopy(zonesFolder, zone.apex);
     copies.push({ path, text: cleaned.text });
-    for (const found of cleaned.notes) notes.push(found);
+    for (const zoneNote of cleaned.notes) notes.push(zoneNote);
     if (!isOurs) {
       const text = `zone ${id}: ${path} takes the place of this file, without the records that are left out`;
       notes.push({ file: zone.file, line: 0, text });
@@ -103,14 +105,14 @@ interface SteerEntry {
   readonly policy: string;
 }
 
-/** As steering/write.ts has written it. */
+/** A zone in the YAML, with `steer` as steering/write.ts writes it. */
 interface ZoneRow {
   readonly file?: string;
   readonly steer?: Readonly<Record<string, string | SteerEntry | readonly SteerEntry[]>>;
 }
 
 interface SteeredOwner {
-  /** In `steer`. */
+  /** The name's key in `steer`. */
   readonly key: string;
   entries: readonly SteerEntry[];
   isChanged?: true;
@@ -121,9 +123,9 @@ type Steered = ReadonlyMap<string, SteeredOwner>;
 
 function readSteer(apex: string, { steer = {} }: ZoneRow): Steered {
   const owners = Object.entries(steer).map(([key, value]) => {
-    const below = key.endsWith(".") ? key : `${key}.${apex === "." ? "" : apex}`;
+    const absoluteName = key.endsWith(".") ? key : `${key}.${apex === "." ? "" : apex}`;
     const entries = typeof value === "string" ? { types: ["A", "AAAA"], policy: value } : value;
-    return [key === "@" ? apex : below, { key, entries: [entries].flat() }] as const;
+    return [key === "@" ? apex : absoluteName, { key, entries: [entries].flat() }] as const;
   });
   return new Map(owners);
 }
@@ -136,7 +138,10 @@ function writeSteer(document: Document, zone: string, steered: Steered): void {
   }
 }
 
-/** The new text of the file; null if it has nothing to drop, or other errors. `isOurs`: the import wrote it. */
+/**
+ * Returns the new text of the file, and notes. Returns null if there is nothing to drop, or if it
+ * has other errors. `isOurs` means that the import wrote the file.
+ */
 function cleanZone(zone: ZoneFile, steered: Steered, isOurs: boolean) {
   const { apex, file } = zone;
   const octets = readRegular(file);
@@ -154,7 +159,7 @@ function cleanZone(zone: ZoneFile, steered: Steered, isOurs: boolean) {
   const strays = [...unreadable, ...removeMisplaced(apex, nodes, steered)];
   if (strays.length === 0) return null;
 
-  // The first line is the mark of files.ts.
+  // Skip the first line, which is the digest that files.ts adds.
   const comments = lines.slice(1).filter((line) => line.startsWith(";"));
   const head = isOurs ? comments : [`; From ${JSON.stringify(file)}.`];
   const dropped = strays.map(({ record }) => `; Left out: ${record}`);
@@ -174,14 +179,22 @@ interface Stray {
 }
 
 const SINGLE_TYPES = ["SOA", "CNAME", "DNAME", "ALIAS"];
-/** A CNAME gives way to these, and all other types give way to a CNAME. */
+/**
+ * A CNAME is dropped in favour of these types. Any other type is dropped in favour of the CNAME.
+ */
 const ESSENTIAL_TYPES = ["SOA", "NS", "A", "AAAA", "ALIAS"];
 
-/** Changes `nodes` and `steered`. */
+/**
+ * Removes the records that are not allowed at their name from `nodes` and `steered`, and returns
+ * them.
+ */
 function removeMisplaced(apex: string, nodes: Nodes, steered: Steered): readonly Stray[] {
   const strays: Stray[] = [];
   const listSteered = (owner: string) =>
     steered.get(owner)?.entries.flatMap(({ types }) => types) ?? [];
+
+  // Drops a record set except for its first `kept` records. If none is kept, its steering is
+  // dropped too.
   const drop = (owner: string, type: string, kind: Stray["kind"], why: string, kept = 0): void => {
     const set = nodes.get(owner)?.get(type);
     const data = [...new Set(set?.data)];
@@ -191,9 +204,11 @@ function removeMisplaced(apex: string, nodes: Nodes, steered: Steered): readonly
     else if (set !== undefined) nodes.get(owner)!.set(type, { ...set, data: data.slice(0, kept) });
 
     if (kept > 0 || !listSteered(owner).includes(type)) return;
-    const own = steered.get(owner)!;
-    own.entries = own.entries.filter(({ types }) => ![types].flat().includes(type));
-    own.isChanged = true;
+    const steeredOwner = steered.get(owner)!;
+    steeredOwner.entries = steeredOwner.entries.filter(
+      ({ types }) => ![types].flat().includes(type),
+    );
+    steeredOwner.isChanged = true;
     strays.push({ owner, record: `the steering of ${owner} ${type}`, why, kind });
   };
 
@@ -201,7 +216,8 @@ function removeMisplaced(apex: string, nodes: Nodes, steered: Steered): readonly
   for (const [owner, node] of nodes) {
     if (owner === apex || !node.has("SOA")) continue;
     drop(owner, "SOA", "approximated", "only the apex can have an SOA");
-    // Without their SOA these would hide the other records of the name.
+    // Without their SOA, these NS records would be a delegation that hides the other records of the
+    // name.
     if (listServers(owner) === listServers(apex))
       drop(
         owner,
@@ -232,9 +248,9 @@ function removeMisplaced(apex: string, nodes: Nodes, steered: Steered): readonly
 
     const others = listTypes().filter((type) => !standsBesideCname(typeNumber(type)));
     if (!listTypes().includes("CNAME") || others.length === 0) continue;
-    const losers = others.some((type) => ESSENTIAL_TYPES.includes(type)) ? ["CNAME"] : others;
+    const droppedTypes = others.some((type) => ESSENTIAL_TYPES.includes(type)) ? ["CNAME"] : others;
     const why = `a CNAME cannot coexist with ${others.join(", ")}`;
-    for (const type of losers) drop(owner, type, "lost", why);
+    for (const type of droppedTypes) drop(owner, type, "lost", why);
   }
   return strays;
 }

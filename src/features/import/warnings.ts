@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the zones and names whose answers a warning of `check` changes, so that they do not count as
- * exact. Most warnings are about something that the other server did in the same way, such as
- * missing glue or a rule without a backup. These change nothing.
+ * Finds the zones and names of an import whose answers change according to a warning of `azimuth
+ * check`, so that they do not count as exact. Most warnings change nothing, because the other
+ * server had the same problem, such as missing glue or a rule without a backup.
  */
 import type { Fault, FaultKey } from "../../base/common/faults.ts";
 import { indexById } from "../../base/common/remembered.ts";
@@ -14,8 +14,8 @@ import { namesIn } from "../../steering/resource/steered-names.ts";
 import { type ImportNote, type Subject, wireName } from "./draft.ts";
 import { findZonesByFile, scanNodes, type ZoneFile } from "./zone-records.ts";
 
-/** Records are ignored, or served otherwise than they are written. */
-const OF_ZONES: ReadonlySet<FaultKey> = new Set([
+/** Warnings that records are ignored, or served differently from how they are written. */
+const ZONE_WARNINGS: ReadonlySet<FaultKey> = new Set([
   "ZONE_TTL_UNSET",
   "ZONE_TTL_MIXED",
   "ZONE_TTL_RANGE",
@@ -32,7 +32,7 @@ const OF_ZONES: ReadonlySet<FaultKey> = new Set([
   // Any of the others may be among those that are not reported.
   "ZONE_WARNINGS_MANY",
 ]);
-/** Resolvers may well have got the same answers from the other server. */
+/** Warnings despite which resolvers may have got the same answers from the other server. */
 const UNCERTAIN: ReadonlySet<FaultKey> = new Set([
   // NSD and PowerDNS send all TTLs, of which resolvers use the lowest. BIND takes the first, and Knot the last.
   "ZONE_TTL_MIXED",
@@ -42,17 +42,23 @@ const UNCERTAIN: ReadonlySet<FaultKey> = new Set([
   "ZONE_DENIAL_TTL",
   "ZONE_WARNINGS_MANY",
 ]);
-/** NSD and Knot give it to records without a TTL. */
+/** The TTL that NSD and Knot give to records without one. */
 const DEFAULT_TTL_SECS = 3600;
-/** A rule reaches nobody. With the other server's own database it reached nobody there either. */
-const OF_RULES: ReadonlySet<FaultKey> = new Set([
+/**
+ * Warnings that a rule matches no client. They count only with the built-in database: with the
+ * other server's own, it matched no client there either.
+ */
+const RULE_WARNINGS: ReadonlySet<FaultKey> = new Set([
   "STEER_ROW_UNUSED",
   "CONFIG_LOCATION_UNREACHABLE",
 ]);
-/** A map cannot place some clients. */
-const OF_MAPS: ReadonlySet<FaultKey> = new Set(["MAP_DATABASE_FIELDS", "MAP_PREFIX_EMBEDDED"]);
+/** Warnings that a map cannot locate some clients. */
+const MAP_WARNINGS: ReadonlySet<FaultKey> = new Set(["MAP_DATABASE_FIELDS", "MAP_PREFIX_EMBEDDED"]);
 
-/** `config`: the file that was checked. `from`: the kind of the other server. */
+/**
+ * Returns a note for each affected zone or name. `config` is the file that was checked, and `from`
+ * the kind of the other server.
+ */
 export function noteWarnings(
   config: string,
   warnings: readonly Fault[],
@@ -61,13 +67,13 @@ export function noteWarnings(
   const changing = warnings.filter(({ key }) => {
     // Azimuth takes the TTL that BIND takes.
     if (key === "ZONE_TTL_UNSET" && from === "bind") return false;
-    return OF_ZONES.has(key) || OF_RULES.has(key) || OF_MAPS.has(key);
+    return ZONE_WARNINGS.has(key) || RULE_WARNINGS.has(key) || MAP_WARNINGS.has(key);
   });
   if (changing.length === 0) return [];
   const { value: loaded } = loadConfig(config, { defaultCountryFile: defaultCountryFile() });
   if (loaded === null) return [];
 
-  const files = changing.flatMap(({ key, place }) => (OF_ZONES.has(key) ? place.file : []));
+  const files = changing.flatMap(({ key, place }) => (ZONE_WARNINGS.has(key) ? place.file : []));
   const zones = loaded.state.zones.filter(({ file }) => file !== "");
   const byFile = findZonesByFile(zones, files);
   const findNames = createNameFinder(loaded);
@@ -76,7 +82,7 @@ export function noteWarnings(
   for (const warning of changing) {
     const { key, place } = warning;
     const ownZones = byFile.get(place.file) ?? [];
-    const subjects: readonly Subject[] = OF_ZONES.has(key)
+    const subjects: readonly Subject[] = ZONE_WARNINGS.has(key)
       ? ownZones.map(({ apex }) => ({ zone: wireName(apex) }))
       : findNames(warning);
     const isUncertain =
@@ -109,13 +115,15 @@ function mayGuessSameTtl(zones: readonly ZoneFile[], from: string | undefined): 
   });
 }
 
-/** Gives the steered names that use the policy or map in whose lines a warning stands. */
+/**
+ * Creates a function that returns the steered names that use the policy or map at a warning's line.
+ */
 function createNameFinder({ state, placeOf }: Loaded): (warning: Fault) => readonly Subject[] {
   const [policies, maps] = [indexById(state.policies), indexById(state.maps)];
   const names = state.zones.flatMap(({ apex, steered }) =>
     [...namesIn(steered)].map(({ owner, policy }) => ({ apex, owner, policy })),
   );
-  const users = Map.groupBy(names, ({ policy }) => policies.get(policy)!);
+  const namesByPolicy = Map.groupBy(names, ({ policy }) => policies.get(policy)!);
   const findRow = (section: "policies" | "maps", line: number): string | undefined =>
     state[section]
       .map(({ id }) => ({ id, start: placeOf([section, id], "key").line }))
@@ -123,14 +131,14 @@ function createNameFinder({ state, placeOf }: Loaded): (warning: Fault) => reado
       .findLast(({ start }) => start <= line)?.id;
 
   return ({ key, place }) => {
-    const id = findRow(OF_MAPS.has(key) ? "maps" : "policies", place.line);
-    const concerned = [...users].filter(([policy]) => {
-      if (OF_MAPS.has(key)) return policy.map === id;
+    const id = findRow(MAP_WARNINGS.has(key) ? "maps" : "policies", place.line);
+    const concerned = [...namesByPolicy].filter(([policy]) => {
+      if (MAP_WARNINGS.has(key)) return policy.map === id;
       const reached = reachOf(policy, policies).policies;
       return maps.get(policy.map)?.isBuiltin && reached.has(policies.get(id ?? "")!);
     });
     return concerned
-      .flatMap(([, own]) => own)
+      .flatMap(([, policyNames]) => policyNames)
       .map(({ apex, owner }) => ({ zone: wireName(apex), name: wireName(owner) }));
   };
 }

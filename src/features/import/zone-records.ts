@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The records of a zone file as text, for importers that have to change them. Names are absolute, in lower case. */
+/**
+ * Reads, looks up and prints the records of a zone file as text, for importers that have to change
+ * them. Names are absolute, in lower case.
+ */
 import { dirname, join, resolve } from "node:path";
 import { errorsOf, type Fault, fault } from "../../base/common/faults.ts";
 import { getOrCompute } from "../../base/common/remembered.ts";
@@ -16,7 +19,7 @@ export interface TextSet {
   readonly data: readonly string[];
 }
 
-/** By type. */
+/** The record sets of one name, by type. */
 export type OwnRecords = ReadonlyMap<string, TextSet>;
 /** By owner. */
 export type Nodes = Map<string, Map<string, TextSet>>;
@@ -24,7 +27,7 @@ export type Nodes = Map<string, Map<string, TextSet>>;
 export interface ZoneFile {
   readonly apex: string;
   readonly file: string;
-  /** Where relative names of $INCLUDE begin, if not beside the including file. */
+  /** The folder for relative paths in $INCLUDE. The default is that of the including file. */
   readonly folder?: string;
 }
 
@@ -47,9 +50,11 @@ export function scanNodes(
 function scanFile({ apex, file, folder }: ZoneFile, octets: Uint8Array) {
   const open = (path: string, from: string) => {
     const name = resolve(folder ?? dirname(from), path);
-    const got = readRegular(name);
+    const content = readRegular(name);
     const place = { file: name, line: 0, column: 0 };
-    return typeof got === "string" ? fault("FILE_UNREADABLE", place, got) : { name, octets: got };
+    return typeof content === "string"
+      ? fault("FILE_UNREADABLE", place, content)
+      : { name, octets: content };
   };
   return scanZone(octets, { apex: nameFromText(apex)!, file, open });
 }
@@ -63,24 +68,24 @@ export function printNodes(nodes: ReadonlyMap<string, OwnRecords>): string {
   return lines.join("");
 }
 
-/** From the id of a zone, which has no final dot. */
+/** Adds the final dot to the id of a zone. */
 export const makeAbsolute = (zone: string): string => (zone === "." ? zone : `${zone}.`);
 
 export const locateCopy = (zonesFolder: string, apex: string): string =>
   join(zonesFolder, `${zoneFileName(apex)}.zone`);
 
-/** `www.example.`, `example.` and `.`. */
+/** Lists a name and all its ancestors: `www.example.`, `example.` and `.`. */
 export function suffixesOf(owner: string): readonly string[] {
   const labels = owner.match(/(?:\\.|[^.\\])+\./g) ?? [];
   return [...labels.map((_, i) => labels.slice(i).join("")), "."];
 }
 
 export interface Lookup {
-  /** It has records, or names below it. */
+  /** Whether the name has records, or names below it. */
   exists(owner: string): boolean;
-  /** Its own records, or those of the wildcard that answers for it. */
+  /** Returns the name's own records, or those of the wildcard that answers for it. */
   find(owner: string): OwnRecords;
-  /** The delegation at or above it, or the DNAME above it. */
+  /** Returns the delegation at or above the name, or the DNAME above it. */
   findCover(owner: string): string | undefined;
 }
 
@@ -101,7 +106,7 @@ export function createLookup(apex: string, nodes: ReadonlyMap<string, OwnRecords
   };
 }
 
-/** By each of `files`: the zones that have it as their file, or include it. */
+/** Returns, for each of `files`, the zones that have it as their file or include it. */
 export function findZonesByFile(
   zones: readonly ZoneFile[],
   files: readonly string[],

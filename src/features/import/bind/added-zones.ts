@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The zones that were added with `rndc addzone`. BIND keeps them in a file of their view, not in named.conf. */
+/**
+ * Reads the zones that were added with `rndc addzone`. BIND does not keep them in named.conf, but
+ * in one file for each view: either text (.nzf) or a database (.nzd). Only the text form can be
+ * read here.
+ */
 import { createHash } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { resolve } from "node:path";
@@ -16,34 +20,52 @@ export interface AddedZonesSource {
   readonly read: ReadText;
 }
 
+/**
+ * Returns the `zone` statements of a view's .nzf file. If the file is missing or older than the
+ * database, it adds a note and returns none.
+ */
 export function addedZones(draft: Draft, source: AddedZonesSource): readonly Statement[] {
   const { view, scopes, base, read } = source;
-  const allowed = find(scopes, "allow-new-zones");
-  if (allowed === null || isNo(wordOf(allowed.parts[1]))) return [];
-  const stem = stemOf(view, [
+  const allowNewZones = find(scopes, "allow-new-zones");
+  if (allowNewZones === null || isNo(wordOf(allowNewZones.parts[1]))) return [];
+
+  const stem = findFileStem(view, [
     resolve(base, wordOf(find(scopes, "new-zones-directory")?.parts[1])),
     base,
   ]);
-  const [text, database] = [`${stem}.nzf`, `${stem}.nzd`];
-  const [textAt, databaseAt] = [text, database].map(
+  const [textFile, databaseFile] = [`${stem}.nzf`, `${stem}.nzd`];
+  const [textModifiedMs, databaseModifiedMs] = [textFile, databaseFile].map(
     (file) => statSync(file, { throwIfNoEntry: false })?.mtimeMs,
   );
-  if (databaseAt !== undefined && (textAt === undefined || textAt < databaseAt)) {
-    const why = textAt === undefined ? "" : `, since ${text} is older than the database`;
-    const remedy = `run named-nzd2nzf ${database} > ${text} first`;
-    note(draft, allowed.at, `zones added with rndc addzone are left out${why}: ${remedy}`, {
+
+  if (
+    databaseModifiedMs !== undefined &&
+    (textModifiedMs === undefined || textModifiedMs < databaseModifiedMs)
+  ) {
+    const why =
+      textModifiedMs === undefined ? "" : `, since ${textFile} is older than the database`;
+    const remedy = `run named-nzd2nzf ${databaseFile} > ${textFile} first`;
+    note(draft, allowNewZones.at, `zones added with rndc addzone are left out${why}: ${remedy}`, {
       kind: "lost",
-      zone: `those of ${database}`,
+      zone: `those of ${databaseFile}`,
     });
     return [];
   }
-  if (textAt !== undefined)
-    return bindStatements(text, read).filter((one) => keyword(one) === "zone");
-  note(draft, allowed.at, `${text} is not found: any zones added with rndc addzone are missing`);
+
+  if (textModifiedMs !== undefined)
+    return bindStatements(textFile, read).filter((statement) => keyword(statement) === "zone");
+
+  note(
+    draft,
+    allowNewZones.at,
+    `${textFile} is not found: any zones added with rndc addzone are missing`,
+  );
   return [];
 }
 
-/** The added zones of a view that is not converted are lost like its other zones. */
+/**
+ * Notes each added zone of a view that is not converted as lost, like the other zones of that view.
+ */
 export function noteAddedZones(draft: Draft, source: AddedZonesSource): void {
   for (const { at, parts } of addedZones(draft, source)) {
     const zone = `${wireName(wordOf(parts[1]))} of the view ${source.view}`;
@@ -55,12 +77,13 @@ export function noteAddedZones(draft: Draft, source: AddedZonesSource): void {
  * The path of a view's file, without its extension. BIND hashes a name with capitals or slashes, and
  * keeps using a file that has an older name or place.
  */
-function stemOf(view: string, folders: readonly string[]): string {
+function findFileStem(view: string, folders: readonly string[]): string {
   const hash = createHash("sha256").update(view).digest("hex");
   const usual = /[A-Z/\\]/.test(view) ? hash.slice(0, 16) : view;
   const stems = folders.flatMap((folder) =>
     [hash, hash.slice(0, 16), usual].map((name) => resolve(folder, name)),
   );
+
   const isUsed = (stem: string) => existsSync(`${stem}.nzf`) || existsSync(`${stem}.nzd`);
   return stems.find(isUsed) ?? resolve(folders[0]!, usual);
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Divides all addresses into classes that no list of a view tells apart. Lists may have hundreds of
- * thousands of networks, but these form a few classes, and each class is decided once.
+ * Divides all IP addresses into classes, for the import of BIND views. Two addresses are in the
+ * same class if every network list in `match-clients` has both or neither. The lists may have
+ * hundreds of thousands of networks, but these form only a few classes, so the view is chosen once
+ * for each class.
  */
 import { getOrCompute } from "../../../base/common/remembered.ts";
 import type { Steps } from "../../../steering/geo/partition.ts";
@@ -12,22 +14,27 @@ import { EVERYBODY } from "../everybody.ts";
 import { isTooLong, type NetworkTest } from "./match.ts";
 
 export interface AddressClass {
-  /** Those that have its addresses. */
+  /** The network lists that contain the addresses of this class. */
   readonly networks: ReadonlySet<NetworkTest>;
   readonly isPrivate: boolean;
-  /** A list has it as a private network, and not as a part of a larger one. */
+  /** Whether a list names it as a private network, and not only as a part of a larger network. */
   readonly isNamedPrivate: boolean;
-  /** IPv4 addresses, and IPv6 networks of 48 bits: an office has a few of either. */
+  /**
+   * The number of IPv4 addresses plus the number of IPv6 /48 networks. An office has a few of
+   * either.
+   */
   size: number;
-  /** Ranges of addresses. */
+  /** The number of contiguous address ranges. */
   rangeCount: number;
 }
 
 export interface AddressClasses {
   readonly classes: readonly AddressClass[];
-  /** Their values are indices of `classes`. */
+  /**
+   * The address ranges of each family, in order. The value of a range is an index into `classes`.
+   */
   readonly steps: Readonly<Record<4 | 6, Steps>>;
-  /** The class of an IPv4 address that no list singles out. */
+  /** The class of an IPv4 address that no list names. */
   readonly unlisted: AddressClass;
 }
 
@@ -40,23 +47,26 @@ export const isPrivateNetwork = (prefix: Prefix): boolean =>
   PRIVATE.prefixes.some((block) => covers(block, prefix));
 
 export function divideAddresses(tests: readonly NetworkTest[]): AddressClasses {
-  const all: readonly NetworkTest[] = [
+  const allTests: readonly NetworkTest[] = [
     { kind: "networks", prefixes: EVERYBODY },
     PRIVATE,
     ...tests,
   ];
-  const listed = all.flatMap(({ prefixes }, value) =>
+
+  const listed = allTests.flatMap(({ prefixes }, value) =>
     prefixes.flatMap((prefix) => (isTooLong(prefix) ? [] : { prefix, value })),
   );
 
   const classes: AddressClass[] = [];
-  const known = new Map<string, number>();
-  const narrow = (outer: number | undefined, test: number): number =>
-    getOrCompute(known, `${outer} ${test}`, () => {
-      const around = classes[outer ?? -1];
-      const networks = new Set(around?.networks).add(all[test]!);
-      // PRIVATE comes before equal networks of lists, so these are inside of it.
-      const isNamedPrivate = around?.isPrivate === true && all[test] !== PRIVATE;
+  const classIndexByKey = new Map<string, number>();
+  // Returns the index of the class of addresses that are in the class `outer` and also match the
+  // test with this index.
+  const findOrAddSubclass = (outer: number | undefined, test: number): number =>
+    getOrCompute(classIndexByKey, `${outer} ${test}`, () => {
+      const outerClass = classes[outer ?? -1];
+      const networks = new Set(outerClass?.networks).add(allTests[test]!);
+      // PRIVATE sorts before an equal network of a list, so that network counts as inside PRIVATE.
+      const isNamedPrivate = outerClass?.isPrivate === true && allTests[test] !== PRIVATE;
       const isPrivate = networks.has(PRIVATE);
       return classes.push({ networks, isPrivate, isNamedPrivate, size: 0, rangeCount: 0 }) - 1;
     });
@@ -64,33 +74,43 @@ export function divideAddresses(tests: readonly NetworkTest[]): AddressClasses {
   const classify = (family: 4 | 6): readonly PrefixValue[] => {
     const sorted = listed.filter(({ prefix }) => prefix.family === family).sort(comparePrefixes);
     const classified: PrefixValue[] = [];
-    const around: PrefixValue[] = [];
+    const enclosing: PrefixValue[] = [];
+
     for (const { prefix, value: test } of sorted) {
-      while (around.length > 0 && !covers(around.at(-1)!.prefix, prefix)) around.pop();
-      const outer = around.at(-1);
-      const entry = { prefix, value: narrow(outer?.value, test) };
-      // Several lists have this network.
+      while (enclosing.length > 0 && !covers(enclosing.at(-1)!.prefix, prefix)) enclosing.pop();
+      const outer = enclosing.at(-1);
+      const entry = { prefix, value: findOrAddSubclass(outer?.value, test) };
+      // Several lists have this same network, so the new entry replaces the previous one.
       if (outer?.prefix.length === prefix.length)
-        for (const list of [around, classified]) list.pop();
-      for (const list of [around, classified]) list.push(entry);
+        for (const list of [enclosing, classified]) list.pop();
+      for (const list of [enclosing, classified]) list.push(entry);
     }
+
     return classified;
   };
 
   const v4 = classify(4);
   const steps = { 4: stepsOfPrefixes(v4, 4), 6: stepsOfPrefixes(classify(6), 6) };
-  measure(classes, steps[4], 1);
-  measure(classes, steps[6], 2 ** 16);
+  addRangeSizes(classes, steps[4], 1);
+  addRangeSizes(classes, steps[6], 2 ** 16);
   return { classes, steps, unlisted: classes[v4[0]!.value]! };
 }
 
-/** `unit`: the size of a network of 32 bits. */
-function measure(classes: readonly AddressClass[], { high, low, values }: Steps, unit: number) {
+/**
+ * Adds the ranges of one family to `size` and `rangeCount` of their classes. `unit` is the size
+ * that a /32 network counts for.
+ */
+function addRangeSizes(
+  classes: readonly AddressClass[],
+  { high, low, values }: Steps,
+  unit: number,
+) {
   const findStart = (i: number): number =>
     i === values.size ? 2 ** 32 : high.items[i]! + low.items[i]! / 2 ** 32;
+
   for (let i = 0; i < values.size; i += 1) {
-    const own = classes[values.items[i]!]!;
-    own.size += (findStart(i + 1) - findStart(i)) * unit;
-    own.rangeCount += 1;
+    const addressClass = classes[values.items[i]!]!;
+    addressClass.size += (findStart(i + 1) - findStart(i)) * unit;
+    addressClass.rangeCount += 1;
   }
 }

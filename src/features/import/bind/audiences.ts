@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides which views are public. The clients that really reach a view decide that, not its own list:
- * after a view for `{ !10/8; any; }`, one for `any` is private.
+ * Decides which views of a named.conf are public, and so may be served to the Internet. This
+ * depends on the clients that really reach a view (its audience), not on its own list alone: after
+ * a view for `{ !10/8; any; }`, a view for `any` is private. The usual view is the one for clients
+ * that no list names.
  *
  * Invariant
  *   private-stays-shut  A view is public only if clients without a key see it in a whole place or in
@@ -25,12 +27,16 @@ import {
 import { blockOf, find, type Statement } from "./text.ts";
 
 export interface Audiences extends AddressClasses {
-  /** Those whose only condition is `match-clients`, in their order. */
+  /** The views whose only condition is `match-clients`, in the order of the file. */
   readonly views: readonly Statement[];
-  /** By view. */
+  /** The `match-clients` list of each view. */
   readonly lists: readonly MatchList[];
+  /** The distinct tests of all lists, with nested lists flattened. */
   readonly leaves: readonly Leaf[];
-  /** The view of the clients that no list singles out; -1 if they have none. */
+  /**
+   * The index of the view for clients that no list names; -1 if they get none, or if it has too few
+   * addresses.
+   */
   readonly usual: number;
 }
 
@@ -42,8 +48,8 @@ const OWN_SIZE_MAX = 2 ** 24;
 const COUNTRY_SIZE_MIN = 2 ** 20;
 const COUNTRY_RANGES_MIN = 64;
 
-export function readAudiences(views: readonly Statement[], named: BindLists): Audiences {
-  const readList = createListReader(named);
+export function readAudiences(views: readonly Statement[], bindLists: BindLists): Audiences {
+  const readList = createListReader(bindLists);
   const lists = views.map((view) => readList(find([blockOf(view)], "match-clients")));
   const leaves = [...new Set(lists.flatMap((list) => listLeaves(list)))];
   const addresses = divideAddresses(leaves.filter((leaf) => leaf.kind === "networks"));
@@ -53,7 +59,10 @@ export function readAudiences(views: readonly Statement[], named: BindLists): Au
   return usual < 0 || hasManyAddresses(audiences, usual) ? audiences : { ...audiences, usual: -1 };
 }
 
-/** Why a view other than the usual one stays shut; null if it is for a part of the public. */
+/**
+ * Returns the reason why a view other than the usual one is kept private, or null if it serves a
+ * part of the public.
+ */
 export function findGuard(
   audiences: Audiences,
   view: number,
@@ -61,17 +70,21 @@ export function findGuard(
 ): string | null {
   const { lists, classes, unlisted } = audiences;
   const admitting = listLeaves(lists[view]!, true);
-  const isInside = (leaf: Leaf): boolean =>
+  const isPrivateOrLocal = (leaf: Leaf): boolean =>
     leaf.kind === "local" || (leaf.kind === "networks" && leaf.prefixes.some(isPrivateNetwork));
-  // An earlier view may have excepted them.
-  const getsInside = ({ networks, isNamedPrivate }: AddressClass): boolean =>
+
+  // Private networks can also reach this view because an earlier view excluded them.
+  const getsPrivateClass = ({ networks, isNamedPrivate }: AddressClass): boolean =>
     isNamedPrivate && findAccepting(lists, { networks, place: NOWHERE }) === view;
-  // The addresses of `localnets` are not known, so no class has them.
+
+  // The same holds for `localhost` and `localnets`, but their addresses are unknown, so no class
+  // contains them.
   const { networks } = unlisted;
-  const getsLocal =
+  const getsLocalClients =
     findAccepting([lists[view]!], { networks, place: NOWHERE }) === 0 &&
     lists.slice(0, view).some((list) => listLeaves(list).some(({ kind }) => kind === "local"));
-  if (admitting.some(isInside) || classes.some(getsInside) || getsLocal)
+
+  if (admitting.some(isPrivateOrLocal) || classes.some(getsPrivateClass) || getsLocalClients)
     return "it admits private or local networks";
 
   const hasPlace = places.some((place) => findAccepting(lists, { networks, place }) === view);
@@ -84,16 +97,18 @@ export function findGuard(
   return "it matches too few addresses to count as a geographic view";
 }
 
+/** Whether more public addresses reach the view than a single organisation would have. */
 function hasManyAddresses({ classes, lists }: Audiences, view: number): boolean {
   const reaches = ({ networks, isPrivate }: AddressClass): boolean =>
     !isPrivate && findAccepting(lists, { networks, place: NOWHERE }) === view;
-  const own = classes.filter(reaches);
-  const size = own.reduce((sum, part) => sum + part.size, 0);
-  const rangeCount = own.reduce((sum, part) => sum + part.rangeCount, 0);
+  const reachingClasses = classes.filter(reaches);
+
+  const size = reachingClasses.reduce((sum, part) => sum + part.size, 0);
+  const rangeCount = reachingClasses.reduce((sum, part) => sum + part.rangeCount, 0);
   return size > OWN_SIZE_MAX || (size >= COUNTRY_SIZE_MIN && rangeCount >= COUNTRY_RANGES_MIN);
 }
 
-/** Whether BIND refuses some clients on the Internet, because no view takes them. */
+/** Whether BIND refuses some clients on the Internet, because no view matches them. */
 export function refusesSome(
   { classes, lists }: Audiences,
   places: readonly Client["place"][],

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The clients that a named.conf answers. `allow-query` becomes `allowQuery`. A zone whose limit cannot be converted is left
- * out, so that it does not become public: `allow-query-on`, a list with exceptions, or a `blackhole` with most of the Internet.
+ * Converts the options of a named.conf that restrict which clients may query a zone. `allow-query`
+ * becomes `allowQuery`. A zone whose restriction cannot be converted is left out, so that it does
+ * not become public. That applies to `allow-query-on`, a list with exceptions, and a `blackhole`
+ * that covers most of the Internet.
  */
 
 import { type DraftZone } from "../draft.ts";
@@ -11,7 +13,7 @@ import { find, listText, type Statement } from "./text.ts";
 export const VIEW_LISTS = ["match-clients", "match-destinations"];
 const QUERY_LISTS = ["allow-query", "allow-query-on"];
 
-/** What this module answers for, so that it needs no note of its own. */
+/** The options that restrict clients. They are handled, so they get no "not mapped" note. */
 export const CLIENT_KEYS: readonly string[] = [
   ...VIEW_LISTS,
   ...QUERY_LISTS,
@@ -25,6 +27,7 @@ type Scopes = readonly (readonly Statement[])[];
 export function findQueryList(scopes: Scopes, lists: BindLists): Statement | null {
   const list = find(scopes, "allow-query");
   if (list === null || isOpen(lists, list)) return null;
+
   return lists.audience && listText(list) === listText(lists.audience) ? null : list;
 }
 
@@ -41,12 +44,16 @@ export function findQueryObstacle(scopes: Scopes, lists: BindLists): string | nu
   return `allow-query restricts queries in a way that allowQuery cannot: ${listText(list)}`;
 }
 
-/** `what` names the zone or catalog in notes. */
+/**
+ * Converts the `allow-query` of a zone or catalog to `allowQuery`. `what` names the zone or catalog
+ * in notes.
+ */
 export function convertQueryList(
   { draft, lists, what }: Omit<ListContext, "at">,
   scopes: Scopes,
 ): Pick<DraftZone, "allowQuery"> {
   const list = findQueryList(scopes, lists);
+
   if (list === null) return {};
   return {
     allowQuery: accessOf({ draft, lists, at: list.at, what: `${what}: allow-query` }, list),

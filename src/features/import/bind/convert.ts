@@ -55,12 +55,13 @@ export function importBind(
   zonesFolder?: string,
   view?: string,
 ): Imported {
-  return imported(file, (draft) => fill(draft, file, read, view), zonesFolder);
+  return imported(file, (draft) => fillDraft(draft, file, read, view), zonesFolder);
 }
 
-/** Statements at the top that do not affect answers. */
+/** The keywords of a named list of servers. */
 const SERVER_LISTS = ["primaries", "masters", "remote-servers"];
-const SILENT_TOP = new Set([
+/** Top-level statements that are handled, and so get no "not mapped" note. */
+const HANDLED_STATEMENTS = new Set([
   "key",
   "acl",
   ...SERVER_LISTS,
@@ -71,7 +72,8 @@ const SILENT_TOP = new Set([
   "dnssec-policy",
   "tls",
 ]);
-const SILENT_OPTIONS = new Set([
+/** Options that are handled, and so get no "not mapped" note. */
+const HANDLED_OPTIONS = new Set([
   "port",
   "tls-port",
   "directory",
@@ -94,168 +96,226 @@ const SILENT_OPTIONS = new Set([
   ...SOURCE_KEYS,
 ]);
 
-function fill(draft: Draft, file: string, read: ReadText, wanted?: string): void {
+function fillDraft(draft: Draft, file: string, read: ReadText, wantedView?: string): void {
   const [statements, folder] = [bindStatements(file, read), folderOf(file)];
-  const named = (...names: string[]) =>
+  const indexByName = (...names: string[]) =>
     new Map(
       statements
-        .filter((one) => names.includes(keyword(one)))
-        .map((one) => [wordOf(one.parts[1]).toLowerCase(), one] as const),
+        .filter((statement) => names.includes(keyword(statement)))
+        .map((statement) => [wordOf(statement.parts[1]).toLowerCase(), statement] as const),
     );
-  const options = statements.filter((one) => keyword(one) === "options").flatMap(blockOf);
+  const options = statements
+    .filter((statement) => keyword(statement) === "options")
+    .flatMap(blockOf);
   const port = wordOf(find([options], "port")?.parts[1]) || "53";
-  const common = { acls: named("acl"), primaries: named(...SERVER_LISTS), port };
+  const common = { acls: indexByName("acl"), primaries: indexByName(...SERVER_LISTS), port };
   const base = resolve(folder, wordOf(find([options], "directory")?.parts[1]));
   const databases = resolve(
     base,
     wordOf(find([options], "geoip-directory")?.parts[1]) || GEOIP_FOLDER,
   );
-  const view = viewOf(draft, statements, { ...common, peers: [] }, { wanted, databases });
-  const inner = view.statements;
-  // Those of a view stand for all others.
-  const peersOf = (some: readonly Statement[]) => some.filter((one) => keyword(one) === "server");
-  const peers = [inner, statements].map(peersOf).find((some) => some.length > 0) ?? [];
+
+  const view = viewOf(
+    draft,
+    statements,
+    { ...common, peers: [] },
+    { wanted: wantedView, databases },
+  );
+  const viewStatements = view.statements;
+
+  // If the view has `server` statements, they replace all global ones.
+  const listPeers = (block: readonly Statement[]) =>
+    block.filter((statement) => keyword(statement) === "server");
+  const peers = [viewStatements, statements].map(listPeers).find((block) => block.length > 0) ?? [];
   const blackhole = blackholeOf(draft, find([options], "blackhole"), { ...common, peers });
-  const tls = readTls(named("tls"), options, base);
+  const tls = readTls(indexByName("tls"), options, base);
   const lists: BindLists = { ...common, peers, blackhole, tls, audience: view.audience };
   notePeers(draft, peers);
-  for (const one of statements) {
-    if (SILENT_TOP.has(keyword(one))) continue;
-    noteUnmapped(draft, one.at, keyword(one));
-  }
-  for (const one of options) {
-    if (SILENT_OPTIONS.has(keyword(one)) || isOfResolver(one)) continue;
-    noteUnmapped(draft, one.at, `options: ${keyword(one)}`, withValue(one));
-  }
-  for (const one of inner) {
-    const word = keyword(one);
-    if (SILENT_TOP.has(word) || SILENT_OPTIONS.has(word) || isOfResolver(one)) continue;
-    noteUnmapped(draft, one.at, `view: ${keyword(one)}`, withValue(one));
-  }
-  noteResolver(draft, [inner, options]);
-  const all = [...statements, ...inner];
-  for (const one of all.filter((each) => keyword(each) === "key")) {
-    const block = blockOf(one);
-    const value = (name: string) => wordOf(find([block], name)?.parts[1]);
-    const [algorithm, secret] = [value("algorithm"), value("secret")];
-    addKey(draft, one.at, { name: wordOf(one.parts[1]), algorithm, secret });
-  }
+
+  noteUnhandled(draft, statements, options, viewStatements);
+  noteResolver(draft, [viewStatements, options]);
+
+  const allStatements = [...statements, ...viewStatements];
+  addKeys(draft, allStatements);
   if (view.apart === undefined) fillListen(draft, options, lists);
   else setApart(draft, view.apart);
-  fillSettings(draft, [inner, options], lists);
-  const added = addedZones(draft, { view: view.name, scopes: [inner, options], base, read });
+  fillSettings(draft, [viewStatements, options], lists);
+
+  const added = addedZones(draft, {
+    view: view.name,
+    scopes: [viewStatements, options],
+    base,
+    read,
+  });
   for (const other of view.others ?? [])
     noteAddedZones(draft, { view: other.name, scopes: [other.statements, options], base, read });
-  const zones = [...all.filter((one) => keyword(one) === "zone"), ...added];
-  for (const zone of zones) addZone(draft, zone, [blockOf(zone), inner, options], { lists, base });
-  const listing = find([inner, options], "catalog-zones");
-  if (listing !== null) addCatalogs(draft, listing, [inner, options], lists);
+  const zones = [...allStatements.filter((statement) => keyword(statement) === "zone"), ...added];
+  for (const zone of zones)
+    addZone(draft, zone, [blockOf(zone), viewStatements, options], { lists, base });
+
+  const catalogZones = find([viewStatements, options], "catalog-zones");
+  if (catalogZones !== null) addCatalogs(draft, catalogZones, [viewStatements, options], lists);
+
   const signers = steerViews({ draft, lists, options, base, read }, view, zones);
-  const signing = { draft, policies: named("dnssec-policy"), base };
+  const signing = { draft, policies: indexByName("dnssec-policy"), base };
   for (const zone of zones) {
     const apex = wireName(wordOf(zone.parts[1]));
-    const row = draft.zones.get(apex);
-    // In the row of a catalog, `dnssec` would be meant for its members.
-    if (row === undefined || row.catalog !== undefined || row.forward) continue;
-    const signer = signerOf(signing, [blockOf(zone), inner, options]) ?? signers.get(apex);
-    if (signer !== undefined) draft.zones.set(apex, signedZone(draft, zone.at, apex, signer, row));
+    const draftZone = draft.zones.get(apex);
+    // On a catalog zone, `dnssec` would apply to its members.
+    if (draftZone === undefined || draftZone.catalog !== undefined || draftZone.forward) continue;
+    const signer = signerOf(signing, [blockOf(zone), viewStatements, options]) ?? signers.get(apex);
+    if (signer !== undefined)
+      draft.zones.set(apex, signedZone(draft, zone.at, apex, signer, draftZone));
   }
-  noteDefaults(draft, zones, [inner, options]);
+
+  noteDefaults(draft, zones, [viewStatements, options]);
 }
 
-const withValue = (one: Statement): string => `${keyword(one)} ${wordOf(one.parts[1])}`;
-
-/** What BIND does unasked and Azimuth does not. */
-function noteDefaults(
+/** Adds a note for each global statement, option and statement of the view that is not converted. */
+function noteUnhandled(
   draft: Draft,
-  zones: readonly Statement[],
-  outer: readonly (readonly Statement[])[],
+  statements: readonly Statement[],
+  options: readonly Statement[],
+  viewStatements: readonly Statement[],
 ): void {
-  const served = zones.filter(
-    (one) =>
-      draft.zones.has(wireName(wordOf(one.parts[1]))) &&
-      ![NATIVE, ...FORWARDED_TYPES].includes(typeOf(blockOf(one))),
-  );
-  const open = served.find((one) => find([blockOf(one), ...outer], "allow-transfer") === null);
-  if (open !== undefined) {
-    const text =
-      "without allow-transfer BIND allows transfers to everybody, Azimuth to nobody: list your secondaries in allowTransfer";
-    note(draft, open.at, text);
+  for (const statement of statements) {
+    if (HANDLED_STATEMENTS.has(keyword(statement))) continue;
+    noteUnmapped(draft, statement.at, keyword(statement));
+  }
+
+  for (const option of options) {
+    if (HANDLED_OPTIONS.has(keyword(option)) || isOfResolver(option)) continue;
+    noteUnmapped(draft, option.at, `options: ${keyword(option)}`, keywordWithValue(option));
+  }
+
+  for (const statement of viewStatements) {
+    const word = keyword(statement);
+    if (HANDLED_STATEMENTS.has(word) || HANDLED_OPTIONS.has(word) || isOfResolver(statement))
+      continue;
+    noteUnmapped(draft, statement.at, `view: ${keyword(statement)}`, keywordWithValue(statement));
   }
 }
 
-/** BIND notifies the servers of the NS records unless it is told otherwise. */
-function notifyNs(context: ServersContext, secondary: boolean): Pick<DraftZone, "notifyNs"> {
-  const isExplicit = /^explicit$/i.test(wordOf(find(context.scopes, "notify")?.parts[1]));
-  if (isExplicit || isSilent(context.scopes, secondary)) return {};
-  return { notifyNs: nsNotifyOf(context) };
-}
+const keywordWithValue = (statement: Statement): string =>
+  `${keyword(statement)} ${wordOf(statement.parts[1])}`;
 
-/** Whether no NOTIFY is sent; `primary-only` is about the zones that have a file here. */
-function isSilent(scopes: readonly (readonly Statement[])[], secondary: boolean): boolean {
-  const word = wordOf(find(scopes, "notify")?.parts[1]);
-  return isNo(word) || (secondary && /^(?:primary|master)-only$/i.test(word));
+function addKeys(draft: Draft, statements: readonly Statement[]): void {
+  for (const key of statements.filter((statement) => keyword(statement) === "key")) {
+    const block = blockOf(key);
+    const readValue = (name: string) => wordOf(find([block], name)?.parts[1]);
+    const [algorithm, secret] = [readValue("algorithm"), readValue("secret")];
+    addKey(draft, key.at, { name: wordOf(key.parts[1]), algorithm, secret });
+  }
 }
 
 /**
- * `catalog-zones { zone "c.example" default-primaries { 192.0.2.1; }; };`. Members have the lists of
- * the options around, and nothing of the catalog's own zone.
+ * Adds a note if a zone has no `allow-transfer`: by default BIND allows transfers to every client,
+ * and Azimuth to none.
+ */
+function noteDefaults(
+  draft: Draft,
+  zones: readonly Statement[],
+  outerScopes: readonly (readonly Statement[])[],
+): void {
+  const served = zones.filter(
+    (zone) =>
+      draft.zones.has(wireName(wordOf(zone.parts[1]))) &&
+      ![NATIVE, ...FORWARDED_TYPES].includes(typeOf(blockOf(zone))),
+  );
+  const unrestricted = served.find(
+    (zone) => find([blockOf(zone), ...outerScopes], "allow-transfer") === null,
+  );
+  if (unrestricted !== undefined) {
+    const text =
+      "without allow-transfer BIND allows transfers to everybody, Azimuth to nobody: list your secondaries in allowTransfer";
+    note(draft, unrestricted.at, text);
+  }
+}
+
+/**
+ * Returns the option `notifyNs`. By default, BIND sends NOTIFY to the servers of the NS records.
+ */
+function convertNsNotify(
+  context: ServersContext,
+  isSecondary: boolean,
+): Pick<DraftZone, "notifyNs"> {
+  const isExplicit = /^explicit$/i.test(wordOf(find(context.scopes, "notify")?.parts[1]));
+  if (isExplicit || sendsNoNotify(context.scopes, isSecondary)) return {};
+  return { notifyNs: nsNotifyOf(context) };
+}
+
+/** Whether the zone sends no NOTIFY. `notify primary-only` turns it off for secondary zones. */
+function sendsNoNotify(scopes: readonly (readonly Statement[])[], isSecondary: boolean): boolean {
+  const word = wordOf(find(scopes, "notify")?.parts[1]);
+  return isNo(word) || (isSecondary && /^(?:primary|master)-only$/i.test(word));
+}
+
+/**
+ * Converts `catalog-zones { zone "c.example" default-primaries { 192.0.2.1; }; };`. Member zones
+ * inherit the access lists of the view and the options, and nothing from the catalog zone itself.
  */
 function addCatalogs(
   draft: Draft,
-  listing: Statement,
+  catalogZones: Statement,
   scopes: readonly (readonly Statement[])[],
   lists: BindLists,
 ): void {
-  for (const one of blockOf(listing)) {
-    const apex = wireName(wordOf(one.parts[1]));
-    const row = draft.zones.get(apex);
+  for (const catalog of blockOf(catalogZones)) {
+    const apex = wireName(wordOf(catalog.parts[1]));
+    const catalogZone = draft.zones.get(apex);
     const what = `catalog ${apex}`;
-    const leave = (why: string): void =>
-      note(draft, one.at, `${what} is not mapped: ${why}`, lostMembers(apex));
-    if (row === undefined) {
-      leave("there is no such zone");
+    const noteLeftOut = (why: string): void =>
+      note(draft, catalog.at, `${what} is not mapped: ${why}`, lostMembers(apex));
+
+    if (catalogZone === undefined) {
+      noteLeftOut("there is no such zone");
       continue;
     }
+
     const obstacle = findQueryObstacle(scopes, lists);
     if (obstacle !== null) {
-      leave(`for its members, ${obstacle}`);
+      noteLeftOut(`for its members, ${obstacle}`);
       continue;
     }
-    const from = one.parts.findIndex((part) =>
+
+    const primariesIndex = catalog.parts.findIndex((part) =>
       /^default-(?:primaries|masters)$/i.test(wordOf(part)),
     );
     const primaries =
-      from < 0
+      primariesIndex < 0
         ? []
         : serversOf(
-            { draft, lists, at: one.at, what, scopes },
-            { ...one, parts: one.parts.slice(from) },
+            { draft, lists, at: catalog.at, what, scopes },
+            { ...catalog, parts: catalog.parts.slice(primariesIndex) },
           );
     if (primaries.length === 0) {
-      leave("it has no default-primaries, and the primaries of its members are not read");
+      noteLeftOut("it has no default-primaries, and the primaries of its members are not read");
       continue;
     }
-    const access = (name: string): AccessLists => {
-      const found = find(scopes, name);
-      if (found === null) return [];
-      return accessOf({ draft, lists, at: found.at, what: `${what}: ${name}` }, found);
+
+    const convertAccessList = (name: string): AccessLists => {
+      const statement = find(scopes, name);
+      if (statement === null) return [];
+      return accessOf({ draft, lists, at: statement.at, what: `${what}: ${name}` }, statement);
     };
-    const also = isSilent(scopes, true) ? null : find(scopes, "also-notify");
+
+    const alsoNotify = sendsNoNotify(scopes, true) ? null : find(scopes, "also-notify");
     const notify =
-      also === null ? [] : serversOf({ draft, lists, at: also.at, what: apex, scopes }, also);
+      alsoNotify === null
+        ? []
+        : serversOf({ draft, lists, at: alsoNotify.at, what: apex, scopes }, alsoNotify);
     const members = {
       primaries,
       notify,
-      // Members would take it from the catalog's own row.
-      ...(row.notifyNs === undefined ? {} : { notifyNs: false }),
-      ...notifyNs({ draft, lists, at: one.at, what, scopes }, true),
+      // Otherwise the members would inherit `notifyNs` from the catalog zone.
+      ...(catalogZone.notifyNs === undefined ? {} : { notifyNs: false }),
+      ...convertNsNotify({ draft, lists, at: catalog.at, what, scopes }, true),
       ...convertQueryList({ draft, lists, what }, scopes),
-      allowTransfer: access("allow-transfer"),
-      allowNotify: access("allow-notify"),
-      ...zoneRules({ allowUpdateForwarding: access("allow-update-forwarding") }),
+      allowTransfer: convertAccessList("allow-transfer"),
+      allowNotify: convertAccessList("allow-notify"),
+      ...zoneRules({ allowUpdateForwarding: convertAccessList("allow-update-forwarding") }),
     };
-    putZone(draft, one.at, apex, { ...row, catalog: { members } });
+    putZone(draft, catalog.at, apex, { ...catalogZone, catalog: { members } });
   }
 }
 
@@ -277,6 +337,10 @@ const ZONE_KEYS = new Set([
   ...SOURCE_KEYS,
 ]);
 
+/**
+ * Converts one `zone` statement, or notes why it is left out. `scopes` are the zone's block, the
+ * view and the options.
+ */
 function addZone(
   draft: Draft,
   zone: Statement,
@@ -284,70 +348,91 @@ function addZone(
   { lists, base }: { readonly lists: BindLists; readonly base: string },
 ): void {
   const apex = wireName(wordOf(zone.parts[1]));
-  const leave = (why: string): void => leaveZone(draft, zone.at, apex, why);
-  const own = scopes[0]!;
-  const type = typeOf(own);
+  const leaveOut = (why: string): void => leaveZone(draft, zone.at, apex, why);
+  const zoneBlock = scopes[0]!;
+  const type = typeOf(zoneBlock);
+
   if (type === "hint" || (apex === "." && type === "mirror")) {
     note(draft, zone.at, `zone ${apex} is left out: type ${type}`, { kind: "none" });
     return;
   }
+
   if (FORWARDED_TYPES.includes(type) && nameFromText(apex) !== null) {
     addForwarded({ draft, lists, at: zone.at, what: apex }, type, scopes);
     return;
   }
+
   const refusal = whyUnlike(zone, scopes, lists);
   if (refusal !== null) {
-    leave(refusal);
+    leaveOut(refusal);
     return;
   }
-  for (const one of own) {
-    if (ZONE_KEYS.has(keyword(one))) continue;
-    noteUnmapped(draft, one.at, `zone ${apex}: ${keyword(one)}`);
+
+  for (const statement of zoneBlock) {
+    if (ZONE_KEYS.has(keyword(statement))) continue;
+    noteUnmapped(draft, statement.at, `zone ${apex}: ${keyword(statement)}`);
   }
-  const list = (name: string): AccessLists | null => {
-    const found = find(scopes, name);
-    if (found === null) return null;
-    return accessOf({ draft, lists, at: found.at, what: `zone ${apex}: ${name}` }, found);
+
+  const convertAccessList = (name: string): AccessLists | null => {
+    const statement = find(scopes, name);
+    if (statement === null) return null;
+    return accessOf({ draft, lists, at: statement.at, what: `zone ${apex}: ${name}` }, statement);
   };
-  const also =
-    type === NATIVE || isSilent(scopes, SECONDARY.has(type)) ? null : find(scopes, "also-notify");
+
+  const alsoNotify =
+    type === NATIVE || sendsNoNotify(scopes, SECONDARY.has(type))
+      ? null
+      : find(scopes, "also-notify");
   const notify =
-    also === null ? [] : serversOf({ draft, lists, at: also.at, what: apex, scopes }, also);
-  const allowTransfer = list("allow-transfer") ?? [];
-  const allowNotify = SECONDARY.has(type) ? (list("allow-notify") ?? []) : [];
+    alsoNotify === null
+      ? []
+      : serversOf({ draft, lists, at: alsoNotify.at, what: apex, scopes }, alsoNotify);
+  const allowTransfer = convertAccessList("allow-transfer") ?? [];
+  const allowNotify = SECONDARY.has(type) ? (convertAccessList("allow-notify") ?? []) : [];
   const servers = { draft, lists, at: zone.at, what: apex, scopes };
-  const toNs = type === NATIVE ? {} : notifyNs(servers, SECONDARY.has(type));
+  const nsNotify = type === NATIVE ? {} : convertNsNotify(servers, SECONDARY.has(type));
   const clients = convertQueryList({ draft, lists, what: `zone ${apex}` }, scopes);
-  const rules = { ...clients, ...zoneRules({ notify, allowTransfer, allowNotify }), ...toNs };
+  const rules = { ...clients, ...zoneRules({ notify, allowTransfer, allowNotify }), ...nsNotify };
+
   if (SECONDARY.has(type)) {
-    const from = find([own], "primaries", "masters");
+    const primariesList = find([zoneBlock], "primaries", "masters");
     const primaries =
-      from === null ? [] : serversOf({ draft, lists, at: from.at, what: apex, scopes }, from);
+      primariesList === null
+        ? []
+        : serversOf({ draft, lists, at: primariesList.at, what: apex, scopes }, primariesList);
     if (primaries.length === 0) {
-      leave("none of its primaries could be converted");
+      leaveOut("none of its primaries could be converted");
       return;
     }
-    const allowUpdateForwarding = list("allow-update-forwarding") ?? [];
+
+    const allowUpdateForwarding = convertAccessList("allow-update-forwarding") ?? [];
     putZone(draft, zone.at, apex, { primaries, ...rules, ...zoneRules({ allowUpdateForwarding }) });
     return;
   }
-  const file = wordOf(find([own], "file")?.parts[1]);
+
+  const file = wordOf(find([zoneBlock], "file")?.parts[1]);
   if (file === "") {
-    leave("it has no file");
+    leaveOut("it has no file");
     return;
   }
   const path = resolve(base, file);
-  const policy = find([own], "update-policy");
-  // With a policy of its own a zone ignores the list.
+
+  const policy = find([zoneBlock], "update-policy");
+  // A zone with an `update-policy` ignores `allow-update`.
   const update = policy === null ? find(scopes, "allow-update") : null;
-  const keyed = (update === null ? [] : (list("allow-update") ?? [])).filter((row) => {
-    if (typeof row !== "string" && row.key !== undefined) return true;
-    note(draft, update!.at, `zone ${apex}: allow-update: a rule without a key is left out`);
-    return false;
-  });
+  const rulesWithKey = (update === null ? [] : (convertAccessList("allow-update") ?? [])).filter(
+    (row) => {
+      if (typeof row !== "string" && row.key !== undefined) return true;
+      note(draft, update!.at, `zone ${apex}: allow-update: a rule without a key is left out`);
+      return false;
+    },
+  );
   const allowUpdate =
-    policy === null ? keyed : policyRows({ draft, lists, at: policy.at, what: apex }, policy);
+    policy === null
+      ? rulesWithKey
+      : convertPolicyToAccess({ draft, lists, at: policy.at, what: apex }, policy);
   if ((policy ?? update) !== null) noteJournal(draft, base, zone, `zone ${apex}`);
+
   putZone(draft, zone.at, apex, {
     file: type === NATIVE ? nativeFile(draft, apex, path, base) : path,
     ...rules,
@@ -355,11 +440,15 @@ function addZone(
   });
 }
 
-/** The keys of a policy, from any address outside of the blackhole. `what` is the zone. */
-function policyRows(context: ListContext, policy: Statement): AccessLists {
+/**
+ * Converts an `update-policy` to access rules that admit its keys from any address outside the
+ * blackhole. `context.what` is the apex.
+ */
+function convertPolicyToAccess(context: ListContext, policy: Statement): AccessLists {
   const { draft, what: apex } = context;
   const rules = policyOf(draft, apex, policy);
   draft.updateRules.set(apex, rules);
+
   const names = [...draft.keys].filter(([, { id }]) => rules.has(id)).map(([name]) => name);
   const list = names.map((name) => ({ at: policy.at, parts: ["key", name] }));
   return accessRows(context, list, false);

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the views that are for a part of the world, and the map that tells their clients apart. */
+/**
+ * Divides the views of a named.conf into geographic views, which each serve a part of the public,
+ * and views that are kept private. It also builds the map that sends each client to its geographic
+ * view.
+ */
 import { type Draft, note } from "../draft.ts";
 import { type Audiences, findGuard, refusesSome } from "./audiences.ts";
 import { findAccepting, findContradiction, isTooLong, listLeaves } from "./match.ts";
@@ -8,7 +12,10 @@ import { type Statement, wordOf } from "./text.ts";
 import { buildViewMap, type ViewMap } from "./view-map.ts";
 
 export interface GeoViews {
-  /** The usual view, then the others. Rows of the map have their indices. */
+  /**
+   * The usual view (for clients that no list names), then the others. The rows of the map refer to
+   * them by index.
+   */
   readonly views: readonly Statement[];
   readonly map: ViewMap;
   /** Why some clients get another view than in BIND. */
@@ -18,14 +25,14 @@ export interface GeoViews {
 export interface SortedViews {
   /** Null if only the usual view is public. */
   readonly geo: GeoViews | null;
-  /** Why each of the others stays shut. */
+  /** For each view that is kept private, the reason. */
   readonly guards: ReadonlyMap<Statement, string>;
 }
 
 /** A configuration has at most 8 MiB. */
 const NETWORKS_MAX = 200_000;
 
-/** For audiences that have a usual view. `folder` has the databases of BIND. */
+/** `audiences` must have a usual view. `folder` holds BIND's GeoIP databases. */
 export function sortViews(draft: Draft, audiences: Audiences, folder: string): SortedViews {
   const { views, lists, leaves, usual } = audiences;
   const { at, parts } = views[usual]!;
@@ -33,6 +40,7 @@ export function sortViews(draft: Draft, audiences: Audiences, folder: string): S
     leaves.filter((leaf) => leaf.kind === "place"),
     folder,
   );
+
   if (refusesSome(audiences, places.all))
     note(
       draft,
@@ -42,18 +50,20 @@ export function sortViews(draft: Draft, audiences: Audiences, folder: string): S
 
   const guards = new Map<Statement, string>();
   for (const [i, view] of views.entries()) {
-    const guard = i === usual ? null : findGuard(audiences, i, places.all);
-    if (guard !== null) guards.set(view, guard);
+    const reason = i === usual ? null : findGuard(audiences, i, places.all);
+    if (reason !== null) guards.set(view, reason);
   }
-  const open = [...views.keys()].filter((i) => !guards.has(views[i]!));
-  if (open.length === 1) return { geo: null, guards };
 
-  // The clients of a view that stays shut go on to the next one, and at last to the usual one.
-  const ordered = [usual, ...open.filter((i) => i !== usual)];
-  const openLists = open.map((i) => lists[i]!);
+  const publicViews = [...views.keys()].filter((i) => !guards.has(views[i]!));
+  if (publicViews.length === 1) return { geo: null, guards };
+
+  // The clients of a private view fall through to the next matching view, and finally to the usual
+  // one.
+  const ordered = [usual, ...publicViews.filter((i) => i !== usual)];
+  const publicLists = publicViews.map((i) => lists[i]!);
   const map = buildViewMap(audiences, places, {
     names: ordered.map((i) => wordOf(views[i]!.parts[1])),
-    choose: (client) => ordered.indexOf(open[findAccepting(openLists, client)] ?? usual),
+    choose: (client) => ordered.indexOf(publicViews[findAccepting(publicLists, client)] ?? usual),
   });
   if (map.networkCount > NETWORKS_MAX) {
     const why = `the views need ${map.networkCount} networks, but the limit is ${NETWORKS_MAX}; match clients by geoip country instead`;
@@ -65,19 +75,28 @@ export function sortViews(draft: Draft, audiences: Audiences, folder: string): S
     const text = "the map of the views has a copy of networks from the database";
     note(draft, at, `${text}: import again when the database changes`, { kind: "none" });
   }
+
   const differences = [
     ...places.differences,
-    ...open.flatMap((i) => noteOpaque(draft, audiences, i)),
-    ...open.flatMap((i) => describeContradiction(audiences, i)),
+    ...publicViews.flatMap((i) => reportUnmappedTests(draft, audiences, i)),
+    ...publicViews.flatMap((i) => describeContradiction(audiences, i)),
   ];
   return { geo: { views: ordered.map((i) => views[i]!), map, differences }, guards };
 }
 
-/** Gives what changes the view of ordinary clients. Keys and local networks concern the operator's own machines. */
-function noteOpaque(draft: Draft, { views, lists }: Audiences, index: number): readonly string[] {
+/**
+ * Describes the tests of a view that a map cannot express and that affect ordinary clients. Keys
+ * and local networks affect only the operator's own machines, so they just get a note.
+ */
+function reportUnmappedTests(
+  draft: Draft,
+  { views, lists }: Audiences,
+  index: number,
+): readonly string[] {
   const { at, parts } = views[index]!;
   const describe = (text: string) =>
     `view ${wordOf(parts[1])}: ${text} in match-clients is not mapped`;
+
   return listLeaves(lists[index]!).flatMap((leaf) => {
     if (leaf.kind === "key" || leaf.kind === "local")
       note(

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads `match-clients`, and decides it for a client as BIND does. `lists.ts` cannot do that: it
- * makes lists without order, exceptions or places.
+ * Parses the `match-clients` lists of views, and evaluates them for a client as BIND does.
+ * `lists.ts` cannot do that, because its lists have no order, exceptions or geographic places.
  *
  * The first element that matches decides. A nested list matches only the clients that it accepts, so
  * those that it rejects go on to the next element: `{ !{ !A; any; }; B; }` means A and B.
@@ -14,7 +14,10 @@ import { V6_LENGTH_MAX } from "../../../steering/translate/maps.ts";
 import { type BindLists, mayEnter, wholePrefix } from "./lists.ts";
 import { blockOf, type Part, type Statement, splitNegation, wordOf } from "./text.ts";
 
-/** Neighbouring networks of a list are one test, since lists of countries have many thousands. */
+/**
+ * Consecutive networks of a list, joined into one test because lists of countries have many
+ * thousands.
+ */
 export interface NetworkTest {
   readonly kind: "networks";
   readonly prefixes: Prefix[];
@@ -25,11 +28,11 @@ export interface PlaceTest {
   readonly field: "continent" | "country" | "subdivision" | "city";
   /** In upper case. */
   readonly value: string;
-  /** After `db`; empty if it names none. */
+  /** The database named after `db`; empty if there is none. */
   readonly database: string;
 }
 
-/** What a map cannot decide. It is taken to match nobody. */
+/** A test that a map cannot evaluate. It is assumed to match no client. */
 export interface OpaqueTest {
   readonly kind: "key" | "local" | "unknown";
   readonly text: string;
@@ -48,26 +51,35 @@ interface Element {
 }
 
 export interface Client {
-  /** Those that have its address. */
+  /** The network tests that contain the client's address. */
   readonly networks: ReadonlySet<NetworkTest>;
   readonly place: Pick<GeoRecord, PlaceTest["field"]>;
 }
 
 const ANY = { kind: "any" } as const;
 
-/** Gives the list of a statement; without one, all clients match. Each named list is read once. */
+/**
+ * Creates a function that parses the list of a statement. Without a statement, all clients match.
+ * Each named list is parsed once.
+ */
 export function createListReader({ acls }: BindLists): (statement: Statement | null) => MatchList {
-  const named = new Map<Statement, MatchList>();
+  const parsedAcls = new Map<Statement, MatchList>();
 
-  const readTest = (parts: readonly Part[], around: readonly Statement[]): Element["test"] => {
+  const readTest = (
+    parts: readonly Part[],
+    enclosingAcls: readonly Statement[],
+  ): Element["test"] => {
     const [first = ""] = parts;
-    if (typeof first !== "string") return readList(first, around);
+    if (typeof first !== "string") return readList(first, enclosingAcls);
     const acl = acls.get(first.toLowerCase());
-    if (acl === undefined || !mayEnter(acl, around)) return readLeaf(parts.map(wordOf));
-    return getOrCompute(named, acl, () => readList(blockOf(acl), [...around, acl]));
+    if (acl === undefined || !mayEnter(acl, enclosingAcls)) return readLeaf(parts.map(wordOf));
+    return getOrCompute(parsedAcls, acl, () => readList(blockOf(acl), [...enclosingAcls, acl]));
   };
 
-  const readList = (block: readonly Statement[], around: readonly Statement[]): MatchList => {
+  const readList = (
+    block: readonly Statement[],
+    enclosingAcls: readonly Statement[],
+  ): MatchList => {
     const elements: Element[] = [];
     for (const statement of block) {
       const { isNegated, parts } = splitNegation(statement);
@@ -76,7 +88,7 @@ export function createListReader({ acls }: BindLists): (statement: Statement | n
         continue;
       }
 
-      const [test, last] = [readTest(parts, around), elements.at(-1)];
+      const [test, last] = [readTest(parts, enclosingAcls), elements.at(-1)];
       if (
         test.kind === "networks" &&
         last?.test.kind === "networks" &&
@@ -107,16 +119,20 @@ function readLeaf(words: readonly string[]): Leaf {
     : { kind: "networks", prefixes: [prefix] };
 }
 
-/** `[db NAME] FIELD VALUE`. Null for fields that are no places, or that our records lack. */
+/**
+ * Parses `[db NAME] FIELD VALUE`. Returns null if the field is not a place, or is missing from our
+ * geographic records.
+ */
 function readPlace(words: readonly string[]): PlaceTest | null {
   const hasDatabase = words[0]?.toLowerCase() === "db";
   const database = hasDatabase ? (words[1] ?? "").toLowerCase() : "";
   const [written = "", text = ""] = words.slice(hasDatabase ? 2 : 0);
   const [field, value] = [written.toLowerCase(), text.toUpperCase()];
   const place = { kind: "place", value, database } as const;
+
   if (field === "city" && value !== "") return { ...place, field };
 
-  // BIND takes two letters for a code, and all else for an English name.
+  // BIND reads two letters as a code, and anything else as an English name.
   if (value.length === 2 && field === "region") return { ...place, field: "subdivision" };
   if (value.length === 2 && (field === "continent" || field === "country"))
     return { ...place, field };
@@ -124,12 +140,16 @@ function readPlace(words: readonly string[]): PlaceTest | null {
   return field === "country" && code !== undefined ? { ...place, field, value: code } : null;
 }
 
-/** Maps cannot tell such IPv6 networks from their neighbours, so they match nobody. */
+/**
+ * Whether a network is an IPv6 one that is too small for a map to distinguish. Such a network
+ * matches no client.
+ */
 export const isTooLong = ({ length }: Prefix): boolean => length > V6_LENGTH_MAX;
 
 /** The index of the first list that accepts the client; -1 if none does. */
 export function findAccepting(lists: readonly MatchList[], { networks, place }: Client): number {
-  // Lists that name the same lists would otherwise take exponential time.
+  // Results are cached, because lists that refer to the same named lists would take exponential
+  // time.
   const decided = new Map<MatchList, boolean>();
   const matches = (test: Element["test"]): boolean => {
     if (test.kind === "networks") return networks.has(test);
@@ -139,10 +159,14 @@ export function findAccepting(lists: readonly MatchList[], { networks, place }: 
       return elements.find((element) => matches(element.test))?.isNegated === false;
     });
   };
+
   return lists.findIndex(matches);
 }
 
-/** The leaves of a list. `onlyAdmitting`: without those that only keep clients out. */
+/**
+ * Returns the tests of a list and of its nested lists. `onlyAdmitting` omits those that only
+ * exclude clients.
+ */
 export function listLeaves(list: MatchList, onlyAdmitting = false): readonly Leaf[] {
   const leaves = new Set<Leaf>();
   const visited = [new Set<MatchList>(), new Set<MatchList>()] as const;
@@ -160,6 +184,7 @@ export function listLeaves(list: MatchList, onlyAdmitting = false): readonly Lea
       visit(test, excludes);
     }
   };
+
   visit(list, false);
   return [...leaves];
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The database in which BIND looks up `geoip`, and the places of it that the lists can tell apart. */
+/**
+ * Opens the GeoIP database that BIND uses for `geoip` in `match-clients`, and reduces its records
+ * to the places that those lists can distinguish.
+ */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { continents, countries } from "../../../base/common/countries.ts";
@@ -12,15 +15,18 @@ import { readRecord } from "../../../steering/mmdb/record.ts";
 import type { PlaceTest } from "./match.ts";
 
 export interface Places {
-  /** Null if no list asks for a place. */
+  /** Null if no list has a `geoip` test. */
   readonly database: WalkedDatabase | null;
-  /** `database` and `granularity` of a map that places clients in the same way. */
+  /** The options `database` and `granularity` for a map that locates clients in the same way. */
   readonly fields: object;
-  /** The first is that of unknown clients. Those of the database come before those that it lacks. */
+  /**
+   * The distinct places: first that of unknown clients, then those of the database, then those that
+   * it lacks.
+   */
   readonly all: readonly GeoRecord[];
-  /** Indices of `all`, by record of the database. */
+  /** For each record of the database, its index in `all`. */
   readonly byRecord: Uint32Array;
-  /** Why clients may be placed otherwise than by BIND. */
+  /** The reasons why clients may be located differently than by BIND. */
   readonly differences: readonly string[];
 }
 
@@ -33,6 +39,7 @@ export function readPlaces(tests: readonly PlaceTest[], folder: string): Places 
     const byRecord = new Uint32Array(0);
     return { database: null, fields: {}, all: [UNKNOWN], byRecord, differences: [] };
   }
+
   const { file, database, differences } = openDatabase(tests, folder);
   const hasRegions = tests.some(({ field }) => field === "subdivision");
   const cities = new Set(tests.flatMap(({ field, value }) => (field === "city" ? value : [])));
@@ -40,7 +47,7 @@ export function readPlaces(tests: readonly PlaceTest[], folder: string): Places 
 
   const all = [UNKNOWN];
   const indices = new Map<string, number>();
-  const add = ({ continent, country, ...finer }: GeoRecord): number => {
+  const addPlace = ({ continent, country, ...finer }: GeoRecord): number => {
     const subdivision = hasRegions
       ? (findCode(country, finer.subdivision) ?? finer.subdivision)
       : "";
@@ -49,39 +56,44 @@ export function readPlaces(tests: readonly PlaceTest[], folder: string): Places 
     const place = () => ({ ...UNKNOWN, continent, country, subdivision, city });
     return getOrCompute(indices, key, () => all.push(place()) - 1);
   };
-  const byRecord = Uint32Array.from(database.records, add);
+  const byRecord = Uint32Array.from(database.records, addPlace);
 
-  // The next version of the database may have more.
-  const known = new Set(all.map(({ country }) => country));
-  for (const continent of continents.keys()) add({ ...UNKNOWN, continent });
+  // Add the continents and countries that the database lacks, because its next version may have
+  // them.
+  const knownCountries = new Set(all.map(({ country }) => country));
+  for (const continent of continents.keys()) addPlace({ ...UNKNOWN, continent });
   for (const [country, { continent }] of countries)
-    if (!known.has(country)) add({ ...UNKNOWN, continent, country });
+    if (!knownCountries.has(country)) addPlace({ ...UNKNOWN, continent, country });
 
   const granularity = hasRegions ? "subdivision" : "country";
   const fields = file === null ? { database: "builtin" } : { database: file, granularity };
   return { database, fields, all, byRecord, differences };
 }
 
-/** BIND prefers the database of cities, and the commercial one of each kind. `file` is null for ours. */
+/**
+ * BIND prefers the city database to the country one, and the commercial edition to the free one.
+ * `file` is null if the built-in database is used instead.
+ */
 function openDatabase(tests: readonly PlaceTest[], folder: string) {
   const locate = (kind: string) =>
     ["GeoIP2", "GeoLite2"]
       .map((maker) => resolve(folder, `${maker}-${kind}.mmdb`))
       .find(existsSync);
   const [city, country] = [locate("City"), locate("Country")];
-  const asked = new Set(
+
+  const neededFiles = new Set(
     tests.map(({ database }) => (database === "country" ? country : (city ?? country))),
   );
-  const file = asked.size === 1 ? [...asked][0] : city;
+  const file = neededFiles.size === 1 ? [...neededFiles][0] : city;
 
-  const read = file === undefined ? null : readMmdb(file);
-  if (read?.value) {
-    const differences = asked.size === 1 ? [] : [`geoip db country is looked up in ${file}`];
-    return { file: file!, database: read.value, differences };
+  const opened = file === undefined ? null : readMmdb(file);
+  if (opened?.value) {
+    const differences = neededFiles.size === 1 ? [] : [`geoip db country is looked up in ${file}`];
+    return { file: file!, database: opened.value, differences };
   }
 
-  const why = read
-    ? `${file} cannot be read (${read.faults[0]!.detail})`
+  const why = opened
+    ? `${file} cannot be read (${opened.faults[0]!.detail})`
     : `${folder} has no GeoIP2 database that BIND would use`;
   const differences = [`${why}, so clients are located with the built-in database`];
   return { file: null, database: readMmdb(packagedFile()).value!, differences };

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The other servers of a named.conf: primaries, and the servers that get NOTIFY.
+ * Converts the remote servers of a named.conf: primaries, and the servers that receive NOTIFY.
  *
  * A server may have its key in a statement of its own, `server 192.0.2.1 { keys k; };`. Without the
  * key, a zone would be accepted from any server at that address.
@@ -22,23 +22,30 @@ export interface ServersContext extends ListContext {
   readonly scopes: readonly (readonly Statement[])[];
 }
 
-/** `also-notify port 53 { 192.0.2.1 key "k"; };`: ids of the servers. */
+/**
+ * Adds the servers of a statement like `also-notify port 53 { 192.0.2.1 key "k"; };` to the draft,
+ * and returns their ids.
+ */
 export function serversOf(context: ServersContext, statement: Statement): readonly string[] {
   const option = keyword(statement) === "also-notify" ? "notify-source" : "transfer-source";
-  return serversAt({ ...context, option }, statement, { key: null, tls: null }, []);
+  return convertServers({ ...context, option }, statement, { key: null, tls: null }, []);
 }
 
-function serversAt(
+/**
+ * Also expands named lists of servers. `inherited` has the key and the TLS name written on the
+ * reference to this list.
+ */
+function convertServers(
   context: ServersContext & { readonly option: string },
   statement: Statement,
-  outer: { readonly key: string | null; readonly tls: string | null },
-  around: readonly Statement[],
+  inherited: { readonly key: string | null; readonly tls: string | null },
+  enclosingLists: readonly Statement[],
 ): readonly string[] {
   const { draft, lists, at, what } = context;
   const ids = blockOf(statement).flatMap(({ parts }) => {
     const host = typeof parts[0] === "string" ? parts[0] : "";
-    const key = after(parts, "key") ?? outer.key;
-    const tlsName = after(parts, "tls")?.toLowerCase() ?? outer.tls;
+    const key = after(parts, "key") ?? inherited.key;
+    const tlsName = after(parts, "tls")?.toLowerCase() ?? inherited.tls;
     const isPlain = tlsName === null || tlsName === "none";
     const tls = isPlain ? undefined : lists.tls?.statements.get(tlsName);
     if (!isPlain && !tls?.hostname) {
@@ -46,44 +53,53 @@ function serversAt(
       note(draft, at, text);
       return [];
     }
+
     const list = lists.primaries.get(host.toLowerCase());
     if (list !== undefined) {
-      if (!mayEnter(list, around)) return [];
-      return serversAt(context, list, { key, tls: tlsName }, [...around, list]);
+      if (!mayEnter(list, enclosingLists)) return [];
+      return convertServers(context, list, { key, tls: tlsName }, [...enclosingLists, list]);
     }
+
     const address = parseAddress(host);
-    if (address && lists.blackhole?.networks.some((one) => contains(one, address.octets))) {
+    if (address && lists.blackhole?.networks.some((network) => contains(network, address.octets))) {
       note(draft, at, `${what}: server ${host} is left out: it is in the blackhole`);
       return [];
     }
-    const peer = peerOf(lists.peers, host);
-    const source = sourceOf(context, statement, peer, host);
+
+    const peer = findPeerBlock(lists.peers, host);
+    const source = findSourceAddress(context, statement, peer, host);
     const usualPort = after(statement.parts, "port") ?? (tls ? lists.tls!.port : lists.port);
     const server = { host, port: Number(after(parts, "port") ?? usualPort), source, tls };
-    return remoteId(draft, at, { ...server, key: key ?? keyOf(peer) }) ?? [];
+    return remoteId(draft, at, { ...server, key: key ?? findPeerKey(peer) }) ?? [];
   });
   return [...new Set(ids)];
 }
 
-/** The option `notifyNs`. Servers with a key become remotes, whose keys sign NOTIFY to their addresses. */
+/**
+ * Returns the value of the option `notifyNs`. Servers with a key become remotes, whose keys sign
+ * NOTIFY to their addresses.
+ */
 export function nsNotifyOf(servers: ServersContext): true | object {
   const { draft, lists, at, scopes } = servers;
   const context = { ...servers, option: "notify-source" };
   const port = Number(lists.port);
+
   for (const peer of lists.peers) {
     const host = wordOf(peer.parts[1]).replace(/^([\d.]+)\/32$|\/128$/, "$1");
-    const key = keyOf(blockOf(peer));
+    const key = findPeerKey(blockOf(peer));
     if (key === null) continue;
     if (host.includes("/"))
       note(draft, peer.at, `server ${host}: NOTIFY to NS records is not signed`);
     else {
-      const source = sourceOf(context, peer, blockOf(peer), host);
+      const source = findSourceAddress(context, peer, blockOf(peer), host);
       remoteId(draft, peer.at, { host, port, key, source });
     }
   }
+
   const sources = ["0.0.0.0", "::"].flatMap((family) => {
-    return sourceOf(context, { at, parts: [] }, [], family) ?? [];
+    return findSourceAddress(context, { at, parts: [] }, [], family) ?? [];
   });
+
   const toSoa = find(scopes, "notify-to-soa");
   const options = {
     ...(port === 53 ? {} : { port }),
@@ -93,41 +109,47 @@ export function nsNotifyOf(servers: ServersContext): true | object {
   return Object.keys(options).length === 0 || options;
 }
 
-/** `source` of the list (BIND 9.20) goes before the statement `server`, and that before the zone. */
-function sourceOf(
+/**
+ * Finds the local address used to contact a server. The list's `source` (BIND 9.20) has priority,
+ * then the `server` statement, then the zone.
+ */
+function findSourceAddress(
   { draft, at, scopes, option }: ServersContext & { readonly option: string },
   list: Statement,
   peer: readonly Statement[],
   host: string,
 ): string | undefined {
   const suffix = host.includes(":") ? "-v6" : "";
-  const own = after(list.parts, `source${suffix}`);
-  if (own !== null) return sourceFor(draft, at, host, [own]);
-  const found = find([peer, ...scopes], option + suffix);
-  if (found === null) return undefined;
-  const port = after(found.parts, "port") ?? "*";
-  if (port !== "*") note(draft, found.at, `${keyword(found)}: the port is not mapped`);
-  return sourceFor(draft, found.at, host, [wordOf(found.parts[1])]);
+  const listSource = after(list.parts, `source${suffix}`);
+  if (listSource !== null) return sourceFor(draft, at, host, [listSource]);
+
+  const statement = find([peer, ...scopes], option + suffix);
+  if (statement === null) return undefined;
+
+  const port = after(statement.parts, "port") ?? "*";
+  if (port !== "*") note(draft, statement.at, `${keyword(statement)}: the port is not mapped`);
+  return sourceFor(draft, statement.at, host, [wordOf(statement.parts[1])]);
 }
 
-/** The block of the narrowest statement `server` that has the address. */
-function peerOf(peers: readonly Statement[], host: string): readonly Statement[] {
+/** Returns the block of the most specific `server` statement that covers the address. */
+function findPeerBlock(peers: readonly Statement[], host: string): readonly Statement[] {
   const address = parseAddress(host);
   if (address === null) return [];
-  const whole = { ...address, length: address.octets.length * 8 };
-  const found = peers
+
+  const hostPrefix = { ...address, length: address.octets.length * 8 };
+  const narrowest = peers
     .flatMap((peer) => {
       const text = wordOf(peer.parts[1]);
       const prefix = parsePrefix(
         text.includes("/") ? text : `${text}/${text.includes(":") ? 128 : 32}`,
       );
-      return typeof prefix !== "string" && covers(prefix, whole) ? [{ peer, prefix }] : [];
+      return typeof prefix !== "string" && covers(prefix, hostPrefix) ? [{ peer, prefix }] : [];
     })
     .sort((a, b) => b.prefix.length - a.prefix.length)[0];
-  return found === undefined ? [] : blockOf(found.peer);
+  return narrowest === undefined ? [] : blockOf(narrowest.peer);
 }
 
-function keyOf(peer: readonly Statement[]): string | null {
+function findPeerKey(peer: readonly Statement[]): string | null {
   const keys = find([peer], "keys");
   if (keys === null) return null;
   return wordOf(keys.parts[1]) || wordOf(blockOf(keys)[0]?.parts[0]) || null;
@@ -136,9 +158,9 @@ function keyOf(peer: readonly Statement[]): string | null {
 /** Adds notes for the settings of a server other than its key and source addresses. */
 export function notePeers(draft: Draft, peers: readonly Statement[]): void {
   for (const peer of peers) {
-    for (const one of blockOf(peer)) {
-      if (keyword(one) === "keys" || SOURCE_KEYS.includes(keyword(one))) continue;
-      note(draft, one.at, `server ${wordOf(peer.parts[1])}: ${keyword(one)} is not mapped`);
+    for (const setting of blockOf(peer)) {
+      if (keyword(setting) === "keys" || SOURCE_KEYS.includes(keyword(setting))) continue;
+      note(draft, setting.at, `server ${wordOf(peer.parts[1])}: ${keyword(setting)} is not mapped`);
     }
   }
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The options of a named.conf that are about the server as a whole: identity, cookies, limits. */
+/**
+ * Converts the server-wide options of a named.conf: identity, cookies, connection limits and rate
+ * limits.
+ */
 
 import { type Draft, note } from "../draft.ts";
 import { countOf, type Origin, setExempt, setIdentity, setOption } from "../settings.ts";
@@ -9,10 +12,10 @@ import { blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
 
 type Convert = (origin: Origin, value: string) => void;
 
-const textOf = (value: string): string => (value.toLowerCase() === "none" ? "" : value);
+const noneToEmpty = (value: string): string => (value.toLowerCase() === "none" ? "" : value);
 
-const SIMPLE: ReadonlyMap<string, Convert> = new Map<string, Convert>([
-  ["version", (origin, value) => setIdentity(origin, "version", textOf(value))],
+const SIMPLE_OPTIONS: ReadonlyMap<string, Convert> = new Map<string, Convert>([
+  ["version", (origin, value) => setIdentity(origin, "version", noneToEmpty(value))],
   ["answer-cookie", (origin, value) => setOption(origin, "cookies.enabled", !isNo(value))],
   ["require-server-cookie", (origin, value) => setOption(origin, "cookies.demand", !isNo(value))],
   ["max-udp-size", (origin, value) => setOption(origin, "udpPayloadSizeMax", countOf(value))],
@@ -31,9 +34,9 @@ const SIMPLE: ReadonlyMap<string, Convert> = new Map<string, Convert>([
   ],
 ]);
 
-/** What this module answers for, so that it needs no note of its own. */
+/** The options that this file converts, which therefore get no "not mapped" note. */
 export const SETTING_KEYS: readonly string[] = [
-  ...SIMPLE.keys(),
+  ...SIMPLE_OPTIONS.keys(),
   "hostname",
   "server-id",
   "cookie-secret",
@@ -46,20 +49,22 @@ export function fillSettings(
   scopes: readonly (readonly Statement[])[],
   lists: BindLists,
 ): void {
-  for (const [name, convert] of SIMPLE) {
-    const found = find(scopes, name);
-    if (found !== null) convert(originOf(draft, found), valueIn(found));
+  for (const [name, convert] of SIMPLE_OPTIONS) {
+    const statement = find(scopes, name);
+    if (statement !== null) convert(originOf(draft, statement), readValue(statement));
   }
-  fillNames(draft, find(scopes, "hostname"), find(scopes, "server-id"));
-  const secrets = scopes.flat().filter((one) => keyword(one) === "cookie-secret");
+
+  fillServerNames(draft, find(scopes, "hostname"), find(scopes, "server-id"));
+  const secrets = scopes.flat().filter((statement) => keyword(statement) === "cookie-secret");
   if (secrets.length > 0) {
-    setOption(originOf(draft, secrets[0]!), "cookies.secrets", secrets.map(valueIn));
+    setOption(originOf(draft, secrets[0]!), "cookies.secrets", secrets.map(readValue));
   }
+
   const limit = find(scopes, "rate-limit");
   if (limit !== null) fillRateLimit(draft, blockOf(limit), lists);
 }
 
-const valueIn = (statement: Statement | null): string => wordOf(statement?.parts[1]);
+const readValue = (statement: Statement | null): string => wordOf(statement?.parts[1]);
 
 function originOf(draft: Draft, statement: Statement, block = "options"): Origin {
   return { draft, at: statement.at, what: `${block}: ${keyword(statement)}` };
@@ -69,16 +74,22 @@ function originOf(draft: Draft, statement: Statement, block = "options"): Origin
  * `hostname` answers hostname.bind; `server-id` answers id.server and NSID, and is `none` by default.
  * Azimuth has one text for both names.
  */
-function fillNames(draft: Draft, hostname: Statement | null, serverId: Statement | null): void {
+function fillServerNames(
+  draft: Draft,
+  hostname: Statement | null,
+  serverId: Statement | null,
+): void {
   const written = serverId ?? hostname;
   if (written === null) return;
+
   const origin = originOf(draft, written);
-  const [host, id] = [textOf(valueIn(hostname)), textOf(valueIn(serverId))];
-  // `server-id hostname` is the name of the machine, as is our default.
+  const [host, id] = [noneToEmpty(readValue(hostname)), noneToEmpty(readValue(serverId))];
+  // `server-id hostname` means the name of the machine, which is also our default.
   if (id.toLowerCase() === "hostname") {
     if (host !== "") setIdentity(origin, "serverId", host);
     return;
   }
+
   setIdentity(origin, "nsid", id);
   if (id !== "" || hostname !== null) setIdentity(origin, "serverId", id || host);
   if (id !== "" && host !== "" && id !== host) {
@@ -90,8 +101,8 @@ function fillNames(draft: Draft, hostname: Statement | null, serverId: Statement
   }
 }
 
-/** Without a value of their own, these have that of `responses-per-second`. */
-const CLASSES = /^(?:referrals|nodata|nxdomains|errors)-per-second$/;
+/** Limits for single kinds of response. They default to `responses-per-second`. */
+const RESPONSE_KIND_LIMITS = /^(?:referrals|nodata|nxdomains|errors)-per-second$/;
 const RATE_KEYS: ReadonlySet<string> = new Set([
   "responses-per-second",
   "all-per-second",
@@ -104,29 +115,46 @@ const RATE_KEYS: ReadonlySet<string> = new Set([
 ]);
 
 function fillRateLimit(draft: Draft, block: readonly Statement[], lists: BindLists): void {
-  const get = (name: string): Statement | null => find([block], name);
+  const findOption = (name: string): Statement | null => find([block], name);
   const origin = (statement: Statement): Origin => originOf(draft, statement, "rate-limit");
-  const mode = isNo(valueIn(get("log-only")) || "no") ? "on" : "dry-run";
-  const [answers, all, slip] = [get("responses-per-second"), get("all-per-second"), get("slip")];
-  const rate = countOf(valueIn(answers) || "0");
+  const mode = isNo(readValue(findOption("log-only")) || "no") ? "on" : "dry-run";
+  const [answers, allPerSecond, slip] = [
+    findOption("responses-per-second"),
+    findOption("all-per-second"),
+    findOption("slip"),
+  ];
+
+  const rate = countOf(readValue(answers) || "0");
   if (answers !== null && rate !== 0) {
     setOption(origin(answers), "rateLimit.mode", mode);
     setOption(origin(answers), "rateLimit.answersPerSecond", rate);
-    // BIND saves up no more than the answers of one second.
+    // BIND allows a burst of at most one second's answers.
     setOption(origin(answers), "rateLimit.answersAtOnce", rate);
-    setOption(origin(slip ?? answers), "rateLimit.slip", countOf(valueIn(slip) || "2"));
+    setOption(origin(slip ?? answers), "rateLimit.slip", countOf(readValue(slip) || "2"));
   }
-  if (all !== null && valueIn(all) !== "0") {
-    setOption(origin(all), "rateLimit.requestMode", mode);
-    setOption(origin(all), "rateLimit.requestsPerAddress", countOf(valueIn(all)));
-    setOption(origin(all), "rateLimit.requestsPerNetwork", countOf(valueIn(all)));
+
+  if (allPerSecond !== null && readValue(allPerSecond) !== "0") {
+    setOption(origin(allPerSecond), "rateLimit.requestMode", mode);
+    setOption(
+      origin(allPerSecond),
+      "rateLimit.requestsPerAddress",
+      countOf(readValue(allPerSecond)),
+    );
+    setOption(
+      origin(allPerSecond),
+      "rateLimit.requestsPerNetwork",
+      countOf(readValue(allPerSecond)),
+    );
   }
-  const exempt = get("exempt-clients");
+
+  const exempt = findOption("exempt-clients");
   if (exempt !== null) fillExempt(origin(exempt), exempt, lists);
-  for (const one of block) {
-    const isImplied = CLASSES.test(keyword(one)) && countOf(valueIn(one)) === rate;
-    if (RATE_KEYS.has(keyword(one)) || isImplied) continue;
-    note(draft, one.at, `${origin(one).what} is not mapped`);
+
+  for (const option of block) {
+    const isImplied =
+      RESPONSE_KIND_LIMITS.test(keyword(option)) && countOf(readValue(option)) === rate;
+    if (RATE_KEYS.has(keyword(option)) || isImplied) continue;
+    note(draft, option.at, `${origin(option).what} is not mapped`);
   }
 }
 
@@ -134,6 +162,7 @@ function fillExempt(origin: Origin, statement: Statement, lists: BindLists): voi
   const { draft, at, what } = origin;
   const rows = rowsOf({ draft, lists, at, what }, blockOf(statement));
   if (rows === null) note(draft, at, `${what} is left out as a whole: it has exceptions (!)`);
+
   const clients = (rows ?? []).flatMap(({ prefix, key }) => {
     if (key !== null) return [`key ${key}`];
     return prefix === null ? ["0.0.0.0/0", "::/0"] : [prefix];

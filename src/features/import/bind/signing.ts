@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** How BIND signs a zone: `dnssec-policy`, or `auto-dnssec` and `inline-signing` of older versions. */
+/**
+ * Reads how BIND signs a zone, from `dnssec-policy` or from `auto-dnssec` and `inline-signing` of
+ * older versions. `../signing.ts` converts the result to Azimuth's options.
+ */
 import { resolve } from "node:path";
 import { DAY_SECS } from "../../../steering/resource/signing.ts";
 import { type Draft, note } from "../draft.ts";
@@ -9,7 +12,10 @@ import { after, blockOf, find, keyword, type Statement, wordOf } from "./text.ts
 
 export const SIGNING_KEYS = ["dnssec-policy", "inline-signing", "auto-dnssec", "key-directory"];
 
-/** Of a policy: what is converted, or what Azimuth observes by itself. */
+/**
+ * The settings of a policy that get no note: they are converted, or Azimuth determines the value by
+ * itself.
+ */
 const POLICY_KEYS = new Set([
   "keys",
   "nsec3param",
@@ -27,28 +33,33 @@ const POLICY_KEYS = new Set([
 
 export interface SigningContext {
   readonly draft: Draft;
-  /** By their names in lower case. */
+  /** The `dnssec-policy` statements, by lower-case name. */
   readonly policies: ReadonlyMap<string, Statement>;
   /** The option `directory`. */
   readonly base: string;
 }
 
-/** Null if BIND does not sign the zone. */
+/** Returns the key folder and the signing settings of a zone, or null if BIND does not sign it. */
 export function signerOf(
   { draft, policies, base }: SigningContext,
   scopes: readonly (readonly Statement[])[],
 ): FormerSigner | null {
-  const word = (key: string): string => wordOf(find(scopes, key)?.parts[1]);
-  const keys = resolve(base, word("key-directory"));
-  const name = word("dnssec-policy").toLowerCase();
+  const readOption = (key: string): string => wordOf(find(scopes, key)?.parts[1]);
+  const keys = resolve(base, readOption("key-directory"));
+  const name = readOption("dnssec-policy").toLowerCase();
+
   if (name === "" || name === "none") {
-    const isInline = name === "" && word("inline-signing") !== "" && !isNo(word("inline-signing"));
-    return isInline || /^(?:allow|maintain)$/i.test(word("auto-dnssec"))
+    const isInline =
+      name === "" && readOption("inline-signing") !== "" && !isNo(readOption("inline-signing"));
+    return isInline || /^(?:allow|maintain)$/i.test(readOption("auto-dnssec"))
       ? { name: "bind", keys }
       : null;
   }
+
   const policy = policies.get(name);
-  if (policy !== undefined) return { name, keys, ...settingsOf(draft, name, blockOf(policy)) };
+  if (policy !== undefined)
+    return { name, keys, ...readPolicySettings(draft, name, blockOf(policy)) };
+
   const { at } = find(scopes, "dnssec-policy")!;
   if (name === "insecure") {
     note(
@@ -60,50 +71,64 @@ export function signerOf(
   return { name: "bind", keys };
 }
 
-function settingsOf(draft: Draft, name: string, block: readonly Statement[]) {
-  const say = ({ at }: Statement, text: string) =>
+function readPolicySettings(draft: Draft, name: string, block: readonly Statement[]) {
+  const addNote = ({ at }: Statement, text: string) =>
     note(draft, at, `dnssec-policy ${name}: ${text}`);
-  for (const one of block)
-    if (!POLICY_KEYS.has(keyword(one))) say(one, `${keyword(one)} is not mapped`);
-  const read = (one: Statement, text: string): number | undefined => {
-    const secs = /^unlimited$/i.test(text) ? 0 : durationOf(text);
-    if (secs === undefined) say(one, `${text} is not a duration`);
+
+  for (const setting of block)
+    if (!POLICY_KEYS.has(keyword(setting))) addNote(setting, `${keyword(setting)} is not mapped`);
+
+  const parseSecs = (statement: Statement, text: string): number | undefined => {
+    const secs = /^unlimited$/i.test(text) ? 0 : parseDuration(text);
+    if (secs === undefined) addNote(statement, `${text} is not a duration`);
     return secs;
   };
-  const secs = (key: string): number | undefined => {
-    const one = find([block], key);
-    return one === null ? undefined : read(one, wordOf(one.parts[1]));
+  const readSecs = (key: string): number | undefined => {
+    const setting = find([block], key);
+    return setting === null ? undefined : parseSecs(setting, wordOf(setting.parts[1]));
   };
-  const keys = block.filter((one) => keyword(one) === "keys").flatMap(blockOf);
+
+  const keys = block.filter((setting) => keyword(setting) === "keys").flatMap(blockOf);
   for (const key of keys) {
     const store = after(key.parts, "key-store");
-    if (store !== null) say(key, `name the folder of key-store ${store} when you import the keys`);
+    if (store !== null)
+      addNote(key, `name the folder of key-store ${store} when you import the keys`);
   }
-  const lifetime = (...roles: string[]): number | undefined => {
+
+  const readLifetime = (...roles: string[]): number | undefined => {
     const key = find([keys], ...roles);
-    return key === null ? undefined : read(key, after(key.parts, "lifetime") ?? "unlimited");
+    return key === null ? undefined : parseSecs(key, after(key.parts, "lifetime") ?? "unlimited");
   };
+
   const nsec3 = find([block], "nsec3param");
   if (nsec3 !== null && !isNo(after(nsec3.parts, "optout") ?? "no"))
-    say(nsec3, "optout is not mapped");
-  const safety = Math.max(secs("publish-safety") ?? 3600, secs("retire-safety") ?? 3600);
+    addNote(nsec3, "optout is not mapped");
+
+  const safetySecs = Math.max(
+    readSecs("publish-safety") ?? 3600,
+    readSecs("retire-safety") ?? 3600,
+  );
   return {
     hasNsec3: nsec3 !== null,
-    validitySecs: secs("signatures-validity"),
-    refreshSecs: secs("signatures-refresh") ?? 5 * DAY_SECS,
-    zskSecs: lifetime("zsk"),
-    kskSecs: lifetime("ksk", "csk"),
-    dnskeyTtlSecs: secs("dnskey-ttl"),
-    marginSecs: safety + (secs("zone-propagation-delay") ?? 300),
+    validitySecs: readSecs("signatures-validity"),
+    refreshSecs: readSecs("signatures-refresh") ?? 5 * DAY_SECS,
+    zskSecs: readLifetime("zsk"),
+    kskSecs: readLifetime("ksk", "csk"),
+    dnskeyTtlSecs: readSecs("dnskey-ttl"),
+    marginSecs: safetySecs + (readSecs("zone-propagation-delay") ?? 300),
   };
 }
 
-/** As a TTL, or by ISO 8601, where BIND counts 31 days for a month. */
-function durationOf(written: string): number | undefined {
+/**
+ * Parses a duration into seconds. It is written like a TTL or in ISO 8601, where BIND counts 31
+ * days for a month.
+ */
+function parseDuration(written: string): number | undefined {
   const text = written.toLowerCase();
   if (!text.startsWith("p")) return secondsOf(text, TIME_UNITS);
+
   const [date, time] = text.slice(1).split("t");
-  const days = secondsOf(date || "0", { ...TIME_UNITS, m: 31 * DAY_SECS, y: 365 * DAY_SECS });
-  const rest = secondsOf(time || "0", TIME_UNITS);
-  return days === undefined || rest === undefined ? undefined : days + rest;
+  const dateSecs = secondsOf(date || "0", { ...TIME_UNITS, m: 31 * DAY_SECS, y: 365 * DAY_SECS });
+  const timeSecs = secondsOf(time || "0", TIME_UNITS);
+  return dateSecs === undefined || timeSecs === undefined ? undefined : dateSecs + timeSecs;
 }

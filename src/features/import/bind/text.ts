@@ -16,6 +16,7 @@ import {
   readIncluded,
 } from "../draft.ts";
 
+/** A word, or a block in braces. */
 export type Part = string | readonly Statement[];
 
 export interface Statement {
@@ -29,35 +30,41 @@ export const blockOf = ({ parts }: Statement): readonly Statement[] =>
 
 export const wordOf = (part: Part | undefined): string => (typeof part === "string" ? part : "");
 
-/** What follows the first word, as named.conf has it. */
+/** Prints everything after the first word of a statement, in the syntax of named.conf. */
 export function listText({ parts }: Statement): string {
-  const textOf = (some: readonly Part[]): string =>
-    some
+  const printParts = (someParts: readonly Part[]): string =>
+    someParts
       .map((part) =>
         typeof part === "string"
           ? part
-          : `{ ${part.map((one) => `${textOf(one.parts)}; `).join("")}}`,
+          : `{ ${part.map((statement) => `${printParts(statement.parts)}; `).join("")}}`,
       )
       .join(" ");
-  return textOf(parts.slice(1));
+  return printParts(parts.slice(1));
 }
 
-/** The word that a statement begins with: BIND takes all words in any case. */
+/** The first word of a statement, in lower case, because BIND ignores case. */
 export const keyword = ({ parts }: Statement): string => wordOf(parts[0]).toLowerCase();
 
-/** The last statement of one of these names, looked for from the inner scope to the outer. */
+/**
+ * Finds the last statement with one of these keywords in the innermost scope that has any. `scopes`
+ * begin with the innermost.
+ */
 export function find(
   scopes: readonly (readonly Statement[])[],
   ...names: string[]
 ): Statement | null {
   for (const scope of scopes) {
-    const found = scope.findLast((one) => names.includes(keyword(one)));
-    if (found !== undefined) return found;
+    const match = scope.findLast((statement) => names.includes(keyword(statement)));
+    if (match !== undefined) return match;
   }
   return null;
 }
 
-/** An element of an access list. Its `!` is a word of its own, or the beginning of one. */
+/**
+ * Separates the `!` from an element of an access list. It may be a word of its own, or the start of
+ * the first word.
+ */
 export function splitNegation({ parts }: Statement): {
   isNegated: boolean;
   parts: readonly Part[];
@@ -67,31 +74,34 @@ export function splitNegation({ parts }: Statement): {
   return { isNegated: true, parts: first === "!" ? rest : [first.slice(1), ...rest] };
 }
 
-/** The word that stands after `name`. */
+/** Returns the word that follows the word `name`, or null. */
 export function after(parts: readonly Part[], name: string): string | null {
-  const at = parts.findIndex((part) => wordOf(part).toLowerCase() === name);
-  const found = at < 0 ? undefined : parts[at + 1];
-  return typeof found === "string" ? found : null;
+  const index = parts.findIndex((part) => wordOf(part).toLowerCase() === name);
+  const next = index < 0 ? undefined : parts[index + 1];
+  return typeof next === "string" ? next : null;
 }
 
 interface Token {
   readonly text: string;
   readonly line: number;
-  /** Punctuation is not; `"{"` in quotes is a word. */
+  /** False for punctuation. A quoted `"{"` is a word. */
   readonly word: boolean;
 }
 
+/** The groups are: white space or a comment, a quoted string, punctuation, a bare word. */
 const TOKENS =
   /(\s+|#[^\n]*|\/\/[^\n]*|\/\*[\s\S]*?\*\/)|"((?:\\[\s\S]|[^"\\])*)"|([{};])|((?:[^\s{};"#/]|\/(?![/*]))+)/y;
 
-function tokensOf(text: string, file: string): readonly Token[] {
+function tokenize(text: string, file: string): readonly Token[] {
   const tokens: Token[] = [];
   const pattern = new RegExp(TOKENS);
   let line = 1;
-  for (let at = 0; at < text.length; at = pattern.lastIndex) {
-    pattern.lastIndex = at;
+
+  for (let offset = 0; offset < text.length; offset = pattern.lastIndex) {
+    pattern.lastIndex = offset;
     const match = pattern.exec(text);
     if (match === null) throw new ImportError({ file, line }, "a quote or comment is not closed");
+
     const [whole, , quoted, mark, word] = match;
     if (mark !== undefined) tokens.push({ text: mark, line, word: false });
     else if (quoted !== undefined || word !== undefined) {
@@ -106,47 +116,54 @@ function tokensOf(text: string, file: string): readonly Token[] {
 /** All statements of a file and of what it includes. Throws an ImportError. */
 export function bindStatements(file: string, read: ReadText): readonly Statement[] {
   const folder = folderOf(file);
-  return statementsOf(file, read, 0, { file, line: 0 }, { folder, directory: null });
+  return parseFile(file, read, 0, { file, line: 0 }, { folder, directory: null });
 }
 
-/** Where relative names are looked for. */
+/** The folders in which relative file names are resolved. */
 interface Bases {
-  /** That of the first file: BIND is taken to have been started there. */
+  /** The folder of the first file. BIND is assumed to have been started there. */
   readonly folder: string;
-  /** The option `directory`, from the line on which it stands: BIND goes there at once. */
+  /**
+   * The option `directory`. It applies from its own line on, because BIND changes to that folder at
+   * once.
+   */
   directory: string | null;
 }
 
-function includedBy(pattern: string, { folder, directory }: Bases): readonly string[] {
+function resolveInclude(pattern: string, { folder, directory }: Bases): readonly string[] {
   const files = includedFiles(pattern, directory ?? folder);
-  return directory === null || files.some((one) => existsSync(one))
+  return directory === null || files.some((file) => existsSync(file))
     ? files
     : includedFiles(pattern, folder);
 }
 
-/** Of blocks in blocks, which are read by recursion. */
+/** The limit on nested blocks, which are parsed by recursion. */
 const LEVELS_MAX = 64;
 
-function statementsOf(
+function parseFile(
   file: string,
   read: ReadText,
   depth: number,
-  from: Place,
+  includedAt: Place,
   bases: Bases,
 ): readonly Statement[] {
-  const tokens = tokensOf(readIncluded(file, read, depth, from), file);
+  const tokens = tokenize(readIncluded(file, read, depth, includedAt), file);
   let next = 0;
-  const include = (statement: Statement): readonly Statement[] => {
+
+  const expandInclude = (statement: Statement): readonly Statement[] => {
     const value = wordOf(statement.parts[1]);
     if (keyword(statement) === "directory") bases.directory = resolve(bases.folder, value);
     if (keyword(statement) !== "include" || value === "") return [statement];
-    return includedBy(value, bases).flatMap((one) =>
-      statementsOf(one, read, depth + 1, statement.at, bases),
+    return resolveInclude(value, bases).flatMap((includedFile) =>
+      parseFile(includedFile, read, depth + 1, statement.at, bases),
     );
   };
-  const block = (opened: Place | null, level: number): readonly Statement[] => {
-    if (level > LEVELS_MAX) throw new ImportError(opened!, `more than ${LEVELS_MAX} nested blocks`);
-    const out: Statement[] = [];
+
+  const parseBlock = (openedAt: Place | null, level: number): readonly Statement[] => {
+    if (level > LEVELS_MAX)
+      throw new ImportError(openedAt!, `more than ${LEVELS_MAX} nested blocks`);
+
+    const statements: Statement[] = [];
     let parts: Part[] = [];
     let line = 0;
     for (; next < tokens.length; next += 1) {
@@ -156,17 +173,19 @@ function statementsOf(
       if (token.word) parts.push(token.text);
       else if (token.text === "{") {
         next += 1;
-        parts.push(block({ file, line: token.line }, level + 1));
+        parts.push(parseBlock({ file, line: token.line }, level + 1));
       } else if (token.text === ";") {
-        if (parts.length > 0) append(out, include({ at, parts }));
+        if (parts.length > 0) append(statements, expandInclude({ at, parts }));
         parts = [];
-      } else if (opened === null) throw new ImportError(at, "} without {");
+      } else if (openedAt === null) throw new ImportError(at, "} without {");
       else if (parts.length > 0) throw new ImportError(at, "; is missing before }");
-      else return out;
+      else return statements;
     }
-    if (opened !== null) throw new ImportError(opened, "{ without }");
+
+    if (openedAt !== null) throw new ImportError(openedAt, "{ without }");
     if (parts.length > 0) throw new ImportError({ file, line }, "; is missing at the end");
-    return out;
+    return statements;
   };
-  return block(null, 0);
+
+  return parseBlock(null, 0);
 }

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The statements `tls` of a named.conf, for other servers and for listeners. */
+/**
+ * Reads the `tls` statements of a named.conf, which are used for remote servers and for listeners.
+ */
 import { resolve } from "node:path";
 import type { RemoteTls } from "../draft.ts";
 import { after, blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
@@ -8,12 +10,15 @@ export interface BindTls {
   /** By lower-case name. `hostname` is "" if the statement has none. */
   readonly statements: ReadonlyMap<string, RemoteTls>;
   readonly port: string;
-  /** A listener has `ca-file`. Rules do not say which listener they mean, so all for TLS then need a certificate. */
+  /**
+   * Whether a listener has `ca-file`, and so requires client certificates. Access rules do not name
+   * their listener, so all rules for TLS then require one.
+   */
   readonly asksClients: boolean;
 }
 
 export function readTls(
-  named: ReadonlyMap<string, Statement>,
+  tlsStatements: ReadonlyMap<string, Statement>,
   options: readonly Statement[],
   base: string,
 ): BindTls {
@@ -21,11 +26,13 @@ export function readTls(
     const read = (name: string): string => wordOf(find([blockOf(statement)], name)?.parts[1]);
     const readPath = (name: string) => (read(name) === "" ? undefined : resolve(base, read(name)));
     const [certificate, key] = [readPath("cert-file"), readPath("key-file")];
-    // Early releases of 9.18 have the shorter word.
+    // Early releases of 9.18 call it `hostname`.
     const hostname = read("remote-hostname") || read("hostname");
     return { hostname, ca: readPath("ca-file"), ...(certificate && key && { certificate, key }) };
   };
-  const statements = new Map([...named].map(([name, statement]) => [name, convert(statement)]));
+  const statements = new Map(
+    [...tlsStatements].map(([name, statement]) => [name, convert(statement)]),
+  );
 
   const asksClients = options
     .filter((option) => /^listen-on(?:-v6)?$/.test(keyword(option)))

@@ -2,8 +2,8 @@
 /**
  * Converts the `update-policy` of a zone to the rules of each key.
  *
- * The first rule that matches decides, there as here. So a rule without an equivalent is left out if
- * it grants, and applies to more than it did if it denies.
+ * The first matching rule decides, in BIND as in Azimuth. So that no key gains rights, a `grant`
+ * without an equivalent is left out, and such a `deny` is widened.
  */
 import { isMetaType, Type, typeNumber, typeText } from "../../../dns/protocol/iana.ts";
 import { isSubdomain, nameFromText } from "../../../dns/protocol/names.ts";
@@ -11,7 +11,7 @@ import { type Draft, note, wireName } from "../draft.ts";
 import { patternsOf, type Reach, withNames, type ZoneRule } from "../rights.ts";
 import { blockOf, keyword, type Statement, wordOf } from "./text.ts";
 
-/** Kinds of rules that are converted. */
+/** The kinds of rule that are converted, and which names each covers relative to its own name. */
 const REACH = new Map<string, Reach>([
   ["name", "equal"],
   ["subdomain", "subOrEqual"],
@@ -26,64 +26,79 @@ const KERBEROS = /^(?:krb5|ms)-/;
 /** BIND leaves these out of a rule without types. */
 const NOT_BY_DEFAULT = ["SOA", "NS", "RRSIG"];
 
-/** By the id of each key that is granted something. */
+/** Returns the rules of each key, by key id. A key that is granted nothing is omitted. */
 export function policyOf(
   draft: Draft,
   apex: string,
   policy: Statement,
 ): ReadonlyMap<string, readonly ZoneRule[]> {
   const byKey = new Map<string, ZoneRule[]>();
+
   if (wordOf(policy.parts[1]) !== "") {
     const text = "update-policy local is left out: BIND creates a new key at each start";
     note(draft, policy.at, `zone ${apex}: ${text}`);
   }
+
   for (const rule of blockOf(policy)) {
-    const tell = (text: string): void =>
+    const addNote = (text: string): void =>
       note(draft, rule.at, `zone ${apex}: update-policy: ${text}`);
-    for (const [id, made] of rulesOf(draft, apex, rule, tell)) {
-      byKey.set(id, [...(byKey.get(id) ?? []), made]);
+    for (const [id, converted] of convertRule(draft, apex, rule, addNote)) {
+      byKey.set(id, [...(byKey.get(id) ?? []), converted]);
     }
   }
+
   return new Map([...byKey].filter(([, rules]) => rules.some(({ deny }) => !deny)));
 }
 
-function rulesOf(
+function convertRule(
   { keys }: Draft,
   apex: string,
   statement: Statement,
-  tell: (text: string) => void,
+  addNote: (text: string) => void,
 ): readonly (readonly [id: string, rule: ZoneRule])[] {
-  const [, identity = "", written = "", ...rest] = statement.parts.map(wordOf);
-  const kind = written.toLowerCase();
+  const [, identity = "", writtenKind = "", ...rest] = statement.parts.map(wordOf);
+  const kind = writtenKind.toLowerCase();
   const isGrant = keyword(statement) === "grant";
   const [name = "", ...typeWords] = kind === "zonesub" ? [apex, ...rest] : rest;
+
   const reach = REACH.get(kind);
   if (reach === undefined && (isGrant || KERBEROS.test(kind))) {
-    tell(`a rule of the kind ${kind} is left out: only shared keys are supported`);
+    addNote(`a rule of the kind ${kind} is left out: only shared keys are supported`);
     return [];
   }
-  const typed = typeRules(typeWords, isGrant, tell);
+
+  const rulesByType = convertTypes(typeWords, isGrant, addNote);
   if (reach === undefined) {
-    tell(
+    addNote(
       `a deny rule of the kind ${kind} is not supported, so it now applies to all keys and names`,
     );
-    return [...keys.values()].flatMap(({ id }) => typed.map((rule) => [id, rule] as const));
+    return [...keys.values()].flatMap(({ id }) => rulesByType.map((rule) => [id, rule] as const));
   }
-  const signers = signersOf(keys, identity);
-  if (signers.length === 0) tell(`a rule is left out: no key matches ${identity}`);
+
+  const matchingKeys = findMatchingKeys(keys, identity);
+  if (matchingKeys.length === 0) addNote(`a rule is left out: no key matches ${identity}`);
+
   const base = kind === "wildcard" ? name.replace(/^\*\.?/, "") || "." : name;
-  return signers.flatMap(([keyName, id]) => {
+  return matchingKeys.flatMap(([keyName, id]) => {
     const names = patternsOf(kind.startsWith("self") ? keyName : base, reach, apex);
-    return typed.flatMap((rule) => withNames(rule, names) ?? []).map((rule) => [id, rule] as const);
+    return rulesByType
+      .flatMap((rule) => withNames(rule, names) ?? [])
+      .map((rule) => [id, rule] as const);
   });
 }
 
-/** Names and ids. An identity may be a wildcard. */
-function signersOf(keys: Draft["keys"], identity: string): readonly (readonly [string, string])[] {
+/**
+ * Returns the name and id of each key that matches the identity of a rule, which may be a wildcard.
+ */
+function findMatchingKeys(
+  keys: Draft["keys"],
+  identity: string,
+): readonly (readonly [string, string])[] {
   if (!/^\*(?:\.|$)/.test(identity)) {
     const key = keys.get(wireName(identity));
     return key === undefined ? [] : [[wireName(identity), key.id]];
   }
+
   const parent = nameFromText(identity.slice(2) || ".");
   return [...keys].flatMap(([name, { id }]) => {
     const wire = nameFromText(name);
@@ -92,40 +107,46 @@ function signersOf(keys: Draft["keys"], identity: string): readonly (readonly [s
   });
 }
 
-/** The types of one rule, as rules without names. */
-function typeRules(
+/**
+ * Converts the type list of one rule to rules without names. A type may have a limit on its
+ * records, as in `A(2)`.
+ */
+function convertTypes(
   words: readonly string[],
   isGrant: boolean,
-  tell: (text: string) => void,
+  addNote: (text: string) => void,
 ): readonly ZoneRule[] {
   const deny = isGrant ? {} : { deny: true };
   if (words.length === 0) return [{ exceptTypes: NOT_BY_DEFAULT, ...deny }];
-  const plain: number[] = [];
-  const counted: number[] = [];
+
+  const plainTypes: number[] = [];
+  const limitedTypes: number[] = [];
   for (const word of words) {
-    const [, name = "", most = "0"] = /^([^(]*)(?:\((\d+)\))?$/.exec(word) ?? [];
+    const [, name = "", recordLimit = "0"] = /^([^(]*)(?:\((\d+)\))?$/.exec(word) ?? [];
     const type = typeNumber(name);
     if (type < 0 || (type !== Type.ANY && isMetaType(type))) {
-      tell(
+      addNote(
         `the type ${word} is unknown, so ${isGrant ? "it is left out" : "all types are denied"}`,
       );
-      if (!isGrant) plain.push(Type.ANY);
-    } else if (isGrant && Number(most) > 0) {
+      if (!isGrant) plainTypes.push(Type.ANY);
+    } else if (isGrant && Number(recordLimit) > 0) {
       // Leaving it out is not enough: a later rule might grant it without the limit.
-      tell(
+      addNote(
         `${word} is denied instead of granted, because Azimuth cannot limit the number of records`,
       );
-      counted.push(type);
-    } else plain.push(type);
+      limitedTypes.push(type);
+    } else plainTypes.push(type);
   }
-  const ruleOf = (types: readonly number[], more: ZoneRule): readonly ZoneRule[] => {
+
+  const buildRules = (types: readonly number[], fields: ZoneRule): readonly ZoneRule[] => {
     if (types.length === 0) return [];
-    return [types.includes(Type.ANY) ? more : { types: types.map(typeText), ...more }];
+    return [types.includes(Type.ANY) ? fields : { types: types.map(typeText), ...fields }];
   };
-  const limited = ruleOf(counted, { deny: true });
-  // The limit of a type that is named counts before that of ANY.
-  const isNamedFirst = counted.includes(Type.ANY) && !plain.includes(Type.ANY);
-  if (!isNamedFirst) return [...limited, ...ruleOf(plain, deny)];
-  const unlimited = plain.filter((type) => !counted.includes(type));
-  return [...ruleOf(unlimited, deny), ...limited];
+  const limited = buildRules(limitedTypes, { deny: true });
+
+  // The limit of an explicitly named type takes precedence over that of ANY.
+  const isNamedFirst = limitedTypes.includes(Type.ANY) && !plainTypes.includes(Type.ANY);
+  if (!isNamedFirst) return [...limited, ...buildRules(plainTypes, deny)];
+  const unlimited = plainTypes.filter((type) => !limitedTypes.includes(type));
+  return [...buildRules(unlimited, deny), ...limited];
 }

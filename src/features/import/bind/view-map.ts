@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The map that gives each client its view, and the view of each row.
+ * Builds the Azimuth map that replaces BIND's choice of a view. A row is a location of that map,
+ * such as a country, and each row is assigned one view.
  *
- * Places become rows, so they follow later versions of the database. Every address for which BIND
- * chooses another view than the row of its place becomes a network of the map. That one rule covers
- * lists of networks, exceptions from places, cities, and private networks that the database places.
+ * Geographic places become rows, so they follow later versions of the database. Every address for
+ * which BIND chooses another view than that of its place's row becomes an explicit network of the
+ * map. This one rule covers lists of networks, exceptions from places, cities, and private networks
+ * that the database locates.
  */
 import { getOrCompute } from "../../../base/common/remembered.ts";
 import { stepsOfDatabase } from "../../../steering/geo/build.ts";
@@ -19,24 +21,24 @@ import type { Client } from "./match.ts";
 import type { Places } from "./places.ts";
 
 export interface ViewMap {
-  /** The row of `maps`. */
+  /** The map's entry under `maps` in azimuth.yaml. */
   readonly fields: object;
-  /** Views by location. */
+  /** The index of the view for each location. */
   readonly rows: ReadonlyMap<string, number>;
   readonly networkCount: number;
-  /** Some networks were taken from the database. */
+  /** Whether some networks were copied from the database, and so do not follow its updates. */
   readonly hasSnapshot: boolean;
 }
 
 export interface ViewChoice {
-  /** Of the views. The first is the usual one. */
+  /** The names of the views. The first is the usual view. */
   readonly names: readonly string[];
-  /** An index of `names`. */
+  /** Returns the view of a client, as an index into `names`. */
   readonly choose: (client: Client) => number;
 }
 
 const USUAL = 0;
-/** Such clients are looked up by the IPv4 address in theirs. */
+/** IPv6 networks that embed an IPv4 address. Their clients are looked up by that address. */
 const EMBEDDED = embeddedPrefixes.map((text) => parsePrefix(text) as Prefix);
 
 export function buildViewMap(
@@ -47,7 +49,8 @@ export function buildViewMap(
   const rows = new Map([["default", USUAL]]);
   const locate = (place: Places["all"][number]) => pathOfRecord(place, "subdivision") || "default";
   for (const place of places.all) {
-    // Those of a country without a known region get what BIND gives them.
+    // Clients whose region is unknown need a row too, so the country gets one as well as the
+    // region.
     for (const wider of [
       { ...place, subdivision: "", city: "" },
       { ...place, city: "" },
@@ -64,6 +67,7 @@ export function buildViewMap(
     viewsByPlace,
     hasPlaces,
   });
+
   const networks = new Map<string, { readonly prefixes: readonly string[] }>();
   if (!hasPlaces)
     for (const location of rows.keys()) if (location !== "default") rows.delete(location);
@@ -73,7 +77,7 @@ export function buildViewMap(
     rows.set(`net/${id}`, view);
   }
 
-  // A map without a database needs some place for its clients, though no row names it.
+  // A map without a database needs a default place for its clients, although no row refers to it.
   const geography = hasPlaces ? places.fields : { default: "EU" };
   const fields = {
     ...geography,
@@ -85,27 +89,32 @@ export function buildViewMap(
 
 interface Rows {
   readonly choose: ViewChoice["choose"];
-  /** What the rows give, by index of the place. */
+  /** The view that the rows assign to each place, by its index. */
   readonly viewsByPlace: readonly number[];
   readonly hasPlaces: boolean;
 }
 
+/**
+ * Lists, for each view, the networks that the map must name explicitly because rows alone would not
+ * give them that view.
+ */
 function listNetworks({ classes, steps }: AddressClasses, places: Places, rows: Rows) {
   const { choose, viewsByPlace, hasPlaces } = rows;
   const choices = classes.map(({ networks, rangeCount }) =>
     rangeCount === 0 ? [] : places.all.map((place) => choose({ networks, place })),
   );
-  const isEverywhereAlike = choices.map((views) => views.every((view) => view === views[0]));
+  const isSameInAllPlaces = choices.map((views) => views.every((view) => view === views[0]));
 
   let hasSnapshot = false;
-  const findException = (index: number, place: number): number => {
-    const { isPrivate } = classes[index]!;
-    const view = choices[index]![place]!;
-    // Our maps do not ask a database for private addresses.
-    const byRow = isPrivate ? USUAL : viewsByPlace[place]!;
+  const findException = (classIndex: number, place: number): number => {
+    const { isPrivate } = classes[classIndex]!;
+    const view = choices[classIndex]![place]!;
+    // Our maps do not look up private addresses in a database.
+    const rowView = isPrivate ? USUAL : viewsByPlace[place]!;
     // A listed network is written whole, so that it keeps its view when the database changes.
-    if (isEverywhereAlike[index]) return view === USUAL && (isPrivate || !hasPlaces) ? NONE : view;
-    if (view === byRow) return NONE;
+    if (isSameInAllPlaces[classIndex])
+      return view === USUAL && (isPrivate || !hasPlaces) ? NONE : view;
+    if (view === rowView) return NONE;
     hasSnapshot = true;
     return view;
   };

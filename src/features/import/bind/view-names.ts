@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Merges the versions that views have of one zone. What is equal in all of them stays in the zone
- * file, and each other name and type gets the answer of every view.
+ * Merges the versions of one zone that different views have. Records that are equal in all versions
+ * stay in the zone file. Every other record set is returned with its data for each view, so that it
+ * can be steered.
  */
 import { isSteerable, typeNumber } from "../../../dns/protocol/iana.ts";
 import { type RecordSet, setOf } from "../../../steering/translate/form.ts";
@@ -23,7 +24,7 @@ export interface Version {
 export interface VaryingSet {
   readonly owner: string;
   readonly type: string;
-  /** By version; null if it has no data. */
+  /** One set for each version; null where that version has no data. */
   readonly sets: readonly (RecordSet | null)[];
 }
 
@@ -40,54 +41,63 @@ export interface MergedZone {
 }
 
 interface Answer extends TextSet {
-  /** Its data is a name outside of the zone, whose addresses are meant. */
+  /** Set if the data is a name outside the zone, which is to be resolved to addresses. */
   readonly isHost?: true;
 }
 
 /** By type. */
 type Answers = ReadonlyMap<string, Answer>;
 
-interface OpenVersion extends Version {
+interface IndexedVersion extends Version {
   readonly lookup: Lookup;
 }
 
-/** The first version is that of the usual view. It stands for all where they cannot be merged. */
-export function mergeVersions(apex: string, given: readonly Version[]): MergedZone {
-  const versions = given.map((version) => ({
+/**
+ * The first version is that of the usual view. It is served to all clients where the versions
+ * cannot be merged.
+ */
+export function mergeVersions(apex: string, rawVersions: readonly Version[]): MergedZone {
+  const versions = rawVersions.map((version) => ({
     ...version,
     lookup: createLookup(apex, version.nodes),
   }));
-  const merged: MergedZone = { nodes: new Map(given[0]!.nodes), varying: [], differences: [] };
-  for (const owner of new Set(given.flatMap(({ nodes }) => [...nodes.keys()]))) {
-    const written = new Set(given.map(({ nodes }) => describeNode(nodes.get(owner))));
-    if (written.size > 1) mergeOwner(merged, versions, apex, owner);
+
+  const merged: MergedZone = {
+    nodes: new Map(rawVersions[0]!.nodes),
+    varying: [],
+    differences: [],
+  };
+  for (const owner of new Set(rawVersions.flatMap(({ nodes }) => [...nodes.keys()]))) {
+    const distinctNodes = new Set(rawVersions.map(({ nodes }) => describeNode(nodes.get(owner))));
+    if (distinctNodes.size > 1) mergeOwner(merged, versions, apex, owner);
   }
   return merged;
 }
 
 function mergeOwner(
   merged: MergedZone,
-  versions: readonly OpenVersion[],
+  versions: readonly IndexedVersion[],
   apex: string,
   owner: string,
 ): void {
   const usual = versions[0]!;
-  const differs = (text: string, kind: Difference["kind"] = "approximated"): void => {
+  const addDifference = (text: string, kind: Difference["kind"] = "approximated"): void => {
     merged.differences.push({ owner, kind, text });
   };
   const keepsUsual = `all clients get the records of the view ${usual.view}`;
 
   if (versions.some(({ lookup }) => lookup.findCover(owner) !== undefined)) {
     const kind = usual.nodes.has(owner) ? "approximated" : "lost";
-    differs(
+    addDifference(
       `it differs at or below a delegation or DNAME, which cannot be steered: ${keepsUsual}`,
       kind,
     );
     return;
   }
+
   for (const { view, lookup } of versions) {
     if (lookup.exists(owner)) continue;
-    differs(
+    addDifference(
       lookup.find(owner).size === 0
         ? `the clients of the view ${view} got NXDOMAIN, and now get an empty answer`
         : `the wildcard of the view ${view} no longer answers for the names below it`,
@@ -95,31 +105,34 @@ function mergeOwner(
   }
 
   let answers: readonly Answers[] = versions.map(({ lookup }) => lookup.find(owner));
-  const listTypes = () => new Set(answers.flatMap((own) => [...own.keys()]));
+  const listTypes = () => new Set(answers.flatMap((answer) => [...answer.keys()]));
   if (listTypes().has("CNAME") && listTypes().size > 1) {
-    differs(
+    addDifference(
       "a name cannot be a CNAME for some clients only, so those get the records of the CNAME's target",
     );
-    answers = answers.map((own, i) => followAlias(versions[i]!.lookup, apex, own));
+    answers = answers.map((answer, i) => followAlias(versions[i]!.lookup, apex, answer));
   }
 
   const node = new Map<string, TextSet>();
   for (const type of listTypes()) {
-    const sets = answers.map((own) => own.get(type));
-    const isAlike = new Set(sets.map((set) => describeSet(type, set))).size === 1;
-    if (!isAlike && isSteerable(typeNumber(type))) {
+    const sets = answers.map((answer) => answer.get(type));
+    const isSameInAllViews = new Set(sets.map((set) => describeSet(type, set))).size === 1;
+    if (!isSameInAllViews && isSteerable(typeNumber(type))) {
       merged.varying.push({ owner, type, sets: toRecordSets(type, sets, versions) });
       continue;
     }
 
-    if (!isAlike) differs(`${type} differs, but cannot be steered: ${keepsUsual}`);
+    if (!isSameInAllViews) addDifference(`${type} differs, but cannot be steered: ${keepsUsual}`);
     if (sets[0] !== undefined) node.set(type, sets[0]);
   }
   if (node.size > 0) merged.nodes.set(owner, node);
   else merged.nodes.delete(owner);
 }
 
-/** Each view has a serial of its own, and no client minds that. */
+/**
+ * Returns a text for comparing record sets. It omits the serial of an SOA, which differs between
+ * views but does not matter to clients.
+ */
 function describeSet(type: string, set: Answer | undefined): string {
   if (set === undefined) return "";
   const data =

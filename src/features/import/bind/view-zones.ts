@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Adds the views for parts of the world to the zones of the usual view. Names that differ become
- * steered names, and the zone gets a file without them.
+ * Merges the zones of BIND's geographic views into those of the usual view (the one for clients
+ * that no list names). Names that differ between views become steered names, and the zone gets a
+ * new file without them.
  *
  * Invariant
  *   by-resolver  BIND chooses a view by the source address, so policies ignore client subnets.
- *       Otherwise anybody could ask for the answers of any view.
+ *       Otherwise any client could query for the answers of any view.
  */
 import { getOrCompute } from "../../../base/common/remembered.ts";
 import { readRegular } from "../../../base/system/file.ts";
@@ -37,14 +38,15 @@ export interface ViewsContext {
 }
 
 /** A zone statement in its view. */
-interface Written {
+interface ZoneInView {
   readonly zone: Statement;
   readonly view: View;
 }
 
 /**
- * `usual` has been converted, with `zones`. Gives the zones that had signatures in their files: these
- * do not cover steered answers, so Azimuth has to sign them.
+ * Call it after the view `usual` and its `zones` have been converted. It returns the signer of each
+ * changed zone whose file had signatures. These do not cover steered answers, so Azimuth has to
+ * sign the zone.
  */
 export function steerViews(
   context: ViewsContext,
@@ -58,26 +60,29 @@ export function steerViews(
   const zonesByView = usual.geo.others.map((view) => listZones(context, view, usual));
   for (const zone of zones) {
     const apex = wireName(wordOf(zone.parts[1]));
-    const written = usual.geo.others.map((view, i) => ({ view, zone: zonesByView[i]!.get(apex) }));
+    const otherVersions = usual.geo.others.map((view, i) => ({
+      view,
+      zone: zonesByView[i]!.get(apex),
+    }));
     if (!draft.zones.has(apex)) continue;
 
-    for (const own of zonesByView) own.delete(apex);
-    const signer = steerZone(context, usual.geo, { zone, view: usual }, written);
+    for (const viewZones of zonesByView) viewZones.delete(apex);
+    const signer = steerZone(context, usual.geo, { zone, view: usual }, otherVersions);
     if (signer !== null) signers.set(apex, signer);
   }
 
   const converted = new Set(zones.map(listText));
   for (const [i, view] of usual.geo.others.entries()) {
     for (const zone of zonesByView[i]!.values()) {
-      // What all views include has its note already.
-      if (converted.has(listText(zone)) && !hasOwnLimits(view, usual)) continue;
-      leaveVersion(draft, { zone, view }, `the view ${usual.name} does not serve it`);
+      // A zone statement that the usual view has too was already noted there.
+      if (converted.has(listText(zone)) && !hasOwnQueryLimits(view, usual)) continue;
+      noteLostVersion(draft, { zone, view }, `the view ${usual.name} does not serve it`);
     }
   }
   return signers;
 }
 
-/** By apex. */
+/** Returns the zones of a view by apex, and notes its settings that differ from the usual view. */
 function listZones(context: ViewsContext, view: View, usual: View): Map<string, Statement> {
   const { draft, options, base, read } = context;
   const scopes = [view.statements, options];
@@ -90,42 +95,55 @@ function listZones(context: ViewsContext, view: View, usual: View): Map<string, 
   return new Map(served.map((zone) => [wireName(wordOf(zone.parts[1])), zone]));
 }
 
-const describe = (statement: Statement): string => `${keyword(statement)} ${listText(statement)}`;
+const printStatement = (statement: Statement): string =>
+  `${keyword(statement)} ${listText(statement)}`;
 
-const hasOwnLimits = (view: View, usual: View): boolean =>
+const hasOwnQueryLimits = (view: View, usual: View): boolean =>
   ["allow-query", "allow-query-on"].some((key) => {
-    const [own, other] = [view, usual].map(({ statements }) => find([statements], key));
-    return (own && describe(own)) !== (other && describe(other));
+    const [viewList, usualList] = [view, usual].map(({ statements }) => find([statements], key));
+    return (viewList && printStatement(viewList)) !== (usualList && printStatement(usualList));
   });
 
 const HANDLED_KEYS: ReadonlySet<string> = new Set([...CLIENT_KEYS, "zone", "type", "file", "key"]);
 
-/** One server has one set of rules for transfers, updates and all else: that of the usual view. */
+/**
+ * Notes the settings in `settings` that the usual view lacks. A server has one set of rules for
+ * transfers, updates and the rest: that of the usual view.
+ */
 function noteOwnSettings(
   draft: Draft,
   title: string,
-  own: readonly Statement[],
-  usual: readonly Statement[],
+  settings: readonly Statement[],
+  usualSettings: readonly Statement[],
 ): void {
-  const isSetting = (found: Statement) => !HANDLED_KEYS.has(keyword(found)) && !isOfResolver(found);
-  const shared = new Set(usual.filter(isSetting).map(describe));
-  for (const setting of own.filter(isSetting)) {
-    if (shared.has(describe(setting))) continue;
-    noteUnmapped(draft, setting.at, `${title}: its own ${keyword(setting)}`, describe(setting));
+  const isSetting = (statement: Statement) =>
+    !HANDLED_KEYS.has(keyword(statement)) && !isOfResolver(statement);
+  const shared = new Set(usualSettings.filter(isSetting).map(printStatement));
+  for (const setting of settings.filter(isSetting)) {
+    if (shared.has(printStatement(setting))) continue;
+    noteUnmapped(
+      draft,
+      setting.at,
+      `${title}: its own ${keyword(setting)}`,
+      printStatement(setting),
+    );
   }
 }
 
-function leaveVersion(draft: Draft, { zone, view }: Written, why: string): void {
+function noteLostVersion(draft: Draft, { zone, view }: ZoneInView, why: string): void {
   const subject = `${wireName(wordOf(zone.parts[1]))} of the view ${view.name}`;
   const text = `zone ${subject} is left out: ${why}. Convert it with --view ${view.name}`;
   note(draft, zone.at, text, { kind: "lost", zone: subject });
 }
 
-/** Gives the signer that the zone needs now, if any. */
+/**
+ * Merges the versions of one zone. Returns its former signer if Azimuth has to sign it, or else
+ * null.
+ */
 function steerZone(
   context: ViewsContext,
   geo: GeoViews,
-  usual: Written,
+  usual: ZoneInView,
   others: readonly { readonly view: View; readonly zone: Statement | undefined }[],
 ): FormerSigner | null {
   const { draft } = context;
@@ -134,59 +152,63 @@ function steerZone(
   const readVersion = createVersionReader(context, id);
 
   const differing = others.map(({ view, zone }): Version | null => {
-    const found = zone ? findDiffering(context, { zone, view }, usual, readVersion) : "";
-    if (typeof found !== "string") return found;
+    const versionOrReason = zone
+      ? readDifferingVersion(context, { zone, view }, usual, readVersion)
+      : "";
+    if (typeof versionOrReason !== "string") return versionOrReason;
 
-    if (zone !== undefined) leaveVersion(draft, { zone, view }, found);
+    if (zone !== undefined) noteLostVersion(draft, { zone, view }, versionOrReason);
     const text = `zone ${id}: the clients of the view ${view.name} now get it from the view ${usual.view.name}`;
     note(draft, at, text, { kind: "approximated", zone: id });
     return null;
   });
   if (differing.every((version) => version === null)) return null;
 
-  const first = readVersion(usual) as ReadVersion;
-  const versions = [first, ...differing.map((version) => version ?? first)];
+  const usualVersion = readVersion(usual) as ReadVersion;
+  const versions = [usualVersion, ...differing.map((version) => version ?? usualVersion)];
   const { nodes, varying, differences } = mergeVersions(makeAbsolute(id), versions);
   for (const { owner, kind, text } of differences)
     note(draft, at, `${wireName(owner)}: ${text}`, { kind, zone: id, name: wireName(owner) });
-  // A name that only a wildcard answers in the usual view may have come without any steering.
-  if (varying.length === 0 && nodes.size === first.nodes.size) return null;
+  // The merge can add a name without steering it, if a wildcard answered it in the usual view. So
+  // the sizes are compared too.
+  if (varying.length === 0 && nodes.size === usualVersion.nodes.size) return null;
 
   writeZone(draft, geo, usual, nodes, varying);
-  return first.signer;
+  return usualVersion.signer;
 }
 
 function writeZone(
   draft: Draft,
   geo: GeoViews,
-  { zone, view }: Written,
+  { zone, view }: ZoneInView,
   nodes: Nodes,
   varying: readonly VaryingSet[],
 ): void {
   const { at, parts } = zone;
   const id = wireName(wordOf(parts[1]));
-  const row = draft.zones.get(id)!;
+  const draftZone = draft.zones.get(id)!;
+
   const file = locateCopy(draft.zonesFolder, makeAbsolute(id));
-  const head = `; From ${JSON.stringify(row.file)}, without the records that differ between views.\n`;
+  const head = `; From ${JSON.stringify(draftZone.file)}, without the records that differ between views.\n`;
   draft.files.push({ path: file, text: head + printNodes(nodes) });
-  draft.zones.set(id, { ...row, file });
+  draft.zones.set(id, { ...draftZone, file });
   if (varying.length === 0) return;
 
   const names = varying.map((set) => ({ at, ...toSteeredName(draft, geo, set) }));
-  draft.zones.set(id, { ...row, file, steer: writeSteering(draft, id, names) });
+  draft.zones.set(id, { ...draftZone, file, steer: writeSteering(draft, id, names) });
   for (const { owner } of varying) {
     const effect = { kind: "approximated", zone: id, name: wireName(owner) } as const;
     for (const text of geo.differences) note(draft, geo.views[0]!.at, text, effect);
   }
 
   const title = `zone ${id}: names that differ between views became policies`;
-  if (row.allowTransfer !== undefined)
+  if (draftZone.allowTransfer !== undefined)
     note(
       draft,
       at,
       `${title}, so its secondaries are refused until you set \`transferSteered: flatten\``,
     );
-  if (row.allowUpdate !== undefined)
+  if (draftZone.allowUpdate !== undefined)
     note(
       draft,
       at,
@@ -194,22 +216,25 @@ function writeZone(
     );
 }
 
-interface Shared {
+interface SharedSteering {
   /** Id of the map. */
   readonly map: string;
-  /** By answers. */
+  /** The routes, by the JSON of their record sets. */
   readonly routes: Map<string, Route>;
 }
 
-/** The map may have megabytes, and thousands of names may have the same answers. */
-const shared = new WeakMap<GeoViews, Shared>();
+/**
+ * Caches the map and the routes, because the map may have megabytes, and thousands of names may
+ * have the same answers.
+ */
+const sharedSteering = new WeakMap<GeoViews, SharedSteering>();
 
 function toSteeredName(
   draft: Draft,
   geo: GeoViews,
   { owner, type, sets }: VaryingSet,
 ): Omit<SteeredName, "at"> {
-  const { map, routes } = getOrCompute(shared, geo, () => ({
+  const { map, routes } = getOrCompute(sharedSteering, geo, () => ({
     map: rowWriter(draft.steering)("maps", ["views"], geo.map.fields),
     routes: new Map(),
   }));
@@ -221,49 +246,61 @@ function toSteeredName(
   return { owner, types: [type], route, geography: map, ttlSecs, byResolver: true };
 }
 
-/** The records of another view; null if it has the same source as the usual one. A text says why they are not known. */
-function findDiffering(
+/**
+ * Reads another view's version of a zone. Returns null if it has the same source as the usual
+ * view's, and a string with the reason if it cannot be used.
+ */
+function readDifferingVersion(
   context: ViewsContext,
-  other: Written,
-  usual: Written,
-  readVersion: (written: Written) => ReadVersion | string,
+  other: ZoneInView,
+  usual: ZoneInView,
+  readVersion: (written: ZoneInView) => ReadVersion | string,
 ): Version | null | string {
   const { draft, lists, options } = context;
-  const own = blockOf(other.zone);
+  const zoneBlock = blockOf(other.zone);
   const id = wireName(wordOf(other.zone.parts[1]));
-  const findHome = ({ zone, view }: Written) => view.homes?.get(zone) ?? view.name;
-  const isSame =
+
+  const findHome = ({ zone, view }: ZoneInView) => view.homes?.get(zone) ?? view.name;
+  const hasSameSource =
     findHome(other) === findHome(usual) ||
     describeSource(context, other) === describeSource(context, usual);
   const isForwarded = draft.zones.get(id)!.forward !== undefined;
-  if (isSame && isForwarded) return null;
+  if (hasSameSource && isForwarded) return null;
 
-  const scopes = [own, other.view.statements, options];
+  const scopes = [zoneBlock, other.view.statements, options];
   const refusal = whyUnlike(other.zone, scopes, lists);
   if (refusal !== null) return refusal;
-  // Its records would be given to the clients of the usual view's list.
+  // Otherwise its records would be served under the `allow-query` of the usual view.
   if (findQueryList(scopes, lists) !== null) return "allow-query restricts queries in this view";
-  if (!isSame && ![other, usual].every(({ zone }) => PRIMARY.has(typeOf(blockOf(zone)))))
+  if (!hasSameSource && ![other, usual].every(({ zone }) => PRIMARY.has(typeOf(blockOf(zone)))))
     return "its records may differ, but cannot be compared without the zone files of a primary";
-  noteOwnSettings(draft, `zone ${id} of the view ${other.view.name}`, own, blockOf(usual.zone));
-  if (isSame) return null;
+  noteOwnSettings(
+    draft,
+    `zone ${id} of the view ${other.view.name}`,
+    zoneBlock,
+    blockOf(usual.zone),
+  );
+  if (hasSameSource) return null;
 
   noteJournal(draft, context.base, other.zone, `zone ${id} of the view ${other.view.name}`);
-  const first = readVersion(usual);
-  return typeof first === "string" ? first : readVersion(other);
+  const usualVersion = readVersion(usual);
+  return typeof usualVersion === "string" ? usualVersion : readVersion(other);
 }
 
-/** Equal for zones with the same records. A primary tells its secondaries apart by their key or address. */
-function describeSource({ base, options }: ViewsContext, { zone, view }: Written): string {
-  const own = blockOf(zone);
-  if (PRIMARY.has(typeOf(own))) return locateFile(base, zone);
-  if (!SECONDARY.has(typeOf(own))) return listText(zone);
+/**
+ * Returns a text that is equal for zones with the same records. For a secondary it includes keys
+ * and source addresses, since the primary may choose its view by them.
+ */
+function describeSource({ base, options }: ViewsContext, { zone, view }: ZoneInView): string {
+  const zoneBlock = blockOf(zone);
+  if (PRIMARY.has(typeOf(zoneBlock))) return locateFile(base, zone);
+  if (!SECONDARY.has(typeOf(zoneBlock))) return listText(zone);
 
   const sources = ["transfer-source", "transfer-source-v6"].flatMap(
-    (key) => find([own, view.statements, options], key) ?? [],
+    (key) => find([zoneBlock, view.statements, options], key) ?? [],
   );
-  const peers = view.statements.filter((found) => keyword(found) === "server");
-  const primaries = find([own], "primaries", "masters") ?? [];
+  const peers = view.statements.filter((statement) => keyword(statement) === "server");
+  const primaries = find([zoneBlock], "primaries", "masters") ?? [];
   return String([primaries, sources, peers].flat().map(listText));
 }
 
@@ -272,21 +309,25 @@ interface ReadVersion extends Version {
   readonly signer: FormerSigner | null;
 }
 
-/** Reads each file once, without what a signer has added. A text is the reason why it cannot. */
+/**
+ * Creates a reader of a zone's versions. It reads each file once, and removes the records that a
+ * signer has added. On failure it returns the reason.
+ */
 function createVersionReader({ base }: ViewsContext, id: string) {
   const apex = makeAbsolute(id);
   const readFile = (file: string): Omit<ReadVersion, "view"> | string => {
     const octets = readRegular(file);
     if (typeof octets === "string") return `${file}: ${octets}`;
+
     const { nodes, errors } = scanNodes({ apex, file, folder: base }, octets);
     const [error] = errors;
     if (error) return `${error.place.file}:${error.place.line}: ${error.detail}`;
 
-    const top = nodes.get(apex);
-    if (!top?.has("SOA")) return `${file} has no SOA`;
-    if (![...top.keys()].map(typeNumber).some(isSignature)) return { nodes, signer: null };
+    const apexNode = nodes.get(apex);
+    if (!apexNode?.has("SOA")) return `${file} has no SOA`;
+    if (![...apexNode.keys()].map(typeNumber).some(isSignature)) return { nodes, signer: null };
 
-    const signer = { name: "bind", keys: null, hasNsec3: top.has("NSEC3PARAM") };
+    const signer = { name: "bind", keys: null, hasNsec3: apexNode.has("NSEC3PARAM") };
     for (const [owner, node] of nodes) {
       for (const type of node.keys())
         if (isFromSigner(typeNumber(type), owner === apex)) node.delete(type);
@@ -296,7 +337,7 @@ function createVersionReader({ base }: ViewsContext, id: string) {
   };
 
   const files = new Map<string, ReturnType<typeof readFile>>();
-  return ({ zone, view }: Written): ReadVersion | string => {
+  return ({ zone, view }: ZoneInView): ReadVersion | string => {
     const read = getOrCompute(files, locateFile(base, zone), readFile);
     return typeof read === "string" ? read : { ...read, view: view.name };
   };

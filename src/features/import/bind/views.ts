@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The views of a named.conf. Those for parts of the world are served together with the usual one
- * (view-zones.ts). Any other becomes a configuration of its own.
+ * Chooses the view of a named.conf that is converted. By default that is the usual view: the one
+ * for clients that no list names. Geographic views are served together with it (view-zones.ts). Any
+ * other view needs `--view`, and becomes a configuration of its own.
  *
  * Invariant
  *   never-wider  A view that not all clients see listens on loopback only. The operator opens it, together with
@@ -19,68 +20,81 @@ import { blockOf, find, keyword, listText, type Statement, wordOf } from "./text
 export interface View {
   readonly name: string;
   readonly statements: readonly Statement[];
-  /** Its number, from 1, if it is not for all clients. */
+  /**
+   * Set if the view is not for all clients, and so needs a separate server: its position in the
+   * file, from 1.
+   */
   readonly apart?: number;
+  /** The list of the clients that may reach that separate server. */
   readonly audience?: Statement | null;
   /** The views whose zones are reported as lost. */
   readonly others?: readonly View[];
-  /** By zone with `in-view`: the name of that view. */
+  /** For each zone with `in-view`, the name of the view that defines it. */
   readonly homes?: ReadonlyMap<Statement, string>;
-  /** With the views that are served together with this one. */
+  /** The geographic views that are served together with this one. */
   readonly geo?: GeoViews & { readonly others: readonly View[] };
 }
 
 export interface ViewRequest {
-  /** Not given: the view of the public. It is empty if there is none. */
+  /**
+   * The argument of `--view`. Without it the usual view is chosen, or an empty one if there is
+   * none.
+   */
   readonly wanted: string | undefined;
   /** The folder of the databases for `geoip`. */
   readonly databases: string;
 }
 
-/** The view of number n listens on this port plus n. */
+/** View number n listens on this port plus n. */
 const PORT_BASE = 5300;
 
 /** BIND's name for the only view of a file that has none. */
 const IMPLICIT = "_default";
 
 const nameOf = ({ parts }: Statement): string => wordOf(parts[1]);
-const zonesIn = (view: Statement) => blockOf(view).filter((one) => keyword(one) === "zone");
-const isInternet = ({ parts }: Statement): boolean =>
+const listZones = (view: Statement) =>
+  blockOf(view).filter((statement) => keyword(statement) === "zone");
+const isClassIn = ({ parts }: Statement): boolean =>
   (wordOf(parts[2]).toLowerCase() || "in") === "in";
 
+/** Chooses the view to convert, and adds notes for the views that are left out. */
 export function viewOf(
   draft: Draft,
   statements: readonly Statement[],
   lists: BindLists,
   { wanted, databases }: ViewRequest,
 ): View {
-  const all = statements.filter((one) => keyword(one) === "view");
-  if (all.length === 0 && wanted === IMPLICIT) return implicitView(draft, statements, lists);
-  const views = all.filter(isInternet);
-  const byClient = views.filter(
-    (view) => conditionsOf(view, lists, ["match-destinations"]).length === 0,
+  const allViews = statements.filter((statement) => keyword(statement) === "view");
+  if (allViews.length === 0 && wanted === IMPLICIT)
+    return readImplicitView(draft, statements, lists);
+
+  const views = allViews.filter(isClassIn);
+  const viewsByClient = views.filter(
+    (view) => listConditions(view, lists, ["match-destinations"]).length === 0,
   );
-  const audiences = readAudiences(byClient, lists);
-  const found = byClient[audiences.usual];
-  const usual = found && !isBehindPublicView(views, found, lists) ? found : undefined;
-  const shown = wanted === undefined ? usual : views.find((view) => nameOf(view) === wanted);
-  if (wanted !== undefined && shown === undefined) {
+  const audiences = readAudiences(viewsByClient, lists);
+  const candidate = viewsByClient[audiences.usual];
+  const usual = candidate && !isBehindPublicView(views, candidate, lists) ? candidate : undefined;
+
+  const chosen = wanted === undefined ? usual : views.find((view) => nameOf(view) === wanted);
+  if (wanted !== undefined && chosen === undefined) {
     const known = views.length === 0 ? "it has no views" : `it has ${views.map(nameOf).join(", ")}`;
     throw new ImportError(
       { file: statements[0]?.at.file ?? "", line: 0 },
       `there is no view ${wanted}: ${known}`,
     );
   }
-  if (wanted !== undefined) return openWanted(draft, views, shown!, { lists, usual });
+  if (wanted !== undefined) return readWantedView(draft, views, chosen!, { lists, usual });
 
   const { geo = null, guards = new Map() } = usual ? sortViews(draft, audiences, databases) : {};
-  const isAfterOpen = usual !== undefined && conditionsOf(usual, lists).length === 0;
+  const isAfterOpen = usual !== undefined && listConditions(usual, lists).length === 0;
   const others: View[] = [];
-  for (const view of all) {
+  for (const view of allViews) {
     if (view === usual || geo?.views.includes(view)) continue;
-    if (noteOther(draft, view, lists, { isAfterOpen, guard: guards.get(view) }))
+    if (noteOmittedView(draft, view, lists, { isAfterOpen, guard: guards.get(view) }))
       others.push({ name: nameOf(view), statements: blockOf(view) });
   }
+
   if (usual === undefined) return { name: IMPLICIT, statements: [], others };
   if (geo === null) return { ...readView(views, usual), others };
 
@@ -89,8 +103,8 @@ export function viewOf(
 }
 
 /**
- * Whether an earlier view takes all clients that ask a public address. The view after it is then for the other
- * addresses, which may be internal ones.
+ * Whether an earlier view takes all clients that query a public address of the server. The view
+ * after it then serves the other addresses, which may be internal ones.
  */
 function isBehindPublicView(
   views: readonly Statement[],
@@ -100,7 +114,7 @@ function isBehindPublicView(
   const readList = createListReader(lists);
   return views.slice(0, views.indexOf(view)).some((earlier) => {
     const destinations = find([blockOf(earlier)], "match-destinations");
-    if (destinations === null || conditionsOf(earlier, lists).length !== 1) return false;
+    if (destinations === null || listConditions(earlier, lists).length !== 1) return false;
     if (isOpen(lists, destinations)) return false;
 
     return listLeaves(readList(destinations), true).some(
@@ -112,108 +126,133 @@ function isBehindPublicView(
 function readView(views: readonly Statement[], view: Statement): View {
   const homes = new Map<Statement, string>();
   const statements = blockOf(view).map((written) => {
-    const zone = keyword(written) === "zone" ? sharedZone(views, written) : written;
+    const zone = keyword(written) === "zone" ? resolveInView(views, written) : written;
     if (zone !== written) homes.set(zone, findHome(written));
     return zone;
   });
   return { name: nameOf(view), statements, homes };
 }
 
-/** The view that `--view` names, by itself. */
-function openWanted(
+/** Reads the view that `--view` names, without any other view. */
+function readWantedView(
   draft: Draft,
   views: readonly Statement[],
-  shown: Statement,
+  wantedView: Statement,
   { lists, usual }: { readonly lists: BindLists; readonly usual: Statement | undefined },
 ): View {
-  const view = readView(views, shown);
-  const own = conditionsOf(shown, lists);
-  if (shown === usual && own.length === 0) return view;
+  const view = readView(views, wantedView);
+  const conditions = listConditions(wantedView, lists);
+  if (wantedView === usual && conditions.length === 0) return view;
 
-  const apart = 1 + views.indexOf(shown);
-  const before = views.slice(0, apart - 1).map(nameOf);
-  const rest = before.length === 0 ? [] : `exclude the clients of ${before.join(", ")}`;
-  note(draft, shown.at, `view ${view.name} ${apartText(apart)}: ${[own, rest].flat().join("; ")}`);
+  const apart = 1 + views.indexOf(wantedView);
+  const earlierViews = views.slice(0, apart - 1).map(nameOf);
+  const exclusion =
+    earlierViews.length === 0 ? [] : `exclude the clients of ${earlierViews.join(", ")}`;
+  note(
+    draft,
+    wantedView.at,
+    `view ${view.name} ${describeSeparateServer(apart)}: ${[conditions, exclusion].flat().join("; ")}`,
+  );
   return { ...view, apart, audience: find([view.statements], "match-clients") };
 }
 
-/** A server that answers only some clients is like a view with that condition. */
-function implicitView(draft: Draft, statements: readonly Statement[], lists: BindLists): View {
-  const options = statements.filter((one) => keyword(one) === "options").map(blockOf);
+/**
+ * Handles `--view _default` for a file without views. A global `allow-query` then counts as the
+ * condition of that view.
+ */
+function readImplicitView(draft: Draft, statements: readonly Statement[], lists: BindLists): View {
+  const options = statements.filter((statement) => keyword(statement) === "options").map(blockOf);
   const audience = find(options, "allow-query");
   if (audience === null || isOpen(lists, audience)) return { name: IMPLICIT, statements: [] };
-  const text = `view ${IMPLICIT} ${apartText(1)}: allow-query ${listText(audience)}`;
+
+  const text = `view ${IMPLICIT} ${describeSeparateServer(1)}: allow-query ${listText(audience)}`;
   note(draft, audience.at, text);
   return { name: IMPLICIT, statements: [], apart: 1, audience };
 }
 
-const apartText = (number: number): string =>
+const describeSeparateServer = (number: number): string =>
   `listens on loopback, port ${PORT_BASE + number}, until you restrict its clients with a firewall`;
 
+/**
+ * Configures a separate server for a restricted view: on loopback, with its own state folder and no
+ * API.
+ */
 export function setApart(draft: Draft, number: number): void {
   draft.listen.push(`127.0.0.1:${PORT_BASE + number}`);
   draft.node.set("state", `./state-${number}`).set("api", "off");
 }
 
-interface Standing {
-  /** The usual view has no condition. */
+interface OmissionReason {
+  /** Whether the usual view has no condition. */
   readonly isAfterOpen: boolean;
+  /** The reason why this view is kept private, if one was determined. */
   readonly guard: string | undefined;
 }
 
-/** Returns whether its zones count as lost. */
-function noteOther(
+/** Adds notes for a view that is not converted. Returns whether its zones count as lost. */
+function noteOmittedView(
   draft: Draft,
   view: Statement,
   lists: BindLists,
-  { isAfterOpen, guard }: Standing,
+  { isAfterOpen, guard }: OmissionReason,
 ): boolean {
   const title = `view ${nameOf(view)} is not mapped`;
-  if (!isInternet(view)) {
+  if (!isClassIn(view)) {
     note(draft, view.at, `${title}: class ${wordOf(view.parts[2]).toLowerCase()}`);
     return false;
   }
-  const conditions = conditionsOf(view, lists);
-  if (conditions.some((one) => /^match-clients \{ none; \}$/i.test(one))) {
+
+  const conditions = listConditions(view, lists);
+  if (conditions.some((condition) => /^match-clients \{ none; \}$/i.test(condition))) {
     note(draft, view.at, `${title}: no client matches it`, { kind: "none" });
     return false;
   }
+
   const why =
     conditions.length === 0 && isAfterOpen
       ? "only the first view that is open to all clients is converted by default"
       : `it is only for some clients${guard === undefined ? "" : ` (${guard})`}`;
-  const zones = zonesIn(view).filter(
-    (one) => wordOf(find([blockOf(one)], "type")?.parts[1]) !== "hint",
+  const zones = listZones(view).filter(
+    (zone) => wordOf(find([blockOf(zone)], "type")?.parts[1]) !== "hint",
   );
   note(draft, view.at, `${title}: ${why}. Convert it with --view ${nameOf(view)}`);
-  for (const one of zones) {
-    const zone = `${wireName(nameOf(one))} of the view ${nameOf(view)}`;
-    note(draft, one.at, `zone ${zone} is left out`, { kind: "lost", zone });
+  for (const zoneStatement of zones) {
+    const zone = `${wireName(nameOf(zoneStatement))} of the view ${nameOf(view)}`;
+    note(draft, zoneStatement.at, `zone ${zone} is left out`, { kind: "lost", zone });
   }
   return true;
 }
 
-function conditionsOf(view: Statement, lists: BindLists, names = VIEW_LISTS): readonly string[] {
-  const own = [blockOf(view)];
-  const recursive = find(own, "match-recursive-only");
+/** Returns the text of each statement that restricts the clients of a view. */
+function listConditions(view: Statement, lists: BindLists, names = VIEW_LISTS): readonly string[] {
+  const scopes = [blockOf(view)];
+  const recursive = find(scopes, "match-recursive-only");
   const limits = names
-    .flatMap((name) => find(own, name) ?? [])
-    .filter((one) => !isOpen(lists, one));
+    .flatMap((name) => find(scopes, name) ?? [])
+    .filter((list) => !isOpen(lists, list));
   if (recursive !== null && !isNo(wordOf(recursive.parts[1]))) limits.push(recursive);
-  return limits.map((one) => `${keyword(one)} ${listText(one)}`);
+  return limits.map((limit) => `${keyword(limit)} ${listText(limit)}`);
 }
 
 const findHome = (zone: Statement): string => wordOf(find([blockOf(zone)], "in-view")?.parts[1]);
 
-/** With `in-view`, the statement of that view. */
-function sharedZone(views: readonly Statement[], zone: Statement): Statement {
+/**
+ * Resolves `in-view` to the zone's statement in that other view. Any other zone is returned
+ * unchanged.
+ */
+function resolveInView(views: readonly Statement[], zone: Statement): Statement {
   const home = findHome(zone);
-  const zones = views.filter((view) => nameOf(view) === home).flatMap(zonesIn);
-  const found = zones.find((one) => wireName(nameOf(one)) === wireName(nameOf(zone)));
-  if (found === undefined) return zone;
-  // It keeps the limits of its own view.
-  const outer = blockOf(views.find((view) => nameOf(view) === home)!).filter(
-    (one) => keyword(one).startsWith("allow-") && !/recursion|cache/.test(keyword(one)),
+  const zones = views.filter((view) => nameOf(view) === home).flatMap(listZones);
+  const definition = zones.find((other) => wireName(nameOf(other)) === wireName(nameOf(zone)));
+  if (definition === undefined) return zone;
+
+  // The zone keeps the access lists of the view that defines it.
+  const viewAccessLists = blockOf(views.find((view) => nameOf(view) === home)!).filter(
+    (statement) =>
+      keyword(statement).startsWith("allow-") && !/recursion|cache/.test(keyword(statement)),
   );
-  return { ...found, parts: [...found.parts.slice(0, -1), [...outer, ...blockOf(found)]] };
+  return {
+    ...definition,
+    parts: [...definition.parts.slice(0, -1), [...viewAccessLists, ...blockOf(definition)]],
+  };
 }

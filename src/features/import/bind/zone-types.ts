@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The kinds of zones in a named.conf, and which of them can be served. */
+/** The types of zone in a named.conf, and the check of whether a zone can be converted. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { nameFromText } from "../../../dns/protocol/names.ts";
@@ -11,22 +11,23 @@ import { blockOf, find, type Statement, wordOf } from "./text.ts";
 export const NATIVE = "native";
 export const PRIMARY = new Set(["primary", "master", NATIVE]);
 export const SECONDARY = new Set(["secondary", "slave"]);
-export const typeOf = (own: readonly Statement[]): string =>
-  wordOf(find([own], "type")?.parts[1]).toLowerCase();
+export const typeOf = (zoneBlock: readonly Statement[]): string =>
+  wordOf(find([zoneBlock], "type")?.parts[1]).toLowerCase();
 
-/** Why a zone cannot be served here as it was there; null if it can. */
+/** Returns the reason why Azimuth cannot serve a zone as BIND did, or null if it can. */
 export function whyUnlike(
   { parts }: Statement,
   scopes: readonly (readonly Statement[])[],
   lists: BindLists,
 ): string | null {
-  const own = scopes[0]!;
-  const type = typeOf(own);
+  const zoneBlock = scopes[0]!;
+  const type = typeOf(zoneBlock);
   const dnsClass = wordOf(parts[2]).toLowerCase();
+
   if (dnsClass !== "" && dnsClass !== "in") return `class ${dnsClass}`;
   if (nameFromText(wireName(wordOf(parts[1]))) === null) return "not a domain name";
   if (!PRIMARY.has(type) && !SECONDARY.has(type)) return `type ${type || "is not written"}`;
-  if (find([own], "template") !== null)
+  if (find([zoneBlock], "template") !== null)
     return "it uses a template, and templates are not supported";
   return findQueryObstacle(scopes, lists);
 }

@@ -32,33 +32,39 @@ import { fillZones } from "./zones.ts";
 
 export interface GdnsdHelp {
   readonly readDatabase: ReadDatabase;
-  /** Where zone files go that had to be changed. */
+  /** The folder for zone files that had to be changed. */
   readonly zonesFolder: string;
 }
 
-const NO_HELP: GdnsdHelp = {
+const DEFAULT_HELP: GdnsdHelp = {
   readDatabase: () => "it is not read here",
   zonesFolder: "/etc/azimuth/zones",
 };
 
-export function importGdnsd(file: string, read: ReadText, help: GdnsdHelp = NO_HELP): Imported {
-  return imported(file, (draft) => fill(draft, file, read, help));
+export function importGdnsd(
+  file: string,
+  read: ReadText,
+  help: GdnsdHelp = DEFAULT_HELP,
+): Imported {
+  return imported(file, (draft) => fillDraft(draft, file, read, help));
 }
 
 const SECTIONS: ReadonlySet<string> = new Set(["options", "service_types", "plugins"]);
 
-function fill(draft: Draft, file: string, read: ReadText, help: GdnsdHelp): void {
+function fillDraft(draft: Draft, file: string, read: ReadText, help: GdnsdHelp): void {
   const config = vscfHash(file, read);
   for (const [name, { at }] of config.entries) {
     if (!SECTIONS.has(name)) throw new ImportError(at, `there is no section ${name} in gdnsd`);
   }
-  const section = (name: string): Hash =>
+
+  const readSection = (name: string): Hash =>
     hashOf(config.entries.get(name) ?? emptyHash({ file, line: 0 }), name);
-  const options = fillOptions(draft, section("options"));
-  const plugins = section("plugins");
+  const options = fillOptions(draft, readSection("options"));
+  const plugins = readSection("plugins");
+
   const held = holdNotes(draft);
-  const watches = watchesOf(held, section("service_types"), options.stateFolder);
-  const maps = mapsOf(held, { file, read, readDatabase: help.readDatabase }, plugins);
+  const watches = watchesOf(held, readSection("service_types"), options.stateFolder);
+  const maps = createMapConverter(held, { file, read, readDatabase: help.readDatabase }, plugins);
   const context: ResourceContext = {
     draft: held.draft,
     plugins,
@@ -67,30 +73,33 @@ function fill(draft: Draft, file: string, read: ReadText, help: GdnsdHelp): void
     used: new Set(),
     lookups: { count: 0 },
   };
+
   fillZones({
     draft,
     folder: join(folderOf(file), "zones"),
     newFolder: help.zonesFolder,
     read,
     options,
-    steer: steering(held, context, options),
+    steer: createRecordConverter(held, context, options),
   });
+
   placePops(draft, maps.used());
   noteUnused(draft, plugins, context.used);
   maps.noteUnused(draft);
   watches.noteUnused(draft);
-  noteForced(draft, resolve(options.stateFolder, "admin_state"), read);
+  noteForcedStates(draft, resolve(options.stateFolder, "admin_state"), read);
 }
 
-/** Maps by name, each read when it is first wanted. */
-function mapsOf(held: HeldNotes, source: Omit<MapSource, "draft">, plugins: Hash) {
+/** Creates the access to the maps of the plugin geoip. Each is converted when it is first used. */
+function createMapConverter(held: HeldNotes, source: Omit<MapSource, "draft">, plugins: Hash) {
   const geoip = plugins.entries.get("geoip");
-  const all = geoip === undefined ? undefined : hashOf(geoip, "geoip").entries.get("maps");
-  const rows = all === undefined ? new Map<string, Value>() : hashOf(all, "maps").entries;
+  const mapsValue = geoip === undefined ? undefined : hashOf(geoip, "geoip").entries.get("maps");
+  const definitions =
+    mapsValue === undefined ? new Map<string, Value>() : hashOf(mapsValue, "maps").entries;
   const converted = new Map<string, GdnsdMap>();
   return {
     mapOf: (name: string, at: Place): GdnsdMap => {
-      const value = rows.get(name);
+      const value = definitions.get(name);
       if (value === undefined) throw new ImportError(at, `geoip has no map ${name}`);
       const map = held.once(`map ${name}`, () =>
         mapOf({ ...source, draft: held.draft }, name, value),
@@ -100,7 +109,7 @@ function mapsOf(held: HeldNotes, source: Omit<MapSource, "draft">, plugins: Hash
     },
     used: (): readonly GdnsdMap[] => [...converted.values()],
     noteUnused: (draft: Draft): void => {
-      for (const [name, { at }] of rows) {
+      for (const [name, { at }] of definitions) {
         if (!converted.has(name))
           note(draft, at, `map ${name} is left out: no zone uses it`, HARMLESS);
       }
@@ -108,28 +117,40 @@ function mapsOf(held: HeldNotes, source: Omit<MapSource, "draft">, plugins: Hash
   };
 }
 
-/** Gives the steered name for a record of a plugin. */
-function steering(held: HeldNotes, context: ResourceContext, options: GdnsdOptions) {
+/** Creates the function that converts a DYNA or DYNC record to a steered name. */
+function createRecordConverter(held: HeldNotes, context: ResourceContext, options: GdnsdOptions) {
   const { draft } = held;
   const clamp = (secs: number): number => Math.min(Math.max(secs, options.ttlMin), options.ttlMax);
   return ({ at, owner, source, ...ttl }: DynamicRecord, zone: string): SteeredName => {
     const [ttlMax, ttlMin] = [clamp(ttl.ttlMax), clamp(ttl.ttlMin)];
-    const found = held.once(`record ${source} ${ttlMax}/${ttlMin}`, () => {
+    const converted = held.once(`record ${source} ${ttlMax}/${ttlMin}`, () => {
       const [plugin = "", resource = ""] = source.split(/!(.*)/s);
       const lines = linesOf(context, plugin, resource, at);
       return steeringOf(draft, { ...options, source, ttlMax, ttlMin }, lines);
     });
     held.release({ zone, name: wireName(owner) });
-    return { ...found, at, owner };
+    return { ...converted, at, owner };
   };
 }
 
-/** Plugins whose resources are the keys of their hash, with the keys that are settings. */
-const SETS = ["multifo", "weighted", "simplefo", "static"];
-const SETTINGS = ["service_types", "up_thresh", "ignore_health", "multi"];
-const OTHERS = ["metafo", "geoip", "null", "reflect", "tcp_connect", "http_status", "extfile"];
+/** Plugins that list their resources directly in their hash, and not under `resources`. */
+const FLAT_PLUGINS = ["multifo", "weighted", "simplefo", "static"];
+/** The keys of such a hash that are settings, and not resources. */
+const PLUGIN_SETTINGS = ["service_types", "up_thresh", "ignore_health", "multi"];
+const OTHER_PLUGINS = [
+  "metafo",
+  "geoip",
+  "null",
+  "reflect",
+  "tcp_connect",
+  "http_status",
+  "extfile",
+];
 
-/** What no zone asks for is left out, since a check would complain of it. */
+/**
+ * Notes the resources that no zone uses. They are left out, since `azimuth check` would warn about
+ * them.
+ */
 function noteUnused(draft: Draft, plugins: Hash, used: ReadonlySet<string>): void {
   for (const [plugin, value] of plugins.entries) {
     if (plugin === "extmon") {
@@ -138,37 +159,44 @@ function noteUnused(draft: Draft, plugins: Hash, used: ReadonlySet<string>): voi
       if (hash.entries.size > 0) note(draft, hash.at, text, HARMLESS);
       continue;
     }
-    const isSet = SETS.includes(plugin);
-    if (!isSet && !OTHERS.includes(plugin)) {
+
+    const isFlat = FLAT_PLUGINS.includes(plugin);
+    if (!isFlat && !OTHER_PLUGINS.includes(plugin)) {
       throw new ImportError(value.at, `there is no plugin ${plugin} in gdnsd`);
     }
+
     const hash = hashOf(value, plugin);
-    const inner = hash.entries.get("resources");
-    const resources = isSet ? hash : hashOf(inner ?? emptyHash(hash.at), "resources");
+    const nested = hash.entries.get("resources");
+    const resources = isFlat ? hash : hashOf(nested ?? emptyHash(hash.at), "resources");
     for (const [name, { at }] of resources.entries) {
-      if (used.has(`${plugin}!${name}`) || (isSet && SETTINGS.includes(name))) continue;
+      if (used.has(`${plugin}!${name}`) || (isFlat && PLUGIN_SETTINGS.includes(name))) continue;
       note(draft, at, `resource ${plugin}!${name} is left out: no zone uses it`, HARMLESS);
     }
   }
 }
 
-/** States that an operator has forced are those of the running server, here too. */
-function noteForced(draft: Draft, file: string, read: ReadText): void {
-  const got = read(file);
-  if ("error" in got) return;
+/**
+ * Notes each state that an operator has forced in gdnsd's file admin_state. In Azimuth too, this is
+ * runtime state and not configuration.
+ */
+function noteForcedStates(draft: Draft, file: string, read: ReadText): void {
+  const result = read(file);
+  if ("error" in result) return;
+
   let states: Hash;
   try {
-    states = vscfText(file, got.text, read);
+    states = vscfText(file, result.text, read);
   } catch (error) {
-    // gdnsd goes on without such a file, too.
+    // gdnsd also ignores a faulty file.
     if (!(error instanceof ImportError)) throw error;
     note(draft, error.at, error.message, HARMLESS);
     return;
   }
-  for (const [what, value] of states.entries) {
+
+  for (const [subject, value] of states.entries) {
     const state = value.kind === "text" ? value.text : "its state";
     const verb = /^up/i.test(state) ? "up" : "down";
     const text = `use \`azimuth force ${verb}\` when the server runs`;
-    note(draft, value.at, `${what} => ${state} is not mapped: ${text}`);
+    note(draft, value.at, `${subject} => ${state} is not mapped: ${text}`);
   }
 }

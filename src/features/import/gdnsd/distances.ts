@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds clients that `auto_dc_coords` sends elsewhere here. gdnsd measures from the coordinates of each
- * record of the database. Azimuth measures from one point for each city, region or country.
+ * Finds the places whose clients get another order of datacenters in Azimuth than with gdnsd's
+ * `auto_dc_coords`. gdnsd measures distances from the coordinates of each database record. Azimuth
+ * measures from one point for each city, region or country.
  */
 import { distanceKm } from "../../../steering/geo/distance.ts";
 import { ancestors } from "../../../steering/geo/location.ts";
@@ -16,7 +17,7 @@ export function findMovedPlaces(
   isByDistance: (row: string) => boolean | undefined,
 ): readonly string[] {
   const means = meansOf(database);
-  const rank = (from: Point | null): string => {
+  const orderDatacenters = (from: Point | null): string => {
     const measure = ({ latitude, longitude }: Point): number =>
       from === null ? 0 : distanceKm(from.latitude, from.longitude, latitude, longitude);
     const distances = datacenters.map(measure);
@@ -31,8 +32,9 @@ export function findMovedPlaces(
     if (path === "" || !rows.find((row) => row !== undefined)) continue;
 
     // Without coordinates gdnsd takes the datacenters in their written order.
-    const own = latitude === null || longitude === null ? null : { latitude, longitude };
-    if (rank(own) !== rank(pointOfPath(path, means))) moved.add(path);
+    const recordPoint = latitude === null || longitude === null ? null : { latitude, longitude };
+    if (orderDatacenters(recordPoint) !== orderDatacenters(pointOfPath(path, means)))
+      moved.add(path);
   }
   return [...moved];
 }

@@ -9,7 +9,7 @@
 import { type Draft, note } from "../draft.ts";
 import type { Lines, Member, Stage } from "./sets.ts";
 
-/** `source`: the resource, for notes. */
+/** Whether the policy gets `families: together`. `source` names the resource in notes. */
 export function isTogether(
   draft: Draft,
   source: string,
@@ -18,19 +18,22 @@ export function isTogether(
 ): boolean {
   const addNote = (text: string): void => note(draft, at, `${source}: ${text}`);
   if (skip) return false;
-  if (stages.some(isUneven)) {
+  if (stages.some(hasUnevenFamilies)) {
     addNote(
       "clients near a datacenter without IPv6 get IPv6 addresses of the next one that has some",
     );
     return false;
   }
-  // Families with other service types are in two pools, and together only the first would serve.
+
+  // Families with different service types are in two pools, and with `together` only the first pool
+  // would serve.
   if (stages.some(({ members }) => familiesOf(members) === "6")) {
     if (stages.some(({ members }) => familiesOf(members).includes("4"))) {
       addNote("IPv4 and IPv6 fail over separately, so they may come from different datacenters");
     }
     return false;
   }
+
   if (stages.some(({ members, probes }) => probes.length > 0 && familiesOf(members) === "46")) {
     const when = "if a datacenter loses one address family and no other datacenter has both up";
     addNote(`${when}, Azimuth answers with the addresses that are up, gdnsd with one datacenter`);
@@ -39,16 +42,16 @@ export function isTogether(
 }
 
 /**
- * Whether datacenters that are chosen by distance differ in their address families. Together would then
- * mean the nearest that has both, for IPv4 too.
+ * Whether datacenters that are chosen by distance differ in their address families. `together`
+ * would then choose the nearest one that has both, even for IPv4.
  */
-function isUneven({ members }: Stage): boolean {
+function hasUnevenFamilies({ members }: Stage): boolean {
   const placed = members.filter(({ place }) => place !== undefined);
   return new Set([...Map.groupBy(placed, ({ place }) => place).values()].map(familiesOf)).size > 1;
 }
 
 function familiesOf(members: readonly Member[]): "" | "4" | "6" | "46" {
-  const v4 = members.some((one) => one.v4 !== undefined) ? "4" : "";
-  const v6 = members.some((one) => one.v6 !== undefined) ? "6" : "";
+  const v4 = members.some((member) => member.v4 !== undefined) ? "4" : "";
+  const v6 = members.some((member) => member.v6 !== undefined) ? "6" : "";
   return `${v4}${v6}`;
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The maps of gdnsd's plugin geoip: which datacenters serve which clients, and the row of section
- * `maps` that distinguishes the same clients (gdnsd-plugin-geoip(8)).
+ * Converts a map of gdnsd's plugin geoip (gdnsd-plugin-geoip(8)). The result says which datacenters
+ * serve which clients, and an entry is added to Azimuth's section `maps` that distinguishes the
+ * same clients.
  *
  * In gdnsd, clients that are not in the database get the map's default. In Azimuth they count as
  * clients at a location named in the map, so this must be a location whose clients also get that
@@ -33,7 +34,7 @@ import {
   vscfHash,
 } from "./text.ts";
 
-/** A database that is walked, or why there is none. */
+/** Reads all networks and records of a GeoIP database, or returns the reason why it cannot. */
 export type ReadDatabase = (file: string) => WalkedDatabase | string;
 
 export interface Point {
@@ -47,13 +48,13 @@ export interface GdnsdMap {
   readonly datacenters: readonly string[];
   /** Datacenters in failover order by location, `net/<id>` and `default`; AUTO is by distance. */
   readonly rows: Rows;
-  /** Of the datacenters that are chosen by distance; empty if none is. */
+  /** The coordinates of the datacenters that are chosen by distance; empty if none is. */
   readonly points: ReadonlyMap<string, Point>;
   /** Whether client subnets are ignored. */
   readonly byResolver: boolean;
 }
 
-/** Stands in a row for the nearest datacenters. */
+/** The marker in a row for "the nearest datacenters". It is compared by identity. */
 export const AUTO: readonly string[] = ["auto"];
 export const isAuto = (list: readonly string[]): boolean => list === AUTO;
 
@@ -75,64 +76,72 @@ const KEYS: ReadonlySet<string> = new Set([
   "auto_dc_limit",
 ]);
 
-/** Reads a map, and writes its row. */
+/** Reads a map, and adds its entry to the section `maps` of the draft. */
 export function mapOf(source: MapSource, name: string, value: Value): GdnsdMap {
   const { draft } = source;
   const hash = hashOf(value, `map ${name}`);
   const { at, entries } = hash;
-  for (const [key, one] of entries) {
+  for (const [key, entry] of entries) {
     if (KEYS.has(key)) continue;
     const hint = key.startsWith("geoip") ? ": databases of GeoIP1 cannot be read" : "";
-    note(draft, one.at, `map ${name}: ${key} is not mapped${hint}`);
+    note(draft, entry.at, `map ${name}: ${key} is not mapped${hint}`);
   }
+
   const written = entries.get("datacenters");
   if (written === undefined) throw new ImportError(at, `map ${name} has no datacenters`);
   const datacenters = textsOf(written, "datacenters");
-  const points = pointsOf(hash, name, datacenters);
-  const listOf = listReader(name, datacenters, points.size > 0);
-  const { file, walked } = databaseOf(source, name, entries.get("geoip2_db"));
-  const usual = points.size > 0 ? AUTO : datacenters;
+  const points = readCoordinates(hash, name, datacenters);
+  const listOf = createListReader(name, datacenters, points.size > 0);
+
+  const { file, walked } = openDatabase(source, name, entries.get("geoip2_db"));
+  const defaultDatacenters = points.size > 0 ? AUTO : datacenters;
   const places = hashOf(entries.get("map") ?? emptyHash(at), "map");
-  const rows = rowsOf({ draft, database: walked, listOf }, places, usual);
-  const nets = netsOf(source, entries.get("nets"));
+  const rows = rowsOf({ draft, database: walked, listOf }, places, defaultDatacenters);
+  const nets = readNets(source, entries.get("nets"));
   const networks = { ...networksOf({ draft, map: name, rows, listOf }, nets) };
-  noteLimit(draft, name, hash, points.size);
+  noteAutoLimit(draft, name, hash, points.size);
+
   const id = freeId(name, draft.steering.maps);
   const byResolver = flagOf(entries.get("ignore_ecs"), "ignore_ecs");
   const map: GdnsdMap = { id, at, datacenters, rows, points, byResolver };
-  const unknown = placeOfUnknown(map);
+  const unknownClientPlace = choosePlaceForUnknown(map);
+
   const byDistance = points.size > 0;
   const request = { draft, at, map: name, database: walked, byDistance, rows, networks };
   const granularity = granularityOf(request);
   if (byDistance && walked !== null && granularity === "city") noteMoved(draft, name, map, walked);
-  const all = { ...networks, ...privateNetworks(request, granularity) };
+
+  const allNetworks = { ...networks, ...privateNetworks(request, granularity) };
   draft.steering.maps.set(id, {
-    ...(file === null ? {} : { [kindOf(file, walked, byDistance)]: file }),
+    ...(file === null ? {} : { [chooseDatabaseKind(file, walked, byDistance)]: file }),
     ...(granularity === "country" ? {} : { granularity }),
-    ...(Object.keys(all).length === 0 ? {} : { networks: all }),
-    default: unknown,
+    ...(Object.keys(allNetworks).length === 0 ? {} : { networks: allNetworks }),
+    default: unknownClientPlace,
   });
   return map;
 }
 
-/** Gives the datacenters that a value names. */
-function listReader(name: string, datacenters: readonly string[], byDistance: boolean) {
+/**
+ * Creates a function that reads a list of datacenters, and refuses names that the map does not
+ * have.
+ */
+function createListReader(name: string, datacenters: readonly string[], byDistance: boolean) {
   return (value: Value): readonly string[] => {
     const list = textsOf(value, `an entry of map ${name}`);
     if (byDistance && list.length === 1 && list[0] === "auto") return AUTO;
-    const odd = list.find((datacenter) => !datacenters.includes(datacenter));
-    if (odd === undefined) return list;
-    throw new ImportError(value.at, `map ${name}: ${odd} is not among its datacenters`);
+    const unknownName = list.find((datacenter) => !datacenters.includes(datacenter));
+    if (unknownName === undefined) return list;
+    throw new ImportError(value.at, `map ${name}: ${unknownName} is not among its datacenters`);
   };
 }
 
 /** gdnsd looks for files of this plugin in a folder beside its configuration. */
-const inFolder = ({ file }: MapSource, path: string): string =>
+const resolveGeoipPath = ({ file }: MapSource, path: string): string =>
   resolve(folderOf(file), "geoip", path);
 
-function databaseOf(source: MapSource, name: string, path: Value | undefined) {
+function openDatabase(source: MapSource, name: string, path: Value | undefined) {
   if (path === undefined) return { file: null, walked: null };
-  const file = inFolder(source, textOf(path, "geoip2_db"));
+  const file = resolveGeoipPath(source, textOf(path, "geoip2_db"));
   const walked = source.readDatabase(file);
   if (typeof walked !== "string") return { file, walked };
   note(source.draft, path.at, `map ${name}: ${file} cannot be read: ${walked}`);
@@ -140,13 +149,13 @@ function databaseOf(source: MapSource, name: string, path: Value | undefined) {
 }
 
 /** The pairs of networks and datacenters, from the map itself or a file that it names. */
-function netsOf(source: MapSource, nets: Value | undefined): Hash {
+function readNets(source: MapSource, nets: Value | undefined): Hash {
   if (nets === undefined) return emptyHash({ file: source.file, line: 0 });
   if (nets.kind !== "text") return hashOf(nets, "nets");
-  return vscfHash(inFolder(source, nets.text), source.read);
+  return vscfHash(resolveGeoipPath(source, nets.text), source.read);
 }
 
-function pointsOf(
+function readCoordinates(
   { entries }: Hash,
   name: string,
   datacenters: readonly string[],
@@ -168,15 +177,20 @@ function pointsOf(
   return new Map(points);
 }
 
-function noteLimit(draft: Draft, name: string, { at, entries }: Hash, count: number): void {
+function noteAutoLimit(
+  draft: Draft,
+  name: string,
+  { at, entries }: Hash,
+  datacenterCount: number,
+): void {
   const written = entries.get("auto_dc_limit");
   const limit = integerOf(written, "auto_dc_limit", [0, 1_000_000], 3);
-  if (limit === 0 || limit >= count) return;
+  if (limit === 0 || limit >= datacenterCount) return;
   const text = `after the nearest ${limit} datacenters Azimuth tries the others too`;
   note(draft, written?.at ?? at, `map ${name}: auto_dc_limit is not mapped: ${text}`);
 }
 
-/** Places that a note lists. */
+/** The most places that a note lists. */
 const NAMED_MAX = 5;
 
 function noteMoved(draft: Draft, name: string, map: GdnsdMap, database: WalkedDatabase): void {
@@ -194,34 +208,49 @@ function noteMoved(draft: Draft, name: string, map: GdnsdMap, database: WalkedDa
   note(draft, at, `map ${name}: ${text}: ${why}`);
 }
 
-function kindOf(file: string, database: WalkedDatabase | null, auto: boolean): "city" | "country" {
-  const hasMore = database?.records.some((one) => one.subdivision !== "" || one.city !== "");
-  return auto || (hasMore ?? /city/i.test(file)) ? "city" : "country";
+/** Chooses the option under which the map names its database file. */
+function chooseDatabaseKind(
+  file: string,
+  database: WalkedDatabase | null,
+  byDistance: boolean,
+): "city" | "country" {
+  const hasRegionsOrCities = database?.records.some(
+    (record) => record.subdivision !== "" || record.city !== "",
+  );
+  return byDistance || (hasRegionsOrCities ?? /city/i.test(file)) ? "city" : "country";
 }
 
-/** Where several continents would do, the first of them is written. */
-const LIKELY = ["EU", "NA", "AS", "SA", "OC", "AF", "AN"];
+/** The continents in order of preference, for when several would do. */
+const PREFERRED_CONTINENTS = ["EU", "NA", "AS", "SA", "OC", "AF", "AN"];
 
-/** A location whose clients get what gdnsd gives to those whom no database knows. */
-function placeOfUnknown({ datacenters, rows, points }: GdnsdMap): string {
-  const usual = rows.get("default")!;
+/**
+ * Finds a location whose clients get the same datacenters as gdnsd gives to clients that are not in
+ * the database. If there is none, it adds a row for an uninhabited place.
+ */
+function choosePlaceForUnknown({ datacenters, rows, points }: GdnsdMap): string {
+  const defaultRow = rows.get("default")!;
   const rowAt = (path: string): readonly string[] =>
-    rows.get(path) ?? rows.get(path.slice(0, 2)) ?? usual;
-  if (!isAuto(usual)) {
-    const found = LIKELY.find((path) => rowAt(path).join() === usual.join());
-    if (found !== undefined) return found;
-    rows.set(UNINHABITED, usual);
+    rows.get(path) ?? rows.get(path.slice(0, 2)) ?? defaultRow;
+
+  if (!isAuto(defaultRow)) {
+    const continent = PREFERRED_CONTINENTS.find((path) => rowAt(path).join() === defaultRow.join());
+    if (continent !== undefined) return continent;
+    rows.set(UNINHABITED, defaultRow);
     return UNINHABITED;
   }
+
+  // Without coordinates gdnsd uses the written order, so look for a country that is nearest to the first datacenter.
   const first = points.get(datacenters[0]!);
-  const near = [...countries].flatMap(([code, { continent, latitude, longitude }]) => {
+  const candidates = [...countries].flatMap(([code, { continent, latitude, longitude }]) => {
     const km = (point: Point) => distanceKm(latitude, longitude, point.latitude, point.longitude);
     const path = `${continent}/${code}`;
     if (first === undefined || !isAuto(rowAt(path))) return [];
     const isNearest = [...points.values()].every((point) => km(point) >= km(first));
     return isNearest ? [{ path, km: km(first) }] : [];
   });
-  if (near.length > 0) return near.reduce((best, one) => (one.km < best.km ? one : best)).path;
+  if (candidates.length > 0)
+    return candidates.reduce((best, candidate) => (candidate.km < best.km ? candidate : best)).path;
+
   rows.set(UNINHABITED, datacenters);
   return UNINHABITED;
 }

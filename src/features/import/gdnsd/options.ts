@@ -11,11 +11,11 @@ import { HARMLESS } from "./effects.ts";
 import { flagOf, type Hash, integerOf, textOf, textsOf, type Value } from "./text.ts";
 
 export interface GdnsdOptions {
-  /** Whether clients are placed by their client subnet. */
+  /** Whether clients are located by their client subnet (ECS). */
   readonly clientSubnet: boolean;
   /** TTL of records without one, seconds. */
   readonly ttlDefault: number;
-  /** What every TTL is clamped to, seconds. */
+  /** The range to which every TTL is clamped, in seconds. */
   readonly ttlMin: number;
   readonly ttlMax: number;
   /** Holds the file admin_state. */
@@ -38,20 +38,23 @@ const CONVERTED: Readonly<Record<string, (draft: Draft, value: Value, name: stri
   disable_cookies: (draft, value, name) => {
     if (flagOf(value, name)) draft.node.set("cookies", { enabled: false });
   },
-  max_edns_response: keepSmaller,
-  max_edns_response_v6: keepSmaller,
+  max_edns_response: keepSmallerUdpSize,
+  max_edns_response_v6: keepSmallerUdpSize,
 };
 
 const identityOf = (draft: Draft): object => (draft.node.get("identity") ?? {}) as object;
 
-/** One limit serves both families here. */
-function keepSmaller(draft: Draft, value: Value, name: string): void {
+/** Azimuth has one size limit for both address families, so the smaller one is kept. */
+function keepSmallerUdpSize(draft: Draft, value: Value, name: string): void {
   const size = integerOf(value, name, [512, 16_384], 0);
-  const before = (draft.node.get("udpPayloadSizeMax") ?? UDP_SIZE_MAX) as number;
-  draft.node.set("udpPayloadSizeMax", Math.max(UDP_PLAIN_SIZE_MAX, Math.min(before, size)));
+  const current = (draft.node.get("udpPayloadSizeMax") ?? UDP_SIZE_MAX) as number;
+  draft.node.set("udpPayloadSizeMax", Math.max(UDP_PLAIN_SIZE_MAX, Math.min(current, size)));
 }
 
-/** Read elsewhere, or about gdnsd's own folders and processes alone. */
+/**
+ * Options that get no note: they are read elsewhere, or concern only gdnsd's own folders and
+ * processes.
+ */
 const SILENT: ReadonlySet<string> = new Set([
   "listen",
   "dns_port",
@@ -67,7 +70,7 @@ const SILENT: ReadonlySet<string> = new Set([
 /** Options about threads, buffers and memory. */
 const TUNING = /^(?:udp_|tcp_(?!proxy|pad)|lock_mem$|zones_(?:strict_data|rfc1035_threads)$)/;
 
-/** Advice by option; for all others the note is only that they are not mapped. */
+/** Advice that is added to the note of an unmapped option. */
 const HINTS: Readonly<Record<string, string>> = {
   acme_challenge_ttl: "use `azimuth acme` to add ACME challenges",
   acme_challenge_dns_ttl: "use `azimuth acme` to add ACME challenges",
@@ -88,25 +91,27 @@ export function fillOptions(draft: Draft, options: Hash): GdnsdOptions {
     if (convert !== undefined) convert(draft, value, name);
     else if (!SILENT.has(name)) {
       const effect = TUNING.test(name) ? HARMLESS : undefined;
-      note(draft, value.at, notMapped(`options: ${name}`, name), effect);
+      note(draft, value.at, describeUnmapped(`options: ${name}`, name), effect);
     }
   }
+
   const port = integerOf(entries.get("dns_port"), "dns_port", [1, 65_535], 53);
   fillListen(draft, entries.get("listen"), port);
-  const ttl = (name: string, otherwise: number) =>
-    integerOf(entries.get(name), name, [0, TTL_LIMIT], otherwise);
+
+  const readTtl = (name: string, defaultSecs: number) =>
+    integerOf(entries.get(name), name, [0, TTL_LIMIT], defaultSecs);
   const subnet = entries.get("edns_client_subnet");
   const state = entries.get("state_dir");
   return {
     clientSubnet: subnet === undefined || flagOf(subnet, "edns_client_subnet"),
-    ttlDefault: ttl("zones_default_ttl", 86_400),
-    ttlMin: ttl("min_ttl", 5),
-    ttlMax: ttl("max_ttl", 3_600_000),
+    ttlDefault: readTtl("zones_default_ttl", 86_400),
+    ttlMin: readTtl("min_ttl", 5),
+    ttlMax: readTtl("max_ttl", 3_600_000),
     stateFolder: state === undefined ? "/var/lib/gdnsd" : textOf(state, "state_dir"),
   };
 }
 
-function notMapped(what: string, name: string): string {
+function describeUnmapped(what: string, name: string): string {
   const hint = Object.hasOwn(HINTS, name) ? `: ${HINTS[name]}` : "";
   return `${what} is not mapped${hint}`;
 }
@@ -115,14 +120,15 @@ function fillListen(draft: Draft, listen: Value | undefined, port: number): void
   if (listen === undefined || (listen.kind === "text" && listen.text === "any")) {
     draft.listen.push(`*:${port}`);
   } else if (listen.kind === "hash") {
-    for (const [address, own] of listen.entries) {
-      if (own.kind !== "hash") throw new ImportError(own.at, `listen: ${address} must be a hash`);
-      if (isProxy(own)) {
-        note(draft, own.at, `listen: ${address} is left out: write it in \`node.proxy\``);
+    for (const [address, settings] of listen.entries) {
+      if (settings.kind !== "hash")
+        throw new ImportError(settings.at, `listen: ${address} must be a hash`);
+      if (isProxy(settings)) {
+        note(draft, settings.at, `listen: ${address} is left out: write it in \`node.proxy\``);
         continue;
       }
-      addListen(draft, own.at, address, port);
-      for (const [name, value] of own.entries) {
+      addListen(draft, settings.at, address, port);
+      for (const [name, value] of settings.entries) {
         const effect = TUNING.test(name) ? HARMLESS : undefined;
         note(draft, value.at, `listen: ${name} of ${address} is not mapped`, effect);
       }
@@ -137,10 +143,9 @@ const isProxy = ({ entries }: Hash): boolean => flagOf(entries.get("tcp_proxy"),
 const LISTEN = /^(?:\[([\da-f:.]+)\](?::(\d+))?|([\d.]+)(?::(\d+))?|([\da-f:.]+))$/i;
 
 function addListen(draft: Draft, at: Place, text: string, port: number): void {
-  const [, inner, innerPort, four, fourPort, six] = LISTEN.exec(text) ?? [];
-  const host = inner ?? six;
-  const listen =
-    host === undefined ? `${four}:${fourPort ?? port}` : `[${host}]:${innerPort ?? port}`;
+  const [, bracketed, bracketedPort, v4, v4Port, bareV6] = LISTEN.exec(text) ?? [];
+  const v6 = bracketed ?? bareV6;
+  const listen = v6 === undefined ? `${v4}:${v4Port ?? port}` : `[${v6}]:${bracketedPort ?? port}`;
   if (typeof parseListen(listen) !== "string") draft.listen.push(listen);
   else note(draft, at, `listen: ${text} is left out: it is not an address`);
 }

@@ -22,30 +22,33 @@ export interface ServiceType {
 
 export interface ConvertedType {
   readonly probe: object;
-  /** Not given: it follows from the thresholds, as for other plugins. */
+  /** If absent, the TTL follows from the thresholds, as for other plugins. */
   readonly ttlSecs?: number;
 }
 
-/** gdnsd waits so long after a change of the file. Milliseconds. */
+/** How long gdnsd waits after a change of the file in `direct` mode. */
 const DIRECT_MS = 1000;
 const TTL_MAX = 268_435_455;
 const COMMANDS_FOLDER = "commands";
 
-/** `stateFolder` is that of gdnsd. */
+/** Converts a service type of extfile. `stateFolder` is that of gdnsd. */
 export function fileProbeOf(service: ServiceType, stateFolder: string): ConvertedType {
   const { draft, name, type, pace } = service;
   const { at, entries } = type;
   const file = entries.get("file");
   if (file === undefined) throw new ImportError(at, `service type ${name} has no file`);
+
   const probe = {
     kind: "file",
     file: resolve(stateFolder, "extfile", textOf(file, "file")),
     otherwise: flagOf(entries.get("def_down"), "def_down") ? "down" : "up",
   };
+
   if (!flagOf(entries.get("direct"), "direct")) {
     const { intervalMs, rise, fall } = pace;
     return { probe: { ...probe, intervalMs, rise, fall } };
   }
+
   note(draft, at, `service type ${name}: TTLs in its file are ignored; see ttlDegradedSecs`);
   const ttlSecs = integerOf(entries.get("def_ttl"), "def_ttl", [1, TTL_MAX], Infinity);
   return { probe: { ...probe, intervalMs: DIRECT_MS }, ttlSecs };
@@ -56,29 +59,40 @@ export function commandProbeOf({ draft, name, type, pace }: ServiceType): Conver
   const cmd = entries.get("cmd");
   const [program, ...args] = cmd === undefined ? [] : textsOf(cmd, "cmd");
   if (program === undefined) throw new ImportError(at, `service type ${name} has no cmd`);
-  const link = linkOf(draft, program);
+
+  const link = chooseLinkName(draft, program);
   draft.node.set("commands", COMMANDS_FOLDER);
-  const how = `link ${program} as ${COMMANDS_FOLDER}/${link} beside the new configuration`;
-  note(draft, cmd!.at, `service type ${name}: Azimuth runs only programs in node.commands: ${how}`);
-  if (args.some((one) => /(?<!\$)\{(address|host|port)\}/.test(one))) {
+  const advice = `link ${program} as ${COMMANDS_FOLDER}/${link} beside the new configuration`;
+  note(
+    draft,
+    cmd!.at,
+    `service type ${name}: Azimuth runs only programs in node.commands: ${advice}`,
+  );
+  if (args.some((argument) => /(?<!\$)\{(address|host|port)\}/.test(argument))) {
     note(
       draft,
       cmd!.at,
       `service type ${name}: unlike gdnsd, Azimuth replaces {address}, {host} and {port} in the arguments`,
     );
   }
-  const command = [link, ...args.map((one) => one.replaceAll("%%ITEM%%", "{address}"))];
+
+  const command = [link, ...args.map((argument) => argument.replaceAll("%%ITEM%%", "{address}"))];
   const probe = { kind: "command", command, ...pace };
   if (!flagOf(entries.get("direct"), "direct")) return { probe };
   return { probe: { ...probe, rise: 1, fall: 1 }, ttlSecs: pace.intervalMs / 1000 };
 }
 
+/** For each draft, the program behind each link name. */
 const links = new WeakMap<Draft, Map<string, string>>();
 
-/** Programs of different folders may have the same name. */
-function linkOf(draft: Draft, program: string): string {
+/**
+ * Chooses a unique name for the link to a program, since programs in different folders may have the
+ * same name.
+ */
+function chooseLinkName(draft: Draft, program: string): string {
   const programs = links.get(draft) ?? new Map<string, string>();
   links.set(draft, programs);
+
   const base = basename(program).replace(/^\W|[^\w.+-]/g, "_") || "program";
   let link = base;
   for (let n = 2; (programs.get(link) ?? program) !== program; n += 1) link = `${base}-${n}`;

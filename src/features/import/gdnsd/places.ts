@@ -20,19 +20,22 @@ export interface PlaceContext {
   readonly draft: Draft;
   /** Null if it cannot be read. */
   readonly database: WalkedDatabase | null;
-  /** What a value means: datacenters in failover order. */
+  /** Reads a value as a list of datacenters in failover order. */
   readonly listOf: (value: Value) => readonly string[];
 }
 
 /** Datacenters by location; `default` for all others. */
 export type Rows = Map<string, readonly string[]>;
 
-/** The rows of `map => { … }`; `otherwise` where it has no `default`. */
+/** Converts `map => { … }` to rows. `otherwise` applies if it has no `default`. */
 export function rowsOf(context: PlaceContext, map: Hash, otherwise: readonly string[]): Rows {
-  const top = map.entries.get("default");
-  const rows: Rows = new Map([["default", top === undefined ? otherwise : context.listOf(top)]]);
-  const known = Map.groupBy(context.database?.records ?? [], ({ country }) => country);
-  for (const [continent, value] of placesIn(map)) {
+  const defaultValue = map.entries.get("default");
+  const rows: Rows = new Map([
+    ["default", defaultValue === undefined ? otherwise : context.listOf(defaultValue)],
+  ]);
+  const recordsByCountry = Map.groupBy(context.database?.records ?? [], ({ country }) => country);
+
+  for (const [continent, value] of listPlaces(map)) {
     if (!continents.has(continent)) {
       const text = `it is not a continent (${[...continents.keys()].join(", ")})`;
       const isUnused = context.database?.records.every((record) => record.continent !== continent);
@@ -40,15 +43,17 @@ export function rowsOf(context: PlaceContext, map: Hash, otherwise: readonly str
       note(context.draft, value.at, `map: ${continent} is left out: ${text}`, effect);
       continue;
     }
-    const own = value.kind === "hash" ? value.entries.get("default") : value;
-    if (own !== undefined) rows.set(continent, context.listOf(own));
+
+    const continentDefault = value.kind === "hash" ? value.entries.get("default") : value;
+    if (continentDefault !== undefined) rows.set(continent, context.listOf(continentDefault));
     if (value.kind !== "hash") continue;
-    for (const [country, inner] of placesIn(value)) {
-      const records = known.get(country) ?? [];
-      addCountry(context, rows, { continent, country, value: inner, records });
+    for (const [country, countryValue] of listPlaces(value)) {
+      const records = recordsByCountry.get(country) ?? [];
+      addCountry(context, rows, { continent, country, value: countryValue, records });
     }
   }
-  moveCountries(context, rows, map, known);
+
+  addCountriesOfOtherContinents(context, rows, map, recordsByCountry);
   return rows;
 }
 
@@ -56,10 +61,13 @@ const upper = (key: string): string => key.replace(/[a-z]+/g, (letters) => lette
 
 const cache = new WeakMap<Hash, ReadonlyMap<string, Value>>();
 
-/** The entries beside `default`, with keys in upper case. Of equal keys the first one counts. */
-function placesIn(hash: Hash): ReadonlyMap<string, Value> {
-  const before = cache.get(hash);
-  if (before !== undefined) return before;
+/**
+ * Returns the entries other than `default`, with keys in upper case. If keys are then equal, the
+ * first one counts.
+ */
+function listPlaces(hash: Hash): ReadonlyMap<string, Value> {
+  const cached = cache.get(hash);
+  if (cached !== undefined) return cached;
   const places = new Map<string, Value>();
   for (const [key, value] of hash.entries) {
     if (key !== "default" && !places.has(upper(key))) places.set(upper(key), value);
@@ -72,11 +80,11 @@ function placesIn(hash: Hash): ReadonlyMap<string, Value> {
 type Countries = ReadonlyMap<string, readonly GeoRecord[]>;
 
 interface CountryKey {
-  /** The one below which it is written. */
+  /** The continent under which the map lists the country. */
   readonly continent: string;
   readonly country: string;
   readonly value: Value;
-  /** Of that country, on any continent. */
+  /** The database records of that country, on any continent. */
   readonly records: readonly GeoRecord[];
 }
 
@@ -84,8 +92,8 @@ function addCountry(context: PlaceContext, rows: Rows, key: CountryKey): void {
   const { draft, database, listOf } = context;
   const { continent, country, value } = key;
   const records = key.records.filter((record) => (record.continent || continent) === continent);
-  const ours = continentOf(country);
-  if (ours === null) {
+  const ourContinent = continentOf(country);
+  if (ourContinent === null) {
     const text = `map: ${country} is left out: it is not a country (ISO 3166-1)`;
     note(draft, value.at, text, database !== null && records.length === 0 ? HARMLESS : undefined);
     return;
@@ -96,11 +104,12 @@ function addCountry(context: PlaceContext, rows: Rows, key: CountryKey): void {
     return;
   }
 
-  const path = `${ours}/${country}`;
-  const own = value.kind === "hash" ? value.entries.get("default") : value;
-  const list = own === undefined ? null : listOf(own);
+  const path = `${ourContinent}/${country}`;
+  const countryDefault = value.kind === "hash" ? value.entries.get("default") : value;
+  const list = countryDefault === undefined ? null : listOf(countryDefault);
   if (list !== null) rows.set(path, list);
   if (value.kind !== "hash") return;
+
   const usual = list ?? rows.get(continent) ?? rows.get("default")!;
   if (records.length > 0) addRegions(context, rows, { country: value, usual, records });
   else guessRegions(context, rows, path, value);
@@ -113,65 +122,76 @@ interface Country {
   readonly records: readonly GeoRecord[];
 }
 
-/** A row for each region that differs from its country, and for each city that differs from its region. */
+/**
+ * Adds a row for each region that differs from its country, and for each city that differs from its
+ * region.
+ */
 function addRegions(context: PlaceContext, rows: Rows, { country, usual, records }: Country): void {
-  const met = new Set<string>();
+  const matchedKeys = new Set<string>();
   const regions = Map.groupBy(records, (record) => pathOfRecord(record, "subdivision"));
-  for (const [region, inside] of regions) {
+  for (const [region, regionRecords] of regions) {
     const lists = new Map(
-      inside.map((record) => [
+      regionRecords.map((record) => [
         pathOfRecord(record, "city"),
-        lookUp(context, country, record, usual, met),
+        lookUp(context, country, record, usual, matchedKeys),
       ]),
     );
-    // What a city without a key would get.
-    const rest = { ...inside[0]!, city: "" };
-    const common = lookUp(context, country, rest, usual, met);
-    if (common.join() !== usual.join()) rows.set(region, common);
-    for (const [city, list] of lists) if (list.join() !== common.join()) rows.set(city, list);
+    // The region's row is what a city without its own key would get.
+    const otherCity = { ...regionRecords[0]!, city: "" };
+    const regionList = lookUp(context, country, otherCity, usual, matchedKeys);
+    if (regionList.join() !== usual.join()) rows.set(region, regionList);
+    for (const [city, list] of lists) if (list.join() !== regionList.join()) rows.set(city, list);
   }
-  // A key may be a region of the second level, unless the database has no regions at all.
+
+  // An unmatched key may be a second-level region that gdnsd does match, unless the database has no
+  // regions at all.
   const effect = records.every(({ subdivision }) => subdivision === "") ? HARMLESS : undefined;
   for (const [key, value] of country.entries) {
-    if (key === "default" || met.has(upper(key))) continue;
+    if (key === "default" || matchedKeys.has(upper(key))) continue;
     const text = "it matches no city and no first-level region in the database";
     note(context.draft, value.at, `map: ${key} is left out: ${text}`, effect);
   }
 }
 
-/** What gdnsd finds for a record below its country; keys that it meets are added to `met`. */
+/**
+ * Looks up a record below its country as gdnsd does. The keys that match are added to
+ * `matchedKeys`.
+ */
 function lookUp(
   { listOf }: PlaceContext,
   country: Hash,
   { subdivision, city }: GeoRecord,
   usual: readonly string[],
-  met: Set<string>,
+  matchedKeys: Set<string>,
 ): readonly string[] {
   let list = usual;
   let hash = country;
   for (const name of [subdivision, city]) {
-    const value = placesIn(hash).get(upper(name));
+    const value = listPlaces(hash).get(upper(name));
     if (value === undefined) continue;
-    met.add(upper(name));
+    matchedKeys.add(upper(name));
     if (value.kind !== "hash") return listOf(value);
-    const own = value.entries.get("default");
-    if (own !== undefined) list = listOf(own);
+    const defaultValue = value.entries.get("default");
+    if (defaultValue !== undefined) list = listOf(defaultValue);
     hash = value;
   }
   return list;
 }
 
-/** Without records of the country. */
+/**
+ * Adds rows for a country of which there are no database records. Short keys are taken for regions.
+ */
 function guessRegions(
   { draft, database, listOf }: PlaceContext,
   rows: Rows,
   path: string,
   country: Hash,
 ): void {
-  const put = (location: string, value: Value): void => {
-    const own = value.kind === "hash" ? value.entries.get("default") : value;
-    if (own !== undefined) rows.set(location, listOf(own));
+  const addRow = (location: string, value: Value): void => {
+    const datacenters = value.kind === "hash" ? value.entries.get("default") : value;
+    if (datacenters !== undefined) rows.set(location, listOf(datacenters));
   };
+
   for (const [key, value] of country.entries) {
     if (key === "default") continue;
     const region = upper(key);
@@ -187,39 +207,50 @@ function guessRegions(
       );
       continue;
     }
-    put(`${path}/${region}`, value);
-    for (const [city, one] of value.kind === "hash" ? value.entries : []) {
-      // Written as our regions write the names of cities: a second space would be refused.
+
+    addRow(`${path}/${region}`, value);
+    for (const [city, cityValue] of value.kind === "hash" ? value.entries : []) {
+      // Normalize the name as our locations do, since two spaces in a row would be refused.
       const name = cleanPart(city);
-      if (city !== "default" && name !== "") put(`${path}/${region}/${name}`, one);
+      if (city !== "default" && name !== "") addRow(`${path}/${region}/${name}`, cityValue);
     }
   }
 }
 
 /**
- * gdnsd looks for a country below the continent that the database has for it, which may not be ours. If it
- * has several, the first one stands for all.
+ * Adds rows for countries that the database has on another continent than Azimuth does, since gdnsd
+ * looks under the database's continent. If the database has several, the first is used.
  */
-function moveCountries(context: PlaceContext, rows: Rows, map: Hash, known: Countries): void {
+function addCountriesOfOtherContinents(
+  context: PlaceContext,
+  rows: Rows,
+  map: Hash,
+  recordsByCountry: Countries,
+): void {
   const usual = rows.get("default")!;
-  for (const [country, records] of known) {
-    const ours = continentOf(country);
-    if (ours === null) continue;
+  for (const [country, records] of recordsByCountry) {
+    const ourContinent = continentOf(country);
+    if (ourContinent === null) continue;
 
-    const theirs = [...new Set(records.map(({ continent }) => continent || ours))];
-    const lists = theirs.map((continent) => {
-      const there = placesIn(map).get(continent);
-      const value = there?.kind === "hash" ? placesIn(there).get(country) : undefined;
-      const own = value?.kind === "hash" ? value.entries.get("default") : value;
-      return own === undefined ? (rows.get(continent) ?? usual) : context.listOf(own);
+    const databaseContinents = [
+      ...new Set(records.map(({ continent }) => continent || ourContinent)),
+    ];
+    const lists = databaseContinents.map((continent) => {
+      const continentValue = listPlaces(map).get(continent);
+      const value =
+        continentValue?.kind === "hash" ? listPlaces(continentValue).get(country) : undefined;
+      const countryDefault = value?.kind === "hash" ? value.entries.get("default") : value;
+      return countryDefault === undefined
+        ? (rows.get(continent) ?? usual)
+        : context.listOf(countryDefault);
     });
     if (new Set(lists.map(String)).size > 1) {
-      const text = `the database has ${country} in ${theirs.join(" and ")}, but Azimuth gives the whole country the same datacenters`;
+      const text = `the database has ${country} in ${databaseContinents.join(" and ")}, but Azimuth gives the whole country the same datacenters`;
       note(context.draft, map.at, `map: ${text}`);
     }
 
-    const path = `${ours}/${country}`;
-    if (!rows.has(path) && String(rows.get(ours) ?? usual) !== String(lists[0]))
+    const path = `${ourContinent}/${country}`;
+    if (!rows.has(path) && String(rows.get(ourContinent) ?? usual) !== String(lists[0]))
       rows.set(path, lists[0]!);
   }
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Converts the stages of a resource to the form that all importers share. A stage is a record set,
- * and a resource that another one refers to is a route within a route.
+ * Converts a resolved gdnsd resource to the steering form that all importers share
+ * (src/steering/translate/form.ts). The input has a list of stages for each row of the map, where a
+ * stage is a set of addresses that serve together, in failover order. A stage becomes a record set,
+ * and a resource that another one refers to becomes a nested route.
  *
  * Invariants
  *   G1  A client gets addresses of the datacenters in its row only, as in gdnsd.
@@ -24,14 +26,14 @@ import type { GdnsdMap, Point } from "./maps.ts";
 import { type Lines, NOBODY, type Stage } from "./sets.ts";
 import { isEmpty } from "./stages.ts";
 
-/** What the records of a zone ask for. */
+/** The parameters of a DYNA or DYNC record. */
 export interface SteerRequest {
   /** `plugin!resource`. */
   readonly source: string;
   /** Bounds of the TTL, seconds. */
   readonly ttlMax: number;
   readonly ttlMin: number;
-  /** Whether clients are placed by their client subnet. */
+  /** Whether clients are located by their client subnet (ECS). */
   readonly clientSubnet: boolean;
 }
 
@@ -39,65 +41,80 @@ export type Steering = Omit<SteeredName, "at" | "owner">;
 
 export function steeringOf(draft: Draft, request: SteerRequest, lines: Lines): Steering {
   const { source, ttlMax, ttlMin, clientSubnet } = request;
-  const { usable, names } = oneKind(draft, request, lines);
-  noteAlone(draft, source, lines.at, usable);
+  const { usable, names: answersWithNames } = keepOneKind(draft, request, lines);
+  noteThresholdWithoutFallback(draft, source, lines.at, usable);
   const stages = [...usable.values()].flat();
-  const soon = stages.reduce((least, { ttlSecs }) => Math.min(least, ttlSecs), ttlMax);
+  const shortestTtlSecs = stages.reduce((least, { ttlSecs }) => Math.min(least, ttlSecs), ttlMax);
+
   return {
-    types: names ? ["CNAME"] : ["A", "AAAA"],
-    route: routeOf(draft, request, lines, usable),
+    types: answersWithNames ? ["CNAME"] : ["A", "AAAA"],
+    route: buildRoute(draft, request, lines, usable),
     ...(lines.map !== null && { geography: lines.map.id }),
-    ttlSecs: Math.max(soon, ttlMin),
+    ttlSecs: Math.max(shortestTtlSecs, ttlMin),
     ttlDegradedSecs: ttlMin,
     byResolver: !clientSubnet || lines.map?.byResolver === true,
   };
 }
 
-function routeOf(draft: Draft, request: SteerRequest, lines: Lines, usable: Rows): Route {
+function buildRoute(draft: Draft, request: SteerRequest, lines: Lines, usable: Rows): Route {
   const { source, ttlMax } = request;
-  const named = new Map<Stage["from"], Route | null>();
-  const own = new Map<Stage, RecordSet>();
-  const tierOf = (stage: Stage): Tier => {
+  // The route of each referenced resource; null if its stages are inlined as record sets.
+  const nestedRoutes = new Map<Stage["from"], Route | null>();
+  const recordSets = new Map<Stage, RecordSet>();
+
+  const convertStage = (stage: Stage): Tier => {
     const { from } = stage;
-    if (!named.has(from)) {
-      const inner = from !== undefined && isNamed(from, lines, usable);
+    if (!nestedRoutes.has(from)) {
+      const isNested = from !== undefined && getsOwnPolicy(from, lines, usable);
       const route =
-        inner && routeOf(draft, { ...request, source: from.source }, from.lines, from.lines.rows);
-      named.set(from, route || null);
+        isNested &&
+        buildRoute(draft, { ...request, source: from.source }, from.lines, from.lines.rows);
+      nestedRoutes.set(from, route || null);
     }
-    if (named.get(from) === null && !own.has(stage)) own.set(stage, setOf(stage));
-    return named.get(from) ?? own.get(stage)!;
+
+    if (nestedRoutes.get(from) === null && !recordSets.has(stage))
+      recordSets.set(stage, stageToRecordSet(stage));
+    return nestedRoutes.get(from) ?? recordSets.get(stage)!;
   };
+
   const rows = new Map(
     [...usable].map(([location, list]) => {
-      const tiers = untilEmpty(draft, source, lines.at, list).map(tierOf);
+      const tiers = cutAtEmptyStage(draft, source, lines.at, list).map(convertStage);
       return [location, [...new Set(tiers)]];
     }),
   );
+
   const [, name = NOBODY.name] = source.split(/!(.*)/s);
   return {
     ids: [name, `${name}-${ttlMax}`],
     rows,
-    isTogether: lines.together && isTogether(draft, source, lines, [...own.keys()]),
+    isTogether: lines.together && isTogether(draft, source, lines, [...recordSets.keys()]),
     skipsNearest: lines.skip === true,
   };
 }
 
 /**
- * Whether a resource that another one refers to gets a policy of its own. It must have the same map,
- * nothing of it may have been left out, and it must answer all clients: else they would get the next tier.
+ * Whether a resource that another one refers to gets a policy of its own. It must have the same
+ * map, none of its stages may have been left out, and it must answer all clients, who would
+ * otherwise fall through to the next tier.
  */
-function isNamed(from: NonNullable<Stage["from"]>, { map }: Lines, usable: Rows): boolean {
+function getsOwnPolicy(from: NonNullable<Stage["from"]>, { map }: Lines, usable: Rows): boolean {
   if (from.lines.map !== null && from.lines.map !== map) return false;
   return [...usable].every(([location, list]) => {
-    const own = from.lines.rows.get(location) ?? from.lines.rows.get("default")!;
-    const found = list.filter((stage) => stage.from === from);
-    return found.length === 0 || (found.length === own.length && !found.some(isEmpty));
+    const allStages = from.lines.rows.get(location) ?? from.lines.rows.get("default")!;
+    const keptStages = list.filter((stage) => stage.from === from);
+    return (
+      keptStages.length === 0 ||
+      (keptStages.length === allStages.length && !keptStages.some(isEmpty))
+    );
   });
 }
 
-/** G3: in gdnsd an empty list of datacenters is up, so nothing after it serves. */
-function untilEmpty(draft: Draft, source: string, at: Place, list: readonly Stage[]) {
+/**
+ * Cuts a list at its first empty stage. In gdnsd an empty list of datacenters counts as up, so its
+ * clients get no address (G3).
+ */
+function cutAtEmptyStage(draft: Draft, source: string, at: Place, list: readonly Stage[]) {
   const end = list.findIndex(isEmpty);
   const text =
     "when their datacenters are down, some clients get no answer from gdnsd, but get one from Azimuth";
@@ -107,9 +124,9 @@ function untilEmpty(draft: Draft, source: string, at: Place, list: readonly Stag
 
 const CHOICES = { all: "all", each: "each", one: "random" } as const;
 
-function setOf({ name, place, members, choice, probes, minUpRatio }: Stage): RecordSet {
-  // A datacenter is a POP of its name, so that it can be drained as a whole.
-  const memberOf = ({
+function stageToRecordSet({ name, place, members, choice, probes, minUpRatio }: Stage): RecordSet {
+  // A datacenter becomes a POP of the same name, so that it can be drained as a whole.
+  const convertMember = ({
     down,
     place: site = place ?? undefined,
     ...rest
@@ -118,24 +135,28 @@ function setOf({ name, place, members, choice, probes, minUpRatio }: Stage): Rec
     isDown: down,
     ...(site !== undefined && { site: { name: site } }),
   });
+
   return {
     ids: [place === null || name.includes(place) ? name : `${name}-${place}`],
     policyId: name,
-    members: members.map(memberOf),
+    members: members.map(convertMember),
     choice: CHOICES[choice],
-    isNearest: members.some((one) => one.place !== undefined),
+    isNearest: members.some((member) => member.place !== undefined),
     checks: probes,
     ...(minUpRatio !== undefined && { minUpRatio }),
   };
 }
 
-/** A threshold decides when the next datacenter serves; if there is none, gdnsd has another use for it. */
-function noteAlone(draft: Draft, source: string, at: Place, usable: Rows): void {
-  const isAlone = [...usable.values()].some(
+/**
+ * Notes `up_thresh` on a stage without a fallback. There gdnsd answers with all addresses when too
+ * few are up.
+ */
+function noteThresholdWithoutFallback(draft: Draft, source: string, at: Place, usable: Rows): void {
+  const hasNoFallback = [...usable.values()].some(
     (list) => list.length === 1 && list[0]!.minUpRatio !== undefined,
   );
   const text = "with fewer addresses up than up_thresh asks for, gdnsd answers with all of them";
-  if (isAlone) note(draft, at, `${source}: ${text}, Azimuth with those that are up`);
+  if (hasNoFallback) note(draft, at, `${source}: ${text}, Azimuth with those that are up`);
 }
 
 type Rows = Lines["rows"];
@@ -146,31 +167,45 @@ interface Kind {
   readonly names: boolean;
 }
 
-/** G2. */
-function oneKind(draft: Draft, request: SteerRequest, lines: Lines): Kind {
+/**
+ * Keeps either the stages with addresses or those with CNAME targets, whichever begin more rows
+ * (G2).
+ */
+function keepOneKind(draft: Draft, request: SteerRequest, lines: Lines): Kind {
   const { rows } = lines;
-  const isName = ({ members }: Stage): boolean => members.some((one) => one.target !== undefined);
-  const first = [...rows.values()].flatMap((list) => list.find((one) => !isEmpty(one)) ?? []);
-  const names = first.filter(isName).length * 2 > first.length;
+  const isName = ({ members }: Stage): boolean =>
+    members.some((member) => member.target !== undefined);
+  const firstStages = [...rows.values()].flatMap(
+    (list) => list.find((stage) => !isEmpty(stage)) ?? [],
+  );
+  const names = firstStages.filter(isName).length * 2 > firstStages.length;
+
   const fits = (stage: Stage): boolean => isEmpty(stage) || isName(stage) === names;
   const lost = [...rows.values()].flat().filter((stage) => !fits(stage));
   if (lost.length === 0) return { usable: rows, names };
-  const left = lost.flatMap(({ members }) =>
+
+  const lostAnswers = lost.flatMap(({ members }) =>
     members.flatMap(({ v4, v6, target }) => target ?? v4 ?? v6 ?? []),
   );
   const text = "a steered name has addresses or a CNAME, not both";
-  note(draft, lines.at, `${request.source}: ${[...new Set(left)].join(", ")} left out: ${text}`);
+  note(
+    draft,
+    lines.at,
+    `${request.source}: ${[...new Set(lostAnswers)].join(", ")} left out: ${text}`,
+  );
+
   const usable = [...rows].map(([location, list]): [string, readonly Stage[]] => [
     location,
     list.filter(fits),
   ]);
-  // A row that had nothing else is served as the one around it.
-  const full = usable.filter(
+  // A row that has lost all its stages is removed, so that the enclosing location applies.
+  const keptRows = usable.filter(
     ([location, list]) => list.length > 0 || rows.get(location)!.length === 0,
   );
-  const usual = full.some(([location]) => location === "default");
-  if (!usual) full.unshift(["default", full.find(([, list]) => list.length > 0)![1]]);
-  return { usable: new Map(full), names };
+  const hasDefault = keptRows.some(([location]) => location === "default");
+  if (!hasDefault) keptRows.unshift(["default", keptRows.find(([, list]) => list.length > 0)![1]]);
+
+  return { usable: new Map(keptRows), names };
 }
 
 /** Gives the POPs the coordinates that maps have for their datacenters. */
@@ -181,8 +216,8 @@ export function placePops(draft: Draft, maps: readonly GdnsdMap[]): void {
       const id = writtenPop(draft.steering, place);
       if (id === undefined) continue;
       const { latitude, longitude } = pops.get(id) as Point;
-      const isNew = latitude === NOWHERE.latitude && longitude === NOWHERE.longitude;
-      if (isNew) pops.set(id, point);
+      const isUnplaced = latitude === NOWHERE.latitude && longitude === NOWHERE.longitude;
+      if (isUnplaced) pops.set(id, point);
       else if (latitude !== point.latitude || longitude !== point.longitude) {
         const text = `another map has different coordinates for ${place}; they are used for this map too`;
         note(draft, at, text);

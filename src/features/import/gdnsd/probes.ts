@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Converts the hash `service_types` of gdnsd to probes. */
+/** Converts the hash `service_types` of gdnsd, which defines its health checks, to probes. */
 
 import { freeId } from "../../../steering/translate/ids.ts";
 import { plainProbe } from "../../../steering/translate/pools.ts";
@@ -9,17 +9,20 @@ import { HARMLESS, type HeldNotes } from "./effects.ts";
 import { type ConvertedType, commandProbeOf, fileProbeOf, type Pace } from "./outside.ts";
 import { type Hash, hashOf, integerOf, textOf, textsOf, type Value } from "./text.ts";
 
-/** The combined effect of several service types on an address. */
+/** The combined effect of one or more service types on an address. */
 export interface Watch {
   /** Ids of probes that have to pass. */
   readonly probes: readonly string[];
-  /** It is down, whatever happens. */
+  /** Whether the address is always down. */
   readonly down: boolean;
-  /** gdnsd gives an answer no longer than a failure takes to be noticed; infinity without a probe. */
+  /**
+   * The time that gdnsd needs to notice a failure, which is its upper limit for the TTL. Infinity
+   * without a probe.
+   */
   readonly ttlSecs: number;
 }
 
-/** Looks up what `service_types` of a resource names. */
+/** Looks up the service types that a resource names, and combines them. */
 export type WatchOf = (names: readonly string[], at: Place) => Watch;
 
 const RISE_MAX = 100;
@@ -27,32 +30,40 @@ const TIMEOUT_MAX_MS = 60_000;
 const ALWAYS_UP: Watch = { probes: [], down: false, ttlSecs: Number.POSITIVE_INFINITY };
 const ALWAYS_DOWN: Watch = { ...ALWAYS_UP, down: true };
 
-/** A probe is written when the first resource asks for it: of those that none uses there is a note. */
+/**
+ * Creates the lookup of service types. A probe is added to the draft when a resource first uses it.
+ * `noteUnused` reports the other service types.
+ */
 export function watchesOf(
   held: HeldNotes,
   types: Hash,
   stateFolder: string,
 ): { readonly watchOf: WatchOf; readonly noteUnused: (draft: Draft) => void } {
-  const watchesByName = new Map<string, Watch>([
+  const builtinWatches = new Map<string, Watch>([
     ["up", ALWAYS_UP],
     ["down", ALWAYS_DOWN],
-    // Earlier versions had these.
+    // Earlier versions of gdnsd had these two.
     ["none", ALWAYS_UP],
     ["default", ALWAYS_UP],
   ]);
   const used = new Set<string>();
-  const one = (name: string, at: Place): Watch => {
+
+  const findWatch = (name: string, at: Place): Watch => {
     const type = types.entries.get(name);
-    const before = type === undefined ? watchesByName.get(name) : undefined;
-    if (before !== undefined) return before;
+    const builtin = type === undefined ? builtinWatches.get(name) : undefined;
+    if (builtin !== undefined) return builtin;
     if (type === undefined) throw new ImportError(at, `service type ${name} does not exist`);
+
     used.add(name);
     const what = `service type ${name}`;
-    return held.once(what, () => watchOfType(held.draft, name, hashOf(type, what), stateFolder));
+    return held.once(what, () =>
+      convertServiceType(held.draft, name, hashOf(type, what), stateFolder),
+    );
   };
+
   return {
     watchOf: (names, at) => {
-      const watches = names.map((name) => one(name, at));
+      const watches = names.map((name) => findWatch(name, at));
       return {
         probes: [...new Set(watches.flatMap(({ probes }) => probes))],
         down: watches.some(({ down }) => down),
@@ -68,45 +79,49 @@ export function watchesOf(
   };
 }
 
-const COMMON = ["plugin", "up_thresh", "ok_thresh", "down_thresh", "interval", "timeout"];
-const KEYS: Readonly<Record<string, readonly string[]>> = {
+const COMMON_KEYS = ["plugin", "up_thresh", "ok_thresh", "down_thresh", "interval", "timeout"];
+const KEYS_BY_PLUGIN: Readonly<Record<string, readonly string[]>> = {
   tcp_connect: ["port"],
   http_status: ["port", "url_path", "vhost", "ok_codes"],
   extfile: ["file", "direct", "def_down", "def_ttl"],
   extmon: ["cmd", "direct"],
 };
 
-function watchOfType(draft: Draft, name: string, type: Hash, stateFolder: string): Watch {
+function convertServiceType(draft: Draft, name: string, type: Hash, stateFolder: string): Watch {
   const plugin = type.entries.get("plugin");
   if (plugin === undefined) throw new ImportError(type.at, `service type ${name} has no plugin`);
+
   const kind = textOf(plugin, "plugin");
   if (kind === "null") return ALWAYS_DOWN;
   if (kind === "static") {
     const state = type.entries.get("state");
     return state === undefined || /^up$/i.test(textOf(state, "state")) ? ALWAYS_UP : ALWAYS_DOWN;
   }
-  const keys = Object.hasOwn(KEYS, kind) ? KEYS[kind] : undefined;
+
+  const keys = Object.hasOwn(KEYS_BY_PLUGIN, kind) ? KEYS_BY_PLUGIN[kind] : undefined;
   if (keys === undefined) {
     throw new ImportError(plugin.at, `service type ${name}: there is no plugin ${kind}`);
   }
   for (const [key, { at }] of type.entries) {
-    if (COMMON.includes(key) || keys.includes(key)) continue;
+    if (COMMON_KEYS.includes(key) || keys.includes(key)) continue;
     note(draft, at, `service type ${name}: ${key} is not mapped`, HARMLESS);
   }
+
   const id = freeId(name, draft.steering.probes);
-  const service = { draft, name, type, pace: timesOf(draft, name, type) };
+  const service = { draft, name, type, pace: readPace(draft, name, type) };
   const convert = (): ConvertedType => {
     if (kind === "extfile") return fileProbeOf(service, stateFolder);
     if (kind === "extmon") return commandProbeOf(service);
-    return { probe: { ...askOf(kind, name, type), ...service.pace } };
+    return { probe: { ...readProbeRequest(kind, name, type), ...service.pace } };
   };
-  const { interval, fall } = countsOf(type);
+
+  const { interval, fall } = readThresholds(type);
   const { probe, ttlSecs = interval * fall } = convert();
   draft.steering.probes.set(id, plainProbe(probe));
   return { probes: [id], down: false, ttlSecs };
 }
 
-function countsOf({ entries }: Hash) {
+function readThresholds({ entries }: Hash) {
   const count = (key: string, otherwise: number) =>
     integerOf(entries.get(key), key, [1, 65_535], otherwise);
   return {
@@ -116,19 +131,22 @@ function countsOf({ entries }: Hash) {
   };
 }
 
-function timesOf(draft: Draft, name: string, type: Hash): Pace {
-  const { interval, rise, fall } = countsOf(type);
+function readPace(draft: Draft, name: string, type: Hash): Pace {
+  const { interval, rise, fall } = readThresholds(type);
   const timeout = integerOf(type.entries.get("timeout"), "timeout", [1, 255], interval / 2);
-  const ok = type.entries.get("ok_thresh");
-  if (ok !== undefined) {
+
+  const okThreshold = type.entries.get("ok_thresh");
+  if (okThreshold !== undefined) {
     const text = "ok_thresh is not mapped: only failures in a row take an endpoint out of service";
-    note(draft, ok.at, `service type ${name}: ${text}`);
+    note(draft, okThreshold.at, `service type ${name}: ${text}`);
   }
+
   for (const key of ["up_thresh", "down_thresh"]) {
     const value = type.entries.get(key);
     if (value === undefined || integerOf(value, key, [1, 65_535], 0) <= RISE_MAX) continue;
     note(draft, value.at, `service type ${name}: ${key} is lowered to ${RISE_MAX}, the maximum`);
   }
+
   return {
     intervalMs: interval * 1000,
     timeoutMs: Math.min(timeout * 1000, TIMEOUT_MAX_MS),
@@ -138,33 +156,35 @@ function timesOf(draft: Draft, name: string, type: Hash): Pace {
   };
 }
 
-/** What is asked, without the times. */
-function askOf(kind: string, name: string, { at, entries }: Hash): object {
+/** Returns the fields of a TCP or HTTP probe, without its timing. */
+function readProbeRequest(kind: string, name: string, { at, entries }: Hash): object {
   const port = entries.get("port");
   if (kind === "tcp_connect") {
     if (port === undefined) throw new ImportError(at, `service type ${name} has no port`);
     return { kind: "tcp", port: portOf(port) };
   }
-  const text = (key: string): string | undefined => {
+
+  const readText = (key: string): string | undefined => {
     const value = entries.get(key);
     return value === undefined ? undefined : textOf(value, key);
   };
   const codes = entries.get("ok_codes");
-  const host = text("vhost");
+  const host = readText("vhost");
   return {
     kind: "http",
     port: port === undefined ? 80 : portOf(port),
     method: "GET",
-    path: text("url_path") ?? "/",
+    path: readText("url_path") ?? "/",
     ...(host === undefined ? {} : { host }),
-    statuses: codes === undefined ? [200] : statusesOf(codes, name),
+    statuses: codes === undefined ? [200] : readStatuses(codes, name),
   };
 }
 
 const portOf = (value: Value): number => integerOf(value, "port", [1, 65_535], 0);
 
-function statusesOf(codes: Value, name: string): readonly number[] {
+function readStatuses(codes: Value, name: string): readonly number[] {
   const statuses = textsOf(codes, "ok_codes").map(Number);
-  if (statuses.length > 0 && statuses.every((one) => one >= 100 && one <= 599)) return statuses;
+  if (statuses.length > 0 && statuses.every((status) => status >= 100 && status <= 599))
+    return statuses;
   throw new ImportError(codes.at, `service type ${name}: ok_codes must be codes from 100 to 599`);
 }

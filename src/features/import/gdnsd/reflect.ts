@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The records of gdnsd's plugin reflect become REFLECT records (gdnsd-plugin-reflect(8)). */
+/**
+ * Converts the records of gdnsd's plugin reflect, which answer with the client's own address, to
+ * REFLECT records (gdnsd-plugin-reflect(8)).
+ */
 import { type Draft, ImportError, note, wireName } from "../draft.ts";
 import { describeShorterDenial } from "../reflect.ts";
 import type { GdnsdOptions } from "./options.ts";
 import type { DynamicRecord } from "./zone.ts";
 
-/** By the plugin's resource. */
+/** The mode of the REFLECT record, by the plugin's resource. */
 const MODES: ReadonlyMap<string, string> = new Map([
   ["best", "client"],
   ["dns", "resolver"],

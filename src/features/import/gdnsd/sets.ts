@@ -20,26 +20,29 @@ export interface Member {
   readonly v6?: string;
   readonly target?: string;
   readonly weight: number;
-  /** It is used only if nothing else is left. */
+  /** Whether it is marked as down, and so is used only if nothing else is left. */
   readonly down: boolean;
   /** Its datacenter, if the stage has several. */
   readonly place?: string;
 }
 
-/** `all` members are in an answer, `one` by its weight, or `each` with its own probability. */
+/**
+ * How an answer is chosen: `all` members, `one` member by weight, or `each` member with its own
+ * probability.
+ */
 export type Choice = "all" | "one" | "each";
 
 export interface Stage {
-  /** The datacenter where it stands; null if there is none. */
+  /** The datacenter that it belongs to; null if there is none. */
   readonly place: string | null;
-  /** What its pool is called after. */
+  /** The name from which the id of its pool is made. */
   readonly name: string;
   readonly members: readonly Member[];
   readonly probes: readonly string[];
-  /** gdnsd's TTL while all is well is no longer than this. */
+  /** The upper limit of gdnsd's TTL while all members are up. */
   readonly ttlSecs: number;
   readonly choice: Choice;
-  /** With a smaller part of it up the next stage serves. */
+  /** If a smaller part of the members is up, the next stage serves. */
   readonly minUpRatio?: number;
   /** The resource of metafo or geoip that a datacenter refers to, if it comes from one. */
   readonly from?: Inner;
@@ -55,7 +58,7 @@ export interface Inner {
 
 /** The stages of a resource in failover order, for each row of its map. */
 export interface Lines {
-  /** Null: the same for everybody. */
+  /** Null if all clients get the same stages. */
   readonly map: GdnsdMap | null;
   /** By row of the map; with `default` alone if there is no map. */
   readonly rows: ReadonlyMap<string, readonly Stage[]>;
@@ -108,7 +111,7 @@ const SETTINGS: ReadonlySet<string> = new Set([
   "addrs_v6",
 ]);
 
-/** The stages of a resource, in failover order. */
+/** Converts a resource to its stages, in failover order. */
 export function stagesOf(context: SetContext, source: SetSource): readonly Stage[] {
   const { plugin, name, place, value } = source;
   const base = { place, name, probes: [], ttlSecs: Number.POSITIVE_INFINITY };
@@ -119,19 +122,21 @@ export function stagesOf(context: SetContext, source: SetSource): readonly Stage
     const member = { ...addressOf(value, textOf(value, name)), id: "1", weight: 1, down: false };
     return [{ ...base, members: [member], choice: "all" }];
   }
-  const families = familiesOf(source);
+
+  const families = splitByFamily(source);
   if (plugin === "simplefo") {
     return ["primary", "secondary"].flatMap((rank) =>
-      joined(families.map((family) => rankOf(context, source, family, rank))),
+      mergeFamilies(families.map((family) => buildSimplefoStage(context, source, family, rank))),
     );
   }
-  const stages = families.map((family) => familyStage(context, source, family));
-  const all = joined(stages);
-  if (all.length < stages.length && stages.some(({ minUpRatio }) => minUpRatio !== undefined)) {
+
+  const stages = families.map((family) => buildFamilyStage(context, source, family));
+  const merged = mergeFamilies(stages);
+  if (merged.length < stages.length && stages.some(({ minUpRatio }) => minUpRatio !== undefined)) {
     const text = `gdnsd applies up_thresh of ${name} to each address family`;
     note(context.draft, value.at, `${text}, Azimuth to all addresses together`);
   }
-  return all;
+  return merged;
 }
 
 /** A hash of addresses with the scopes that it inherits from. */
@@ -140,76 +145,93 @@ interface Family {
   readonly scopes: readonly Hash[];
 }
 
-function familiesOf({ value, scopes }: SetSource): readonly Family[] {
+function splitByFamily({ value, scopes }: SetSource): readonly Family[] {
   if (value.kind !== "hash") return [{ value, scopes }];
-  const within = ["addrs_v4", "addrs_v6"].flatMap((key) => value.entries.get(key) ?? []);
+  const familyValues = ["addrs_v4", "addrs_v6"].flatMap((key) => value.entries.get(key) ?? []);
   const outer = [value, ...scopes];
-  if (within.length === 0) return [{ value, scopes: outer }];
-  return within.map((one) => ({
-    value: one,
-    scopes: one.kind === "hash" ? [one, ...outer] : outer,
+  if (familyValues.length === 0) return [{ value, scopes: outer }];
+  return familyValues.map((familyValue) => ({
+    value: familyValue,
+    scopes: familyValue.kind === "hash" ? [familyValue, ...outer] : outer,
   }));
 }
 
-const settingOf = (scopes: readonly Hash[], key: string): Value | undefined =>
+const findSetting = (scopes: readonly Hash[], key: string): Value | undefined =>
   scopes.find(({ entries }) => entries.has(key))?.entries.get(key);
 
-function watchOfScopes({ watchOf }: SetContext, { scopes, value }: Family) {
-  const types = settingOf(scopes, "service_types");
+function findWatch({ watchOf }: SetContext, { scopes, value }: Family) {
+  const types = findSetting(scopes, "service_types");
   return watchOf(
     types === undefined ? ["up"] : textsOf(types, "service_types"),
     types?.at ?? value.at,
   );
 }
 
-/** Stages of both families are one if the same probes watch them. */
-function joined(stages: readonly Stage[]): readonly Stage[] {
+/**
+ * Merges the IPv4 and the IPv6 stage into one, if they have the same probes and the same choice.
+ */
+function mergeFamilies(stages: readonly Stage[]): readonly Stage[] {
   const [first, second] = stages;
   if (first === undefined || second === undefined) return stages;
   if (first.probes.join() !== second.probes.join() || first.choice !== second.choice) return stages;
+
   const members = [...first.members];
   for (const member of second.members) {
-    const at = members.findIndex(({ id }) => id === member.id);
-    const twin = members[at];
+    const index = members.findIndex(({ id }) => id === member.id);
+    const twin = members[index];
     if (twin === undefined) members.push(member);
     else if (twin.weight === member.weight && twin.down === member.down) {
-      members[at] = { ...twin, ...member };
+      members[index] = { ...twin, ...member };
     } else members.push({ ...member, id: `${member.id}-v6` });
   }
   return [{ ...first, members, ttlSecs: Math.min(first.ttlSecs, second.ttlSecs) }];
 }
 
-function rankOf(context: SetContext, source: SetSource, family: Family, rank: string): Stage {
+/** Builds the stage for the `primary` or `secondary` address of simplefo. */
+function buildSimplefoStage(
+  context: SetContext,
+  source: SetSource,
+  family: Family,
+  rank: string,
+): Stage {
   const { place, name } = source;
   const { value } = family;
   const address = value.kind === "hash" ? value.entries.get(rank) : undefined;
   if (address === undefined) throw new ImportError(value.at, `simplefo: ${name} has no ${rank}`);
-  const { probes, down, ttlSecs } = watchOfScopes(context, family);
+
+  const { probes, down, ttlSecs } = findWatch(context, family);
   const member = { ...addressOf(address, textOf(address, rank)), id: rank, weight: 1, down };
   return { place, name: `${name}-${rank}`, members: [member], probes, ttlSecs, choice: "all" };
 }
 
-/** A set of multifo or weighted in one address family, or of names. */
-function familyStage(context: SetContext, source: SetSource, family: Family): Stage {
+/** Builds the stage of multifo or weighted for one address family, or for CNAME targets. */
+function buildFamilyStage(context: SetContext, source: SetSource, family: Family): Stage {
   const { plugin, name, place } = source;
-  const { probes, down, ttlSecs } = watchOfScopes(context, family);
+  const { probes, down, ttlSecs } = findWatch(context, family);
+
   const isWeighted = plugin === "weighted";
-  const written = isWeighted ? weighted(context, source, family) : addresses(family, name);
+  const written = isWeighted
+    ? readWeightedMembers(context, source, family)
+    : readMultifoMembers(family, name);
   if (written.members.length === 0)
     throw new ImportError(family.value.at, `${name} has no address`);
-  if (new Set(written.members.map((one) => one.target === undefined)).size > 1) {
+  if (new Set(written.members.map((member) => member.target === undefined)).size > 1) {
     throw new ImportError(family.value.at, `${name} mixes addresses and CNAME targets`);
   }
+
   const members = written.members.map((member) => ({ ...member, down }));
   const stage = { place, name, members, probes, ttlSecs, choice: written.choice };
   if (probes.length === 0) return stage;
-  const minUpRatio = minUpRatioOf(context.draft, plugin, family, members);
+  const minUpRatio = readMinUpRatio(context.draft, plugin, family, members);
   return minUpRatio === undefined ? stage : { ...stage, minUpRatio };
 }
 
-type Written = Omit<Member, "down">;
+type WrittenMember = Omit<Member, "down">;
 
-function addresses({ value }: Family, name: string): { members: Written[]; choice: Choice } {
+function readMultifoMembers(
+  { value }: Family,
+  name: string,
+): { members: WrittenMember[]; choice: Choice } {
   const rows: readonly (readonly [string, Value])[] =
     value.kind === "hash"
       ? [...value.entries].filter(([key]) => !SETTINGS.has(key))
@@ -222,36 +244,40 @@ function addresses({ value }: Family, name: string): { members: Written[]; choic
   return { members, choice: "all" };
 }
 
-function weighted(
+function readWeightedMembers(
   { draft }: SetContext,
   { name }: SetSource,
   { value, scopes }: Family,
-): { members: Written[]; choice: Choice } {
+): { members: WrittenMember[]; choice: Choice } {
   if (value.kind !== "hash") throw new ImportError(value.at, `weighted: ${name} must be a hash`);
+
   const rows = [...value.entries].filter(([key]) => !SETTINGS.has(key));
   const groups = rows.filter(([, row]) => row.kind === "hash");
   const members = rows.flatMap(([id, row]) => {
-    if (row.kind === "array") return [weightedMember(id, row)];
+    if (row.kind === "array") return [readWeightedMember(id, row)];
     if (row.kind !== "hash") throw new ImportError(row.at, `${id} must be [ address, weight ]`);
-    return [...row.entries].map(([inner, one]) => {
-      if (one.kind === "array") return weightedMember(`${id}-${inner}`, one);
-      throw new ImportError(one.at, `${inner} must be [ address, weight ]`);
+    return [...row.entries].map(([label, member]) => {
+      if (member.kind === "array") return readWeightedMember(`${id}-${label}`, member);
+      throw new ImportError(member.at, `${label} must be [ address, weight ]`);
     });
   });
-  const multi = flagOf(settingOf(scopes, "multi"), "multi");
+
+  const multi = flagOf(findSetting(scopes, "multi"), "multi");
   if (groups.length > 1) {
     const text = `the groups of ${name} are not mapped: each answer has one address, chosen from all groups`;
     note(draft, value.at, text);
   }
-  // One group: its members are chosen as the groups are not.
-  const each = groups.length === 0 ? multi : groups.length === 1 && !multi;
+  // With one group, `multi` has the opposite effect on its members: gdnsd answers with several of
+  // them without it, and with one if it is set.
+  const answersWithSeveral = groups.length === 0 ? multi : groups.length === 1 && !multi;
   return {
     members,
-    choice: each && members.every((one) => one.target === undefined) ? "each" : "one",
+    choice:
+      answersWithSeveral && members.every((member) => member.target === undefined) ? "each" : "one",
   };
 }
 
-function weightedMember(id: string, { at, items }: List): Written {
+function readWeightedMember(id: string, { at, items }: List): WrittenMember {
   const [address, weight] = items;
   if (address === undefined || weight === undefined || items.length > 2) {
     throw new ImportError(at, `${id} must be [ address, weight ]`);
@@ -260,37 +286,40 @@ function weightedMember(id: string, { at, items }: List): Written {
   return { ...addressOf(address, textOf(address, id)), id, weight: share };
 }
 
-/** An address, or a name with its final dot. */
+/** Parses an address, or a name with its final dot. Throws an ImportError for anything else. */
 export function addressOf({ at }: Value, text: string): Pick<Member, "v4" | "v6" | "target"> {
   const address = parseAddress(text);
   if (address !== null) {
     const printed = addressText(address.octets);
     return address.family === 4 ? { v4: printed } : { v6: printed };
   }
+
   if (/^[^\s%!/]+\.$/.test(text)) return { target: text.toLowerCase() };
   const wanted = "neither an address nor a name with a final dot";
   throw new ImportError(at, `${JSON.stringify(text)} is ${wanted}`);
 }
 
 /**
- * The part of a set that has to be up, else the next datacenter serves; undefined if one address is
- * enough.
+ * Converts `up_thresh`: the part of a set that must be up, or else the next datacenter serves.
+ * Returns undefined if one address is enough.
  */
-function minUpRatioOf(
+function readMinUpRatio(
   draft: Draft,
   plugin: string,
   { scopes }: Family,
   members: readonly Member[],
 ): number | undefined {
-  const ignored = settingOf(scopes, "ignore_health");
+  const ignored = findSetting(scopes, "ignore_health");
   if (flagOf(ignored, "ignore_health")) {
     note(draft, ignored!.at, "ignore_health is not mapped: only healthy addresses are in answers");
   }
-  const written = settingOf(scopes, "up_thresh");
+
+  const written = findSetting(scopes, "up_thresh");
   const threshold = written === undefined ? 0.5 : Number(textOf(written, "up_thresh"));
   if (!(threshold > 0 && threshold <= 1)) {
     throw new ImportError(written!.at, "up_thresh must be a number above 0 and up to 1");
   }
+
   const weights = members.map(({ weight }) => (plugin === "weighted" ? weight : 1));
   const total = weights.reduce((sum, weight) => sum + weight, 0);
   return Math.ceil(threshold * total) <= Math.min(...weights) ? undefined : threshold;

@@ -1,20 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Combines the stages of several datacenters into those of a resource: one after the other, or in
- * parallel if the nearest datacenter is to serve.
+ * Combines the stages (sets of addresses in failover order) of several datacenters into those of
+ * one gdnsd resource. They follow one after the other, or are merged if the nearest datacenter is
+ * to serve.
  */
 import { type Draft, note, type Place } from "../draft.ts";
 import type { GdnsdMap } from "./maps.ts";
 import type { Choice, Lines, Member, Stage } from "./sets.ts";
 
-/** The resource that they belong to, for notes. */
+/** The resource whose datacenters are combined, for notes. */
 export interface Whole {
   readonly draft: Draft;
   readonly name: string;
   readonly at: Place;
 }
 
-/** The same stages, each with the resource that they come from. */
+/** Returns the same stages, each marked with the resource that it comes from. */
 export function linesFrom(source: string, lines: Lines): Lines {
   const from = { source, lines };
   const rows = [...lines.rows].map(([location, list]): [string, readonly Stage[]] => [
@@ -38,18 +39,21 @@ export function isEmpty({ members }: Stage): boolean {
   return members.length === 0;
 }
 
-/** One after the other. The rows are those of the map that one of them uses. */
-export function joined(whole: Whole, parts: readonly Lines[]): Pick<Lines, "map" | "rows"> {
+/**
+ * Chains the stages of the parts in failover order. The result has the rows of the first map that a
+ * part uses.
+ */
+export function joined(resource: Whole, parts: readonly Lines[]): Pick<Lines, "map" | "rows"> {
   const map = parts.find((part) => part.map !== null)?.map ?? null;
   const locations = map === null ? ["default"] : [...map.rows.keys()];
   const rows = locations.map((location): [string, readonly Stage[]] => [
     location,
-    rowAt(whole, parts, map, location),
+    rowAt(resource, parts, map, location),
   ]);
   return { map, rows: new Map(rows) };
 }
 
-/** What parts give to the clients of a row, one after the other. */
+/** Returns the stages of all parts for the clients of one row, in failover order. */
 export function rowAt(
   { draft, name, at }: Whole,
   parts: readonly Lines[],
@@ -66,46 +70,57 @@ export function rowAt(
   });
 }
 
-/** The same stage of all datacenters is one, whose members are chosen by distance. */
+/**
+ * Merges the first stages of all datacenters into one whose members are chosen by distance, then
+ * the second stages, and so on.
+ */
 export function nearStages(
-  whole: Whole,
-  near: readonly (readonly [string, Lines])[],
+  resource: Whole,
+  candidates: readonly (readonly [string, Lines])[],
   map: GdnsdMap,
   location: string,
 ): readonly Stage[] {
-  const { draft, name, at } = whole;
-  const columns = near.map(([datacenter, lines]) => ({
+  const { draft, name, at } = resource;
+  const stagesByDatacenter = candidates.map(([datacenter, lines]) => ({
     datacenter,
-    stages: rowAt(whole, [lines], map, location),
+    stages: rowAt(resource, [lines], map, location),
   }));
-  const stagesOfAll = columns.flatMap(({ stages }) => stages);
+
+  const stagesOfAll = stagesByDatacenter.flatMap(({ stages }) => stages);
   if (stagesOfAll.some(({ minUpRatio }) => minUpRatio !== undefined)) {
     const text = `up_thresh of ${name} is not mapped where datacenters are ordered by distance`;
     note(draft, at, `${text}: a datacenter serves as long as one of its addresses is up`);
   }
-  const depth = Math.max(0, ...columns.map(({ stages }) => stages.length));
+
+  const depth = Math.max(0, ...stagesByDatacenter.map(({ stages }) => stages.length));
   if (depth > 1) {
     const text = `${name} now fails over to the next datacenter before it fails over inside a datacenter`;
     note(draft, at, text);
   }
+
   return Array.from({ length: depth }, (_, i) => {
-    const parts = columns.flatMap(({ datacenter, stages }) => {
+    const parts = stagesByDatacenter.flatMap(({ datacenter, stages }) => {
       const stage = stages[i];
       return stage === undefined ? [] : [{ datacenter, stage }];
     });
     const stages = parts.map(({ stage }) => stage);
+
     if (new Set(stages.filter(hasChoice).map(({ choice }) => choice)).size > 1) {
       const text = `the datacenters of ${name} choose addresses in different ways, but are ordered by distance`;
       note(draft, at, `${text}: all now use the method of the one with the fewest addresses`);
     }
-    const probes = stages[0]!.probes.filter((one) => stages.every((s) => s.probes.includes(one)));
+
+    const probes = stages[0]!.probes.filter((probe) =>
+      stages.every((stage) => stage.probes.includes(probe)),
+    );
     if (stages.some((stage) => stage.probes.length > probes.length)) {
       const text = `service types of ${name} that only some datacenters have are not mapped`;
       note(draft, at, text);
     }
+
     const members = parts.flatMap(({ datacenter, stage }) =>
       stage.members.map(
-        (one): Member => ({ ...one, id: `${datacenter}-${one.id}`, place: datacenter }),
+        (member): Member => ({ ...member, id: `${datacenter}-${member.id}`, place: datacenter }),
       ),
     );
     return {
@@ -119,18 +134,25 @@ export function nearStages(
   });
 }
 
-/** One way to choose for stages that may have several; `one` wins, since it gives the least. */
+/**
+ * Picks one way of choosing for stages that may differ in it: the one that gives the fewest
+ * addresses.
+ */
 export function choiceOf(stages: readonly Stage[]): Choice {
   const choices = new Set(stages.filter(hasChoice).map(({ choice }) => choice));
-  return choices.has("one") ? "one" : choices.has("each") ? "each" : "all";
+  if (choices.has("one")) return "one";
+  return choices.has("each") ? "each" : "all";
 }
 
-/** Whether there are two members for one kind of answer at one place. */
+/**
+ * Whether one datacenter has two members of the same kind (IPv4, IPv6 or CNAME), so that the way of
+ * choosing matters.
+ */
 export function hasChoice({ members }: Stage): boolean {
-  const kinds = members.flatMap((one) =>
+  const kinds = members.flatMap((member) =>
     (["v4", "v6", "target"] as const)
-      .filter((kind) => one[kind] !== undefined)
-      .map((kind) => `${kind} ${one.place ?? ""}`),
+      .filter((kind) => member[kind] !== undefined)
+      .map((kind) => `${kind} ${member.place ?? ""}`),
   );
   return new Set(kinds).size < kinds.length;
 }

@@ -30,7 +30,7 @@ export interface List {
   readonly items: readonly Value[];
 }
 
-/** In the order of the text. */
+/** The entries are in the order of the text. */
 export interface Hash {
   readonly kind: "hash";
   readonly at: Place;
@@ -39,10 +39,10 @@ export interface Hash {
 
 export type Value = Text | List | Hash;
 
-/** Hashes in hashes; the deepest that means anything is a city of a map. */
+/** The limit on nesting. The deepest level with a meaning is a city of a map. */
 const DEPTH_MAX = 64;
 
-/** `value` as a hash; `what` names it in the message. */
+/** Returns `value` if it is a hash. `what` names it in the error message. */
 export function hashOf(value: Value, what: string): Hash {
   if (value.kind === "hash") return value;
   throw new ImportError(value.at, `${what} must be a hash: write ${what} => { … }`);
@@ -50,7 +50,7 @@ export function hashOf(value: Value, what: string): Hash {
 
 export function textOf(value: Value, what: string): string {
   if (value.kind === "text") return value.text;
-  throw new ImportError(value.at, `${what} must be a single value, not ${article(value)}`);
+  throw new ImportError(value.at, `${what} must be a single value, not ${describeKind(value)}`);
 }
 
 /** The texts of an array. A single value is an array of one. */
@@ -80,19 +80,19 @@ export function integerOf(
   throw new ImportError(value.at, `${what} must be ${range}, not ${JSON.stringify(text)}`);
 }
 
-const article = ({ kind }: Value): string => (kind === "array" ? "an array" : `a ${kind}`);
+const describeKind = ({ kind }: Value): string => (kind === "array" ? "an array" : `a ${kind}`);
 
 export const emptyHash = (at: Place): Hash => ({ kind: "hash", at, entries: new Map() });
 
-/** A configuration: a hash, whose braces are left out. Throws an ImportError. */
+/** Reads and parses a configuration file, which is a hash without braces. Throws an ImportError. */
 export function vscfHash(file: string, read: ReadText): Hash {
   const from = { file, line: 0 };
   return vscfText(file, readIncluded(file, read, 0, from), read);
 }
 
-/** The same for a text that has been read. */
+/** Parses the text of a configuration file that has already been read. */
 export function vscfText(file: string, text: string, read: ReadText): Hash {
-  const value = wholeFile({ file, text, read, depth: 0 });
+  const value = parseFile({ file, text, read, depth: 0 });
   if (value.kind === "hash") return value;
   throw new ImportError(value.at, "the file must hold keys with values, not an array");
 }
@@ -101,27 +101,31 @@ interface Source {
   readonly file: string;
   readonly text: string;
   readonly read: ReadText;
-  /** Files around it. */
+  /** How deeply the file is included. */
   readonly depth: number;
 }
 
 interface Token {
-  /** A mark, a text, or the path of an include. */
+  /** `mark` is punctuation. The text of an `include` is its path. */
   readonly kind: "mark" | "text" | "include" | "end";
   readonly text: string;
   readonly line: number;
 }
 
-/** Tokens of a file, one ahead. */
+/** The position in a file, with one token of lookahead. */
 interface Cursor {
   readonly source: Source;
   readonly pattern: RegExp;
+  /** The offset in the text after `token`. */
   at: number;
   line: number;
   token: Token;
 }
 
-/** Without one repetition inside another: a quote that is not closed costs one pass, however long. */
+/**
+ * Written so that it never backtracks: a quote that is not closed costs one pass, however long the
+ * text.
+ */
 const QUOTED = String.raw`"([^"\\]*(?:\\[\s\S][^"\\]*)*)"`;
 const LETTER = String.raw`[^\s\]\[}{;#,"=\\]`;
 const PLAIN = String.raw`((?:\\[\s\S]|${LETTER})${LETTER}*(?:\\[\s\S]${LETTER}*)*)`;
@@ -130,21 +134,22 @@ const TOKENS = new RegExp(
   "y",
 );
 
-function wholeFile(source: Source): Value {
+function parseFile(source: Source): Value {
   const none: Token = { kind: "end", text: "", line: 1 };
   const cursor: Cursor = { source, pattern: new RegExp(TOKENS), at: 0, line: 1, token: none };
   advance(cursor);
+
   const at = placeOf(cursor);
   const isArray = isMark(cursor, "[");
-  const value = isArray ? nextValue(cursor, 0) : hashUntil(cursor, null, at, 0);
+  const value = isArray ? parseValue(cursor, 0) : parseHash(cursor, null, at, 0);
   if (cursor.token.kind === "end") return value;
-  throw new ImportError(placeOf(cursor), `${tokenText(cursor.token)} is not expected here`);
+  throw new ImportError(placeOf(cursor), `${describeToken(cursor.token)} is not expected here`);
 }
 
 const placeOf = ({ source, token }: Cursor): Place => ({ file: source.file, line: token.line });
 const isMark = ({ token }: Cursor, text: string): boolean =>
   token.kind === "mark" && token.text === text;
-const tokenText = ({ kind, text }: Token): string =>
+const describeToken = ({ kind, text }: Token): string =>
   kind === "end" ? "the end of the file" : kind === "include" ? "$include" : JSON.stringify(text);
 
 function advance(cursor: Cursor): void {
@@ -155,37 +160,44 @@ function advance(cursor: Cursor): void {
       cursor.token = { kind: "end", text: "", line };
       return;
     }
+
     pattern.lastIndex = at;
     const match = pattern.exec(source.text);
     if (match === null)
-      throw new ImportError({ file: source.file, line }, oddText(source.text, at));
+      throw new ImportError({ file: source.file, line }, describeSyntaxError(source.text, at));
     const [whole, space, quotedPath, plainPath, mark, quoted, plain] = match;
     cursor.at = pattern.lastIndex;
-    cursor.line += newlines(whole);
+    cursor.line += countNewlines(whole);
     if (space !== undefined) continue;
+
     const path = quotedPath ?? plainPath;
     if (mark !== undefined) cursor.token = { kind: "mark", text: mark, line };
-    else if (path !== undefined) cursor.token = { kind: "include", text: unescaped(path), line };
-    else cursor.token = { kind: "text", text: unescaped(quoted ?? plain!), line };
+    else if (path !== undefined)
+      cursor.token = { kind: "include", text: decodeEscapes(path), line };
+    else cursor.token = { kind: "text", text: decodeEscapes(quoted ?? plain!), line };
     return;
   }
 }
 
-function newlines(text: string): number {
+function countNewlines(text: string): number {
   let count = 0;
-  for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) count += 1;
+  for (let offset = text.indexOf("\n"); offset >= 0; offset = text.indexOf("\n", offset + 1))
+    count += 1;
   return count;
 }
 
-function oddText(text: string, at: number): string {
-  if (text[at] === '"') return "a quote is not closed";
-  if (text.startsWith("$include", at)) return "$include needs a path in braces: $include{file}";
-  if (text[at] === "$") return "a value that begins with $ must be in quotes";
-  return `${JSON.stringify(text.slice(at, at + 1))} is not expected here`;
+function describeSyntaxError(text: string, offset: number): string {
+  if (text[offset] === '"') return "a quote is not closed";
+  if (text.startsWith("$include", offset)) return "$include needs a path in braces: $include{file}";
+  if (text[offset] === "$") return "a value that begins with $ must be in quotes";
+  return `${JSON.stringify(text.slice(offset, offset + 1))} is not expected here`;
 }
 
-/** `\` and three digits are an octet, of which several may be one character; else the next character. */
-function unescaped(text: string): string {
+/**
+ * Decodes escapes. `\` and three digits are an octet, and several octets may form one UTF-8
+ * character. `\` before any other character means that character.
+ */
+function decodeEscapes(text: string): string {
   if (!text.includes("\\")) return text;
   return text.replace(/((?:\\\d{3})+)|\\([\s\S])/g, (_, octets?: string, char?: string) =>
     octets === undefined
@@ -195,75 +207,89 @@ function unescaped(text: string): string {
 }
 
 /** Keys and values up to `}`, or to the end of the file if `close` is null. */
-function hashUntil(cursor: Cursor, close: "}" | null, at: Place, depth: number): Hash {
+function parseHash(cursor: Cursor, close: "}" | null, at: Place, depth: number): Hash {
   if (depth > DEPTH_MAX) throw new ImportError(at, `more than ${DEPTH_MAX} nested hashes`);
+
   const entries = new Map<string, Value>();
-  const put = (key: string, value: Value, from: Place): void => {
+  const addEntry = (key: string, value: Value, from: Place): void => {
     if (entries.has(key)) throw new ImportError(from, `${JSON.stringify(key)} appears twice`);
     entries.set(key, value);
   };
+
   while (cursor.token.kind !== "end" && !isMark(cursor, "}")) {
     const { kind, text } = cursor.token;
     const from = placeOf(cursor);
     if (kind === "mark") throw new ImportError(from, `expected a key, not ${JSON.stringify(text)}`);
+
     advance(cursor);
     if (kind === "include") {
-      for (const [key, value] of merged(cursor.source, text, from)) put(key, value, from);
+      for (const [key, value] of includeEntries(cursor.source, text, from))
+        addEntry(key, value, from);
     } else {
       if (!isMark(cursor, "=>") && !isMark(cursor, "=")) {
         throw new ImportError(from, `${JSON.stringify(text)} needs => and a value`);
       }
       advance(cursor);
-      put(text, nextValue(cursor, depth), from);
+      addEntry(text, parseValue(cursor, depth), from);
     }
     if (isMark(cursor, ",")) advance(cursor);
   }
+
   if (close === null) return { kind: "hash", at, entries };
   if (!isMark(cursor, close)) throw new ImportError(at, "{ is not closed");
   advance(cursor);
   return { kind: "hash", at, entries };
 }
 
-function nextValue(cursor: Cursor, depth: number): Value {
+function parseValue(cursor: Cursor, depth: number): Value {
   const { kind, text } = cursor.token;
   const at = placeOf(cursor);
   if (kind === "end") throw new ImportError(at, "the file ends where a value is expected");
+
   advance(cursor);
   if (kind === "text") return { kind: "text", at, text };
-  if (kind === "include") return included(cursor.source, text, at);
-  if (text === "{") return hashUntil(cursor, "}", at, depth + 1);
+  if (kind === "include") return includeValue(cursor.source, text, at);
+  if (text === "{") return parseHash(cursor, "}", at, depth + 1);
   if (text !== "[") throw new ImportError(at, `expected a value, not ${JSON.stringify(text)}`);
+
   if (depth > DEPTH_MAX) throw new ImportError(at, `more than ${DEPTH_MAX} nested arrays`);
   const items: Value[] = [];
   while (!isMark(cursor, "]")) {
     if (cursor.token.kind === "end") throw new ImportError(at, "[ is not closed");
-    items.push(nextValue(cursor, depth + 1));
+    items.push(parseValue(cursor, depth + 1));
     if (isMark(cursor, ",")) advance(cursor);
   }
+
   advance(cursor);
   return { kind: "array", at, items };
 }
 
-function fileOf({ read, depth }: Source, file: string, from: Place): Value {
+function parseIncludedFile({ read, depth }: Source, file: string, from: Place): Value {
   const text = readIncluded(file, read, depth + 1, from);
-  return wholeFile({ file, text, read, depth: depth + 1 });
+  return parseFile({ file, text, read, depth: depth + 1 });
 }
 
-/** An include that stands for a value: one file. */
-function included(source: Source, path: string, from: Place): Value {
+/** Parses an `$include` in place of a value. It must name exactly one file. */
+function includeValue(source: Source, path: string, from: Place): Value {
   const files = includedFiles(path, folderOf(source.file));
   const [file] = files;
   if (file !== undefined && files.length === 1 && !isFolder(file))
-    return fileOf(source, file, from);
+    return parseIncludedFile(source, file, from);
   throw new ImportError(from, `$include{${path}} must name one file here, not ${files.length}`);
 }
 
-/** An include among keys: those of all its files. */
-function merged(source: Source, path: string, from: Place): readonly (readonly [string, Value])[] {
-  const named = includedFiles(path, folderOf(source.file));
-  if (named.length === 0) throw new ImportError(from, `$include{${path}} finds no file`);
-  const files = named.flatMap((one) => (isFolder(one) ? globSync(`${one}/*`).sort() : [one]));
+/** Parses an `$include` in place of a key, and returns the entries of all its files. */
+function includeEntries(
+  source: Source,
+  path: string,
+  from: Place,
+): readonly (readonly [string, Value])[] {
+  const matches = includedFiles(path, folderOf(source.file));
+  if (matches.length === 0) throw new ImportError(from, `$include{${path}} finds no file`);
+  const files = matches.flatMap((match) =>
+    isFolder(match) ? globSync(`${match}/*`).sort() : [match],
+  );
   return files.flatMap((file) => [
-    ...hashOf(fileOf(source, file, from), `the content of ${file}`).entries,
+    ...hashOf(parseIncludedFile(source, file, from), `the content of ${file}`).entries,
   ]);
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads a zone file of gdnsd: its DYNA and DYNC records, and its text without them
- * (gdnsd.zonefile(5)).
+ * Reads a zone file of gdnsd (gdnsd.zonefile(5)). It returns the DYNA and DYNC records, which
+ * plugins answer, and the text of the zone without them.
  *
  * Our own tokeniser splits the text into entries, and unchanged parts stay as they were written,
  * including comments. Besides these records, gdnsd has syntax that other servers read differently
@@ -41,7 +41,7 @@ export interface GdnsdZone {
   readonly records: readonly DynamicRecord[];
   /** Null if the file can be served as it is. */
   readonly text: string | null;
-  /** Of denials, by the SOA. */
+  /** The TTL of negative answers, from the SOA. */
   readonly negativeTtlSecs: number;
   readonly notes: readonly { readonly at: Place; readonly text: string }[];
 }
@@ -58,17 +58,21 @@ interface State {
   readonly options: ZoneOptions;
   readonly records: DynamicRecord[];
   readonly notes: { readonly at: Place; readonly text: string }[];
+  /** The pieces of the new text. */
   readonly out: string[];
   /** Azimuth would read the old text differently. */
   changed: boolean;
-  /** A record has a TTL neither of its own nor from a $TTL. */
+  /** Whether some record has no TTL, neither its own nor from a $TTL. */
   usesDefault: boolean;
   /** Seconds, or null before the first $TTL. */
   ttl: number | null;
   negativeTtlSecs: number;
   /** Owner of the last record; "" before the first. */
   owner: string;
-  /** Whether the new text has that owner in its last record. */
+  /**
+   * Whether the last record of the new text has that owner. If not, a record with a blank owner
+   * needs it written out.
+   */
   isOwnerWritten: boolean;
 }
 
@@ -76,7 +80,7 @@ interface State {
 interface Source {
   readonly file: string;
   readonly depth: number;
-  /** What @F stands for. */
+  /** The origin at the start of the file, which @F means. */
   readonly first: string;
   /** Absolute. */
   origin: string;
@@ -98,49 +102,53 @@ export function gdnsdZone(file: string, options: ZoneOptions): GdnsdZone {
     isOwnerWritten: true,
   };
   scanFile(state, { file, depth: 0, first: apex, origin: apex }, { file, line: 0 });
+
   const { records, notes, out, usesDefault, negativeTtlSecs } = state;
-  const isSame = !state.changed && !usesDefault;
+  const isUnchanged = !state.changed && !usesDefault;
   const head = usesDefault ? `$TTL ${ttlDefault}\n` : "";
-  return { records, notes, negativeTtlSecs, text: isSame ? null : `${head}${out.join("")}` };
+  return { records, notes, negativeTtlSecs, text: isUnchanged ? null : `${head}${out.join("")}` };
 }
 
 function scanFile(state: State, source: Source, from: Place): void {
   const text = readIncluded(source.file, state.options.read, source.depth, from);
   const octets = new TextEncoder().encode(text.endsWith("\n") ? text : `${text}\n`);
-  const t = createTokeniser();
+  const tokeniser = createTokeniser();
   for (;;) {
-    const got = nextEntry(t, octets, octets.length, true);
-    if (got === Entry.END) return;
-    const raw = rawOf(t, t.start, t.at);
+    const status = nextEntry(tokeniser, octets, octets.length, true);
+    if (status === Entry.END) return;
+
+    const raw = sliceText(tokeniser, tokeniser.start, tokeniser.at);
     // Broken entries stay, so that `azimuth check` reports their place.
-    if (got !== Entry.READY || t.list.count === 0) state.out.push(raw);
-    else if (isDirective(t)) directive(state, source, t, raw);
-    else record(state, source, t, raw);
-    startNextEntry(t);
+    if (status !== Entry.READY || tokeniser.list.count === 0) state.out.push(raw);
+    else if (isDirective(tokeniser)) handleDirective(state, source, tokeniser, raw);
+    else handleRecord(state, source, tokeniser, raw);
+    startNextEntry(tokeniser);
   }
 }
 
-const rawOf = ({ list }: Tokeniser, start: number, end: number): string =>
+const sliceText = ({ list }: Tokeniser, start: number, end: number): string =>
   new TextDecoder("utf-8", { ignoreBOM: true }).decode(list.octets.subarray(start, end));
 
 const isDirective = ({ list, blank }: Tokeniser): boolean =>
   !blank && list.octets[list.start[0]!] === 0x24 && (list.flags[0]! & TOKEN_QUOTED) === 0;
 
-function directive(state: State, source: Source, t: Tokeniser, raw: string): void {
-  const at = { file: source.file, line: t.startLine };
-  const word = tokenText(t.list, 0).toUpperCase();
-  const value = t.list.count > 1 ? tokenText(t.list, 1) : "";
+function handleDirective(state: State, source: Source, tokeniser: Tokeniser, raw: string): void {
+  const at = { file: source.file, line: tokeniser.startLine };
+  const word = tokenText(tokeniser.list, 0).toUpperCase();
+  const value = tokeniser.list.count > 1 ? tokenText(tokeniser.list, 1) : "";
+
   if (word === "$TTL") {
-    state.ttl = t.list.count > 1 ? Math.max(0, tokenTtl(t.list, 1)) : state.ttl;
-    // It would go on to hold in the file around this one.
+    state.ttl = tokeniser.list.count > 1 ? Math.max(0, tokenTtl(tokeniser.list, 1)) : state.ttl;
+    // In gdnsd an included $TTL ends with its file, but in Azimuth it would apply to the including
+    // file too.
     if (source.depth > 0) state.changed = true;
     state.out.push(raw);
   } else if (word === "$ORIGIN") {
-    source.origin = absolute(state, source, value);
-    if (isSpecial(value)) state.changed = true;
+    source.origin = makeAbsolute(state, source, value);
+    if (endsInZoneOrFile(value)) state.changed = true;
     state.out.push(`$ORIGIN ${source.origin}\n`);
   } else if (word === "$INCLUDE") {
-    include(state, source, t, at);
+    handleInclude(state, source, tokeniser, at);
   } else if (word.startsWith("$ADDR_LIMIT_")) {
     state.changed = true;
     const text = `${word} ${value} is not mapped: limit the number of addresses with \`answers\` in the policy`;
@@ -148,16 +156,19 @@ function directive(state: State, source: Source, t: Tokeniser, raw: string): voi
   } else state.out.push(raw);
 }
 
-function include(state: State, source: Source, t: Tokeniser, at: Place): void {
-  const { list } = t;
+function handleInclude(state: State, source: Source, tokeniser: Tokeniser, at: Place): void {
+  const { list } = tokeniser;
   if (list.count < 2) throw new ImportError(at, "$INCLUDE needs a file");
+
   const file = resolve(folderOf(source.file), tokenText(list, 1).replace(/\\(.)/g, "$1"));
-  const named = list.count > 2 ? tokenText(list, 2) : "@";
-  if (isSpecial(named)) state.changed = true;
-  const origin = absolute(state, source, named);
+  const writtenOrigin = list.count > 2 ? tokenText(list, 2) : "@";
+  if (endsInZoneOrFile(writtenOrigin)) state.changed = true;
+  const origin = makeAbsolute(state, source, writtenOrigin);
+
   const { ttl, owner } = state;
   state.out.push(`$ORIGIN ${origin}\n`);
   scanFile(state, { file, depth: source.depth + 1, first: origin, origin }, at);
+
   state.out.push(`$ORIGIN ${source.origin}\n$TTL ${ttl ?? state.options.ttlDefault}\n`);
   state.ttl = ttl;
   state.owner = owner;
@@ -165,29 +176,29 @@ function include(state: State, source: Source, t: Tokeniser, at: Place): void {
 }
 
 /** Whether a name ends in @Z, the zone, or @F, the origin that the file began with. */
-const isSpecial = (name: string): boolean => /(?:^|\.)@[ZF]$/i.test(name);
+const endsInZoneOrFile = (name: string): boolean => /(?:^|\.)@[ZF]$/i.test(name);
 
-/** A name as it is meant, with its final dot. */
-function absolute({ options }: State, { first, origin }: Source, name: string): string {
+/** Makes a name absolute, and expands @, @Z and @F. */
+function makeAbsolute({ options }: State, { first, origin }: Source, name: string): string {
   if (name === "@") return origin;
   const special = /^(?:(.*)\.)?@([ZF])$/i.exec(name);
-  const end = special?.[2]?.toUpperCase() === "Z" ? options.apex : first;
-  if (special !== null) return special[1] === undefined ? end : below(special[1], end);
-  return /(?:^|[^\\])\.$/.test(name) ? name : below(name, origin);
+  const suffix = special?.[2]?.toUpperCase() === "Z" ? options.apex : first;
+  if (special !== null) return special[1] === undefined ? suffix : appendOrigin(special[1], suffix);
+  return /(?:^|[^\\])\.$/.test(name) ? name : appendOrigin(name, origin);
 }
 
-const below = (name: string, origin: string): string =>
+const appendOrigin = (name: string, origin: string): string =>
   origin === "." ? `${name}.` : `${name}.${origin}`;
 
 interface Head {
   /** Index of the type among the tokens. */
   readonly typeAt: number;
-  /** As it is written; null if it is not. */
+  /** The TTL as it is written; null if the record has none. */
   readonly ttl: string | null;
 }
 
-/** TTL and class may stand in either order. */
-function headOf({ list, blank }: Tokeniser): Head {
+/** Finds the type and the TTL of a record. TTL and class may come in either order. */
+function readRecordHead({ list, blank }: Tokeniser): Head {
   let ttl: string | null = null;
   for (let i = blank ? 0 : 1; i < list.count; i += 1) {
     const word = tokenText(list, i);
@@ -197,38 +208,51 @@ function headOf({ list, blank }: Tokeniser): Head {
   return { typeAt: list.count, ttl };
 }
 
-function record(state: State, source: Source, t: Tokeniser, raw: string): void {
-  const { list, blank } = t;
-  const { typeAt, ttl } = headOf(t);
+function handleRecord(state: State, source: Source, tokeniser: Tokeniser, raw: string): void {
+  const { list, blank } = tokeniser;
+  const { typeAt, ttl } = readRecordHead(tokeniser);
   if (!blank) {
-    state.owner = absolute(state, source, tokenText(list, 0));
+    state.owner = makeAbsolute(state, source, tokenText(list, 0));
     state.isOwnerWritten = false;
   }
+
   const type = typeAt < list.count ? tokenText(list, typeAt).toUpperCase() : "";
   if (type === "DYNA" || type === "DYNC") {
     state.changed = true;
-    const at = { file: source.file, line: t.startLine };
+    const at = { file: source.file, line: tokeniser.startLine };
     const plugin = typeAt + 1 < list.count ? tokenText(list, typeAt + 1) : "";
-    const times = ttlsOf(ttl, state.ttl ?? state.options.ttlDefault, at);
+    const ttls = parseTtlRange(ttl, state.ttl ?? state.options.ttlDefault, at);
     const name = nameFromText(state.owner);
     if (name === null) throw new ImportError(at, `${state.owner} is not a domain name`);
     const owner = nameToText(lowerName(name));
-    state.records.push({ at, owner, type, source: plugin, ...times });
+    state.records.push({ at, owner, type, source: plugin, ...ttls });
     return;
   }
+
   if (type === "SOA") {
-    const ownSecs = ttl === null ? (state.ttl ?? state.options.ttlDefault) : secondsOf(ttl);
+    const ownSecs = ttl === null ? (state.ttl ?? state.options.ttlDefault) : parseSeconds(ttl);
     state.negativeTtlSecs = Math.min(ownSecs, tokenTtl(list, list.count - 1));
   }
+
   if (ttl === null && state.ttl === null) state.usesDefault = true;
-  const text = withoutSpecial(state, source, t, raw, typeAt, type === "SOA" ? typeAt + 3 : -1);
+  const text = rewriteRecord(
+    state,
+    source,
+    tokeniser,
+    raw,
+    typeAt,
+    type === "SOA" ? typeAt + 3 : -1,
+  );
   state.out.push(blank && !state.isOwnerWritten ? `${state.owner}${text}` : text);
   state.isOwnerWritten = true;
 }
 
-/** `max`, or `max/min`; without a minimum it is half of the maximum. */
-function ttlsOf(written: string | null, usual: number, at: Place) {
-  const [most, least] = (written ?? `${usual}`).split("/").map(secondsOf);
+/**
+ * Parses the TTL of a dynamic record: `max` or `max/min`. The default minimum is half of the
+ * maximum.
+ */
+function parseTtlRange(written: string | null, defaultSecs: number, at: Place) {
+  const [most, least] = (written ?? `${defaultSecs}`).split("/").map(parseSeconds);
   if (most === undefined || Number.isNaN(most) || Number.isNaN(least ?? 0)) {
     throw new ImportError(at, `${written} is not a TTL`);
   }
@@ -237,37 +261,48 @@ function ttlsOf(written: string | null, usual: number, at: Place) {
 
 const UNITS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400, w: 604_800 };
 
-function secondsOf(text: string): number {
+function parseSeconds(text: string): number {
   const [, number, unit = "s"] = /^(\d{1,10})([smhdw])?$/i.exec(text) ?? [];
   return number === undefined ? Number.NaN : Number(number) * UNITS[unit.toLowerCase()]!;
 }
 
-/** gdnsd keeps the last 32 bits of a serial such as 20260101000001. Null if there are no more. */
+/**
+ * gdnsd keeps the low 32 bits of a serial such as 20260101000001. Returns null if the serial
+ * already fits.
+ */
 function cutSerial(word: string): string | null {
   return /^\d+$/.test(word) && Number(word) >= 2 ** 32 ? `${BigInt(word) % 2n ** 32n}` : null;
 }
 
-/** The entry with a serial of 32 bits, and with @Z and @F written out, which mean something in names alone. */
-function withoutSpecial(
+/**
+ * Rewrites a record with its serial cut to 32 bits, and with @Z and @F expanded. These have no
+ * meaning in the data of text records. `serialAt` is the index of the serial's token, or -1.
+ */
+function rewriteRecord(
   state: State,
   source: Source,
-  t: Tokeniser,
+  tokeniser: Tokeniser,
   raw: string,
   typeAt: number,
   serialAt: number,
 ): string {
-  const { list, start } = t;
+  const { list, start } = tokeniser;
   if (serialAt < 0 && !raw.includes("@")) return raw;
+
   const isText = typeAt < list.count && /^(?:TXT|SPF|CAA|NAPTR)$/i.test(tokenText(list, typeAt));
   let text = "";
-  let from = start;
+  let copiedUpTo = start;
   for (let i = 0; i < (isText ? Math.min(1, typeAt) : list.count); i += 1) {
     const word = tokenText(list, i);
     const serial = i === serialAt ? cutSerial(word) : null;
-    if ((list.flags[i]! & TOKEN_QUOTED) !== 0 || (serial === null && !isSpecial(word))) continue;
+    if ((list.flags[i]! & TOKEN_QUOTED) !== 0 || (serial === null && !endsInZoneOrFile(word)))
+      continue;
+
     state.changed = true;
-    text += rawOf(t, from, list.start[i]!) + (serial ?? absolute(state, source, word));
-    from = list.end[i]!;
+    text +=
+      sliceText(tokeniser, copiedUpTo, list.start[i]!) +
+      (serial ?? makeAbsolute(state, source, word));
+    copiedUpTo = list.end[i]!;
   }
-  return text + rawOf(t, from, t.at);
+  return text + sliceText(tokeniser, copiedUpTo, tokeniser.at);
 }

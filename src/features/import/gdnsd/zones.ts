@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The folder `zones` of gdnsd: each file is a zone, named by its apex (gdnsd(8), "Zone files").
+ * Converts the folder `zones` of gdnsd, in which each file is a zone and is named by its apex
+ * (gdnsd(8), "Zone files").
  *
- * A zone without plugin records is served from its original file. The others get a new file.
+ * A zone that Azimuth can read as it is keeps its original file. The others, such as those with
+ * plugin records, get a new file.
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -16,9 +18,9 @@ import { type DynamicRecord, gdnsdZone } from "./zone.ts";
 
 export interface ZonesSource {
   readonly draft: Draft;
-  /** Where gdnsd has its zones. */
+  /** gdnsd's folder of zones. */
   readonly folder: string;
-  /** Where new texts go. */
+  /** The folder for rewritten zone files. */
   readonly newFolder: string;
   readonly read: ReadText;
   readonly options: GdnsdOptions;
@@ -30,22 +32,26 @@ export function fillZones(source: ZonesSource): void {
   const names = isFolder(folder) ? readdirSync(folder).sort() : [];
   if (names.length === 0)
     note(draft, { file: folder, line: 0 }, "there are no zones in this folder");
+
   for (const name of names) {
     const file = join(folder, name);
-    // Folders hold what zones include.
+    // Subfolders hold included files, not zones.
     if (!name.startsWith(".") && !isFolder(file)) addZone(source, name, file);
   }
 }
 
-/** The apex that a file is named after: `@` is a slash there, and the root has a name of its own. */
-function apexOf(name: string): string | null {
+/**
+ * Returns the apex that a file is named after. In a file name `@` means a slash, and ROOT_ZONE the
+ * root.
+ */
+function apexFromFileName(name: string): string | null {
   const wire = nameFromText(name === "ROOT_ZONE" ? "." : name.replaceAll("@", "/"));
   return wire === null ? null : nameToText(lowerName(wire));
 }
 
 function addZone(source: ZonesSource, name: string, file: string): void {
   const { draft, newFolder, read, options } = source;
-  const apex = apexOf(name);
+  const apex = apexFromFileName(name);
   const id = apex === null ? "" : wireName(apex);
   if (apex === null || draft.zones.has(id)) {
     const why =
@@ -54,17 +60,24 @@ function addZone(source: ZonesSource, name: string, file: string): void {
     note(draft, { file, line: 0 }, `this file is left out: ${why}`, effect);
     return;
   }
+
   const zone = gdnsdZone(file, { apex, ttlDefault: options.ttlDefault, read });
   const { records, text, notes, negativeTtlSecs } = zone;
-  for (const one of notes) note(draft, one.at, one.text, { kind: "approximated", zone: id });
+  for (const zoneNote of notes)
+    note(draft, zoneNote.at, zoneNote.text, { kind: "approximated", zone: id });
+
   const steered = records.filter((record) => !isReflecting(record));
   const names = new Map(steered.map((record) => [record.owner, source.steer(record, id)]));
   const steer = writeSteering(draft, id, [...names.values()]);
-  const added = records
+  const reflectLines = records
     .filter(isReflecting)
     .map((record) => writeReflectLine(record, { draft, id, negativeTtlSecs, options }));
+
   const path = text === null ? file : join(newFolder, name);
   if (text !== null)
-    draft.files.push({ path, text: `; From ${JSON.stringify(file)}.\n${text}${added.join("")}` });
+    draft.files.push({
+      path,
+      text: `; From ${JSON.stringify(file)}.\n${text}${reflectLines.join("")}`,
+    });
   draft.zones.set(id, { file: path, ...(Object.keys(steer).length === 0 ? {} : { steer }) });
 }

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The servers and access rules of a knot.conf: `remote`, `remotes`, `acl`.
+ * Converts the sections `remote`, `remotes` and `acl` of a knot.conf to Azimuth's remote servers
+ * and access lists.
  *
- * A zone of Knot lists rules in order, and the first that fits allows or denies; ours has no order
- * and no exceptions. So a rule that denies makes the list of its action empty, with a note: leaving
- * out only that rule would allow the clients that it excludes. A rule that allows is left out if it
- * has an unknown condition, or one without an equivalent here. Updates are in update.ts.
+ * A zone of Knot lists rules in order, and the first that matches allows or denies. Our lists have
+ * no order and no exceptions. So a deny rule makes the whole list of its action empty, with a note:
+ * leaving out only that rule would allow the clients that it excludes. An allow rule is left out if
+ * it has a condition that is unknown or has no equivalent here. Updates are in update.ts.
  */
 import {
   accessRow,
@@ -24,55 +25,55 @@ import type { KnotTls } from "./tls.ts";
 export type KnotAction = "transfer" | "notify" | "update" | "forward";
 export type AccessLists = readonly (string | DraftAccess)[];
 
-/** What zones name, by id. */
+/** The blocks that zones refer to, by id, and caches of their conversion. */
 export interface KnotNames {
   readonly draft: Draft;
   readonly remotes: ReadonlyMap<string, Block>;
   readonly groups: ReadonlyMap<string, Block>;
   readonly acls: ReadonlyMap<string, Block>;
   readonly tls?: KnotTls;
-  /** Rules that were read before: zones share them, and each is noted once. */
+  /** The converted rules, by action and id. Zones share them, so each gets its notes once. */
   readonly cachedRules: Map<string, Rule>;
+  /** The ids in the draft, by the id of Knot's remote. */
   readonly ids: Map<string, readonly string[]>;
 }
 
-/** Null is a rule that denies. */
+/** The access rules that an acl grants, or null if it is a deny rule. */
 type Rule = AccessLists | null;
 
 export const wordsOf = (block: Block, key: string): readonly string[] =>
   block.items.get(key)?.values ?? [];
 
-/** The blocks of remotes that an item names, groups taken apart. */
+/** Returns the id and block of each remote that an item names, with groups expanded. */
 export function remotesOf(
   names: KnotNames,
   item: Item | undefined,
 ): readonly (readonly [string, Block])[] {
   return (item?.values ?? []).flatMap((id) => {
     const group = names.groups.get(id);
-    return (group === undefined ? [id] : wordsOf(group, "remote")).flatMap((one) => {
-      const block = names.remotes.get(one);
-      if (block !== undefined) return [[one, block] as const];
-      note(names.draft, item!.at, `server ${one} is left out: this remote does not exist`);
+    return (group === undefined ? [id] : wordsOf(group, "remote")).flatMap((remoteId) => {
+      const block = names.remotes.get(remoteId);
+      if (block !== undefined) return [[remoteId, block] as const];
+      note(names.draft, item!.at, `server ${remoteId} is left out: this remote does not exist`);
       return [];
     });
   });
 }
 
-/** Ids of the servers that an item names. */
+/** Adds the servers that an item names to the draft, and returns their ids. */
 export function serversOf(names: KnotNames, item: Item | undefined): readonly string[] {
   const ids = remotesOf(names, item).flatMap(([id, block]) => {
-    if (!names.ids.has(id)) names.ids.set(id, draftServer(names, id, block));
+    if (!names.ids.has(id)) names.ids.set(id, addRemote(names, id, block));
     return names.ids.get(id) ?? [];
   });
   return [...new Set(ids)];
 }
 
-/** A remote here has one source address, so one with `via` may become one for each family. */
-function draftServer(
-  { draft, tls: files }: KnotNames,
-  id: string,
-  block: Block,
-): readonly string[] {
+/**
+ * Adds one remote to the draft. Ours have a single source address, so a remote with `via` may
+ * become one for each family.
+ */
+function addRemote({ draft, tls: files }: KnotNames, id: string, block: Block): readonly string[] {
   const isSecure = isOn(lastOf(block, "tls"));
   const [hostname] = wordsOf(block, "cert-hostname");
   const canVerify = hostname !== undefined && !block.items.has("cert-key");
@@ -88,25 +89,30 @@ function draftServer(
       if (values.length > 1) note(draft, at, `server ${id}: only the first cert-hostname is used`);
     } else if (!REMOTE_KEYS.has(key)) note(draft, at, `server ${id}: ${key} is not mapped`);
   }
+
   const addresses = wordsOf(block, "address").map((text) => {
     const [host = "", port = tls ? "853" : "53"] = text.split("@");
     return { host, port: Number(port) };
   });
+
   const key = lastOf(block, "key") || null;
   const via = wordsOf(block, "via");
   const bySource = Map.groupBy(addresses, ({ host }) => sourceFor(draft, block.at, host, via));
   return [...bySource].flatMap(
-    ([source, own]) =>
-      serverId(draft, block.at, { name: id, addresses: own, key, source, tls }) ?? [],
+    ([source, sameSource]) =>
+      serverId(draft, block.at, { name: id, addresses: sameSource, key, source, tls }) ?? [],
   );
 }
 
 const REMOTE_KEYS = new Set(["id", "address", "via", "key", "tls", "automatic-acl", "comment"]);
 
-/** Of these, only `cert-hostname` can be asked for here, and only for transfers. */
+/**
+ * Conditions on the peer's connection. Azimuth can require only `cert-hostname`, and only for
+ * transfers.
+ */
 const PEER_CONDITIONS = ["cert-key", "cert-hostname", "quic"];
 
-/** The rows that a remote of its own is: its addresses, with its key. */
+/** Returns the access rules that admit a remote: its addresses, with its key. */
 export function rowsOfRemote(
   draft: Draft,
   id: string,
@@ -124,15 +130,16 @@ export function rowsOfRemote(
     );
     return [];
   }
+
   const hosts = wordsOf(block, "address").map((text) => text.split("@")[0]!);
   const keys = wordsOf(block, "key").slice(-1);
-  return rowsOf(draft, block, hosts, keys, isOn(lastOf(block, "tls")));
+  return buildAccessRules(draft, block, hosts, keys, isOn(lastOf(block, "tls")));
 }
 
 const isTransferCondition = (key: string, action: KnotAction): boolean =>
   key === "cert-hostname" && action === "transfer";
 
-/** Whom the rules `acl` of a zone let do `action`. */
+/** Converts the `acl` of a zone to the access list for one action. */
 export function accessOf(
   names: KnotNames,
   apex: string,
@@ -142,17 +149,19 @@ export function accessOf(
   const rules = (acl?.values ?? []).map((id) => [id, allowedBy(names, acl!, id, action)] as const);
   const denying = rules.find(([, rule]) => rule === null);
   const rows = rules.flatMap(([, rule]) => rule ?? []);
+
   if (denying === undefined || rows.length === 0) return rows;
   const text = `zone ${apex}: all rules for ${action === "forward" ? "update" : action} are left out: the acl ${denying[0]} is a deny rule, and access lists of Azimuth have no exceptions`;
   note(names.draft, acl!.at, text);
   return [];
 }
 
-/** Whom one rule lets do `action`; null if it denies it. */
+/** Returns the access rules that one acl grants for `action`, or null if it denies that action. */
 export function allowedBy(names: KnotNames, acl: Item, id: string, action: KnotAction): Rule {
   const key = `${action} ${id}`;
   const cached = names.cachedRules.get(key);
   if (cached !== undefined) return cached;
+
   const block = names.acls.get(id);
   if (block === undefined) note(names.draft, acl.at, `acl ${id} does not exist`);
   const rule = block === undefined ? [] : readRule(names, id, block, action);
@@ -175,43 +184,57 @@ const ACL_KEYS = new Set([
 
 function readRule(names: KnotNames, id: string, block: Block, action: KnotAction): Rule {
   const { draft } = names;
-  const actions = wordsOf(block, "action").map((one) => one.toLowerCase());
-  const isMeant = actions.includes(action === "forward" ? "update" : action);
+  const actions = wordsOf(block, "action").map((word) => word.toLowerCase());
+  const coversAction = actions.includes(action === "forward" ? "update" : action);
   if (isOn(lastOf(block, "deny"))) {
-    // Without an action it denies all of them.
-    return actions.length === 0 || isMeant ? null : [];
+    // A deny rule without an action denies all actions.
+    return actions.length === 0 || coversAction ? null : [];
   }
-  if (!isMeant) return [];
+  if (!coversAction) return [];
 
   // Azimuth does not look at the records of an update that it forwards.
   const isSupported = (key: string): boolean =>
     isTransferCondition(key, action) ||
     (ACL_KEYS.has(key) && !(action === "forward" && RESTRICTIONS.includes(key)));
   const unsupported = [...block.items.keys()].find((key) => !isSupported(key));
-  const protocols = wordsOf(block, "protocol").map((one) => one.toLowerCase());
+  const protocols = wordsOf(block, "protocol").map((word) => word.toLowerCase());
   const isPlain = protocols.includes("udp") && protocols.includes("tcp");
-  const isSecure = protocols.includes("tls") && !protocols.some((one) => /^(?:udp|tcp)$/.test(one));
+  const isSecure =
+    protocols.includes("tls") && !protocols.some((protocol) => /^(?:udp|tcp)$/.test(protocol));
   if (unsupported !== undefined || !(protocols.length === 0 || isPlain || isSecure)) {
     const what = unsupported ?? `protocol ${protocols.join(" ")}`;
     note(draft, block.at, `acl ${id} is left out: Azimuth cannot require ${what} of a client`);
     return [];
   }
+
   const remote = block.items.get("remote");
   const rows =
     remote === undefined
-      ? rowsOf(draft, block, addressesOf(draft, id, block), wordsOf(block, "key"), isSecure)
-      : remotesOf(names, remote).flatMap(([name, one]) => rowsOfRemote(draft, name, one, action));
-  return action === "update" ? rows.filter((row) => isKeyed(draft, id, block, row)) : rows;
+      ? buildAccessRules(
+          draft,
+          block,
+          readAclAddresses(draft, id, block),
+          wordsOf(block, "key"),
+          isSecure,
+        )
+      : remotesOf(names, remote).flatMap(([name, remoteBlock]) =>
+          rowsOfRemote(draft, name, remoteBlock, action),
+        );
+  return action === "update" ? rows.filter((row) => checkHasKey(draft, id, block, row)) : rows;
 }
 
-function isKeyed(draft: Draft, id: string, { at }: Block, row: string | DraftAccess): boolean {
+/** Whether an update rule requires a key. If it does not, a note is added. */
+function checkHasKey(draft: Draft, id: string, { at }: Block, row: string | DraftAccess): boolean {
   if (typeof row !== "string" && row.key !== undefined) return true;
   note(draft, at, `acl ${id}: update: a rule without a key is left out`);
   return false;
 }
 
-/** Null without any: then the address does not matter. */
-function addressesOf(draft: Draft, id: string, block: Block): readonly string[] | null {
+/**
+ * Returns the addresses of an acl, without ranges. Returns null if it has no `address`, and so
+ * matches any.
+ */
+function readAclAddresses(draft: Draft, id: string, block: Block): readonly string[] | null {
   const item = block.items.get("address");
   if (item === undefined) return null;
   return item.values.filter((text) => {
@@ -221,8 +244,10 @@ function addressesOf(draft: Draft, id: string, block: Block): readonly string[] 
   });
 }
 
-/** Each address with each key; null for addresses that do not matter. */
-function rowsOf(
+/**
+ * Builds an access rule for each pair of address and key. Null for `addresses` means any address.
+ */
+function buildAccessRules(
   draft: Draft,
   block: Block,
   addresses: readonly string[] | null,

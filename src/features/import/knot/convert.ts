@@ -38,10 +38,10 @@ import { updatersOf } from "./update.ts";
 import { convertForwarding, convertZonemd } from "./zone-options.ts";
 
 export function importKnot(file: string, read: ReadText, zonesFolder?: string): Imported {
-  return imported(file, (draft) => fill(draft, knotSections(file, read), read), zonesFolder);
+  return imported(file, (draft) => fillDraft(draft, knotSections(file, read), read), zonesFolder);
 }
 
-const MAPPED = new Set([
+const MAPPED_SECTIONS = new Set([
   "server",
   "key",
   "remote",
@@ -61,46 +61,60 @@ interface Knot extends KnotNames {
   readonly steer: SteerZone;
   readonly proxies: ReadonlyMap<string, Block>;
   readonly queryAcls: ReadonlyMap<string, Block>;
-  /** Zones with `catalog-role: generate`, and their members. */
+  /** The zones with `catalog-role: generate`, by apex. */
   readonly generated: Map<string, { readonly at: Place; readonly row: DraftZone }>;
+  /** The member zones of each generated catalog. */
   readonly members: Map<string, Set<string>>;
 }
 
-function fill(draft: Draft, sections: readonly Section[], read: ReadText): void {
+function fillDraft(draft: Draft, sections: readonly Section[], read: ReadText): void {
   for (const { at, name } of sections) {
-    if (MAPPED.has(name) || SIGNING_SECTIONS.includes(name) || isMappedModule(name)) continue;
+    if (MAPPED_SECTIONS.has(name) || SIGNING_SECTIONS.includes(name) || isMappedModule(name))
+      continue;
     noteUnmapped(draft, at, `the section ${name}`);
   }
-  const blocks = (name: string) =>
-    sections.filter((one) => one.name === name).flatMap((one) => one.blocks);
-  const byId = (name: string) => new Map(blocks(name).map((one) => [lastOf(one, "id"), one]));
-  for (const one of blocks("key")) {
-    const [name, algorithm, secret] = ["id", "algorithm", "secret"].map((key) => lastOf(one, key));
-    addKey(draft, one.at, { name: name!, algorithm: algorithm || "hmac-sha256", secret: secret! });
+
+  const listBlocks = (name: string) =>
+    sections.filter((section) => section.name === name).flatMap((section) => section.blocks);
+  const indexById = (name: string) =>
+    new Map(listBlocks(name).map((block) => [lastOf(block, "id"), block]));
+
+  for (const keyBlock of listBlocks("key")) {
+    const [name, algorithm, secret] = ["id", "algorithm", "secret"].map((key) =>
+      lastOf(keyBlock, key),
+    );
+    addKey(draft, keyBlock.at, {
+      name: name!,
+      algorithm: algorithm || "hmac-sha256",
+      secret: secret!,
+    });
   }
-  const servers = blocks("server");
+
+  const servers = listBlocks("server");
   fillServer(draft, servers);
   fillSettings(draft, sections);
   const knot: Knot = {
     draft,
     tls: fillTls(draft, servers),
-    remotes: byId("remote"),
-    groups: byId("remotes"),
-    acls: byId("acl"),
-    templates: byId("template"),
-    automatic: servers.some((one) => isOn(lastOf(one, "automatic-acl"))),
+    remotes: indexById("remote"),
+    groups: indexById("remotes"),
+    acls: indexById("acl"),
+    templates: indexById("template"),
+    automatic: servers.some((server) => isOn(lastOf(server, "automatic-acl"))),
     signerOf: createSigners(draft, sections),
     steer: createGeoip(draft, sections, read),
-    proxies: byId("mod-dnsproxy"),
-    queryAcls: byId(QUERY_MODULE),
+    proxies: indexById("mod-dnsproxy"),
+    queryAcls: indexById(QUERY_MODULE),
     cachedRules: new Map(),
     ids: new Map(),
     generated: new Map(),
     members: new Map(),
   };
+
   for (const [id, acl] of knot.acls) {
-    const queries = !acl.items.has("action") || acl.items.get("action")!.values.includes("query");
-    if (queries && isOn(lastOf(acl, "deny"))) {
+    const coversQueries =
+      !acl.items.has("action") || acl.items.get("action")!.values.includes("query");
+    if (coversQueries && isOn(lastOf(acl, "deny"))) {
       note(
         draft,
         acl.at,
@@ -108,18 +122,20 @@ function fill(draft: Draft, sections: readonly Section[], read: ReadText): void 
       );
     }
   }
-  for (const [id, one] of knot.templates) noteItems(draft, `template ${id}`, one);
-  for (const one of blocks("zone")) addZone(knot, one);
-  addGenerated(knot);
+
+  for (const [id, template] of knot.templates) noteUnmappedItems(draft, `template ${id}`, template);
+  for (const zone of listBlocks("zone")) addZone(knot, zone);
+  addGeneratedCatalogs(knot);
 }
 
-function addGenerated({ draft, generated, members }: Knot): void {
+function addGeneratedCatalogs({ draft, generated, members }: Knot): void {
   for (const [apex, { at, row }] of generated) {
     const zones = [...(members.get(apex) ?? [])].map((name) => name.replaceAll("*", "\\*"));
     if (zones.length === 0) {
       note(draft, at, `catalog ${apex} is left out: it has no members`);
       continue;
     }
+
     note(draft, at, `catalog ${apex}: its members get new ids, so secondaries fetch them again`);
     const { notify, allowQuery, allowTransfer } = row;
     draft.catalogs.set(apex, { zones, notify, allowQuery, allowTransfer });
@@ -165,14 +181,14 @@ const ZONE_KEYS = new Set([
   "zonemd-generate",
 ]);
 
-function noteItems(draft: Draft, what: string, { items }: Block): void {
+function noteUnmappedItems(draft: Draft, what: string, { items }: Block): void {
   for (const { at, key, values } of items.values()) {
     if (ZONE_KEYS.has(key)) continue;
     if (key === "module" || key === "global-module") {
       const others = values.filter(
-        (one) => !isMappedModule(one) && !isGeoip(one) && !isQueryModule(one),
+        (name) => !isMappedModule(name) && !isGeoip(name) && !isQueryModule(name),
       );
-      for (const one of others) noteUnmapped(draft, at, `${what}: ${key} ${one}`);
+      for (const name of others) noteUnmapped(draft, at, `${what}: ${key} ${name}`);
       continue;
     }
     noteUnmapped(draft, at, `${what}: ${key}`);
@@ -188,52 +204,84 @@ function addZone(knot: Knot, zone: Block): void {
     leaveZone(draft, zone.at, JSON.stringify(apex), "it is not a domain name");
     return;
   }
-  noteItems(draft, `zone ${apex}`, zone);
-  const named = lastOf(zone, "template");
-  const template = templates.get(named || "default");
-  if (template === undefined && named !== "") {
-    leaveZone(draft, zone.at, apex, `template ${named} does not exist`);
+
+  noteUnmappedItems(draft, `zone ${apex}`, zone);
+  const templateName = lastOf(zone, "template");
+  const template = templates.get(templateName || "default");
+  if (template === undefined && templateName !== "") {
+    leaveZone(draft, zone.at, apex, `template ${templateName} does not exist`);
     return;
   }
+
   const items: Items = new Map([...(template?.items ?? []), ...zone.items]);
   const clients = convertClients(knot, items);
   if (typeof clients === "string") {
     leaveZone(draft, zone.at, apex, clients);
     return;
   }
-  const common = templates.get("default")?.items.get("global-module");
-  noteMadeAnswers(draft, apex, items, common, knot.proxies);
+
+  const globalModules = templates.get("default")?.items.get("global-module");
+  noteMadeAnswers(draft, apex, items, globalModules, knot.proxies);
+
   const role = lastOf({ items }, "catalog-role").toLowerCase() || "none";
   const isCatalog = role === "generate" || role === "interpret";
-  const row = zoneOf(knot, apex, items);
+  const row = convertZone(knot, apex, items);
   // Knot shows a catalog only to the clients that may transfer it.
-  const plain = row && {
+  const unsigned = row && {
     ...row,
     ...(isCatalog ? { allowQuery: listCatalogReaders(draft, zone.at, row) } : clients),
   };
+
   const signer = knot.signerOf({ items });
   if (signer && isCatalog) note(draft, zone.at, `catalog ${apex}: Azimuth does not sign catalogs`);
   const signed =
-    plain && signer && !isCatalog ? signedZone(draft, zone.at, apex, signer, plain) : plain;
-  const made = signed && knot.steer(apex, items.get("module"), signed);
-  if (made === null) leaveZone(draft, zone.at, apex, "none of its primaries could be converted");
-  else if (role === "generate") knot.generated.set(apex, { at: zone.at, row: made });
-  else if (role === "member") {
+    unsigned && signer && !isCatalog
+      ? signedZone(draft, zone.at, apex, signer, unsigned)
+      : unsigned;
+  const converted = signed && knot.steer(apex, items.get("module"), signed);
+  if (converted === null) {
+    leaveZone(draft, zone.at, apex, "none of its primaries could be converted");
+    return;
+  }
+
+  if (role === "generate") {
+    knot.generated.set(apex, { at: zone.at, row: converted });
+  } else if (role === "member") {
     const catalog = wireName(lastOf({ items }, "catalog-zone"));
     knot.members.set(catalog, (knot.members.get(catalog) ?? new Set<string>()).add(apex));
     const group = lastOf({ items }, "catalog-group");
-    putZone(draft, zone.at, apex, group === "" ? made : { ...made, catalogGroups: [group] });
-  } else if (role !== "interpret") putZone(draft, zone.at, apex, made);
-  else putZone(draft, zone.at, apex, { ...made, ...catalogField(knot, apex, zone, items) });
+    putZone(
+      draft,
+      zone.at,
+      apex,
+      group === "" ? converted : { ...converted, catalogGroups: [group] },
+    );
+  } else if (role === "interpret") {
+    putZone(draft, zone.at, apex, {
+      ...converted,
+      ...convertCatalogMembers(knot, apex, zone, items),
+    });
+  } else {
+    putZone(draft, zone.at, apex, converted);
+  }
 }
 
-/** Global modules stand in the default template. */
+/**
+ * Converts the `mod-queryacl` of a zone, including global modules, which are written in the default
+ * template.
+ */
 function convertClients({ draft, templates, queryAcls }: Knot, items: Items) {
-  const common = templates.get("default")?.items.get("global-module")?.values ?? [];
-  return convertQueryModules(draft, [...common, ...(items.get("module")?.values ?? [])], queryAcls);
+  const globalModules = templates.get("default")?.items.get("global-module")?.values ?? [];
+  return convertQueryModules(
+    draft,
+    [...globalModules, ...(items.get("module")?.values ?? [])],
+    queryAcls,
+  );
 }
 
-/** `allowQuery` cannot ask for a certificate. */
+/**
+ * Returns the transfer rules that can serve as `allowQuery`, which cannot require a certificate.
+ */
 function listCatalogReaders(draft: Draft, at: Place, { allowTransfer = [] }: DraftZone) {
   const rows = allowTransfer.filter((row) => typeof row === "string" || !row.certificate);
   if (rows.length < allowTransfer.length)
@@ -243,18 +291,22 @@ function listCatalogReaders(draft: Draft, at: Place, { allowTransfer = [] }: Dra
 
 type CatalogField = Pick<DraftZone, "catalog">;
 
-/** The zone that these items describe; null if it has primaries and none of them is mapped. */
-function zoneOf(knot: Knot, apex: string, items: Items): DraftZone | null {
+/**
+ * Converts the items of a zone or template. Returns null if it has primaries and none of them can
+ * be converted.
+ */
+function convertZone(knot: Knot, apex: string, items: Items): DraftZone | null {
   const { draft } = knot;
   const acl = items.get("acl");
   const notify = serversOf(knot, items.get("notify"));
-  const automatic = knot.automatic ? automaticRows(knot, items.get("notify")) : [];
+  const automatic = knot.automatic ? listAutomaticTransferRules(knot, items.get("notify")) : [];
   const allowTransfer = [...automatic, ...accessOf(knot, apex, acl, "transfer")];
   const allowNotify = accessOf(knot, apex, acl, "notify");
   const rules = { ...zoneRules({ notify, allowTransfer }), ...convertZonemd(draft, apex, items) };
+
   if ((items.get("master")?.values.length ?? 0) === 0) {
     const { allowUpdate, rules: updateRules } = updatersOf(knot, apex, acl);
-    const file = resolve(lastOf({ items }, "storage") || STORAGE, fileName(items, apex));
+    const file = resolve(lastOf({ items }, "storage") || STORAGE, expandFileName(items, apex));
     draft.updateRules.set(apex, updateRules);
     if (allowUpdate.length > 0 && (lastOf({ items }, "zonefile-sync") || "0") !== "0") {
       const text = `zone ${apex}: its file may lack updates that the journal has: run knotc -f zone-flush first`;
@@ -262,6 +314,7 @@ function zoneOf(knot: Knot, apex: string, items: Items): DraftZone | null {
     }
     return { file, ...rules, ...zoneRules({ allowUpdate }) };
   }
+
   const primaries = serversOf(knot, items.get("master"));
   if (primaries.length === 0) return null;
   return {
@@ -271,19 +324,22 @@ function zoneOf(knot: Knot, apex: string, items: Items): DraftZone | null {
   };
 }
 
-/** A server that is notified may transfer, unless its remote forbids that. */
-function automaticRows(knot: Knot, notify: Item | undefined) {
+/**
+ * With `automatic-acl`, a server that is notified may also transfer, unless its remote turns that
+ * off.
+ */
+function listAutomaticTransferRules(knot: Knot, notify: Item | undefined) {
   return remotesOf(knot, notify)
-    .filter(([, one]) => !/^(?:off|false)$/i.test(lastOf(one, "automatic-acl")))
-    .flatMap(([id, one]) => rowsOfRemote(knot.draft, id, one, "transfer"));
+    .filter(([, remote]) => !/^(?:off|false)$/i.test(lastOf(remote, "automatic-acl")))
+    .flatMap(([id, remote]) => rowsOfRemote(knot.draft, id, remote, "transfer"));
 }
 
 /**
  * Members get the settings of `catalog-template`: the first of the templates, or that which has the name of
  * the member's group. A catalog whose templates have no primaries is served as any other zone.
  */
-function catalogField(knot: Knot, apex: string, zone: Block, items: Items): CatalogField {
-  const leave = (why: string): CatalogField => {
+function convertCatalogMembers(knot: Knot, apex: string, zone: Block, items: Items): CatalogField {
+  const leaveOutMembers = (why: string): CatalogField => {
     note(
       knot.draft,
       zone.at,
@@ -292,15 +348,17 @@ function catalogField(knot: Knot, apex: string, zone: Block, items: Items): Cata
     );
     return {};
   };
+
   const settings: [string, DraftMembers][] = [];
   for (const id of items.get("catalog-template")?.values ?? []) {
     const template = knot.templates.get(id);
-    if (template === undefined) return leave(`template ${id} does not exist`);
+    if (template === undefined) return leaveOutMembers(`template ${id} does not exist`);
     const clients = convertClients(knot, template.items);
-    if (typeof clients === "string") return leave(`in the template ${id}, ${clients}`);
-    const { primaries, ...rules } = zoneOf(knot, apex, template.items) ?? {};
-    if (primaries === undefined) return leave(`the template ${id} has no primaries`);
+    if (typeof clients === "string") return leaveOutMembers(`in the template ${id}, ${clients}`);
+    const { primaries, ...rules } = convertZone(knot, apex, template.items) ?? {};
+    if (primaries === undefined) return leaveOutMembers(`the template ${id} has no primaries`);
     const { notify = [], allowTransfer = [], allowNotify = [], ...others } = rules;
+
     const signer = knot.signerOf(template);
     if (signer !== null) {
       const command = importCommand(knot.draft, "MEMBER", signer);
@@ -310,7 +368,8 @@ function catalogField(knot: Knot, apex: string, zone: Block, items: Items): Cata
         `template ${id}: members are not served until their keys are imported: ${command}`,
       );
     }
-    // A group would take the policy of the first template.
+
+    // Without `off`, a group would inherit the signing policy of the first template.
     const unsigned = settings[0]?.[1].dnssec === undefined ? {} : { dnssec: "off" };
     const signing = signer === null ? unsigned : { dnssec: policyId(knot.draft, signer) };
     settings.push([
@@ -318,14 +377,18 @@ function catalogField(knot: Knot, apex: string, zone: Block, items: Items): Cata
       { primaries, notify, ...clients, allowTransfer, allowNotify, ...others, ...signing },
     ]);
   }
+
   const [first] = settings;
-  if (first === undefined) return leave("it has no catalog-template");
+  if (first === undefined) return leaveOutMembers("it has no catalog-template");
   const groups = settings.length > 1 ? { groups: Object.fromEntries(settings) } : {};
   return { catalog: { members: first[1], ...groups } };
 }
 
-/** `%s` is the zone, `%c[0]` and `%c[0-1]` its characters, `%l[0]` its labels from the last. */
-function fileName(items: Items, apex: string): string {
+/**
+ * Expands the pattern of a zone's `file`. `%s` is the zone's name, `%c[0]` and `%c[0-1]` its
+ * characters, `%l[0]` its labels from the last.
+ */
+function expandFileName(items: Items, apex: string): string {
   const labels = apex.split(".").reverse();
   const pattern = lastOf({ items }, "file") || "%s.zone";
   return pattern.replace(

@@ -2,8 +2,8 @@
 /**
  * Parses the `config-file` of Knot's mod-geoip: names, each with views, each with records.
  *
- * Its syntax is that of knot.conf, but its keys are names and types, and its values go to the reader of
- * zone files with their backslashes.
+ * Its syntax is that of knot.conf, but its keys are names and record types. Its values keep their
+ * backslashes, because they are parsed as in a zone file.
  */
 import { typeNumber, typeText } from "../../../dns/protocol/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../../dns/protocol/names.ts";
@@ -12,27 +12,34 @@ import { rdataFromText } from "../../../dns/protocol/rdata-text.ts";
 import { ImportError, type Place } from "../draft.ts";
 import { withoutComment } from "./text.ts";
 
+/** One entry of a name: the clients that it is for, and their records. */
 export interface View {
   readonly at: Place;
   /** A network, a location or a weight. */
   readonly clients: string;
-  /** By type, with complete names. */
+  /** The record data by type, with absolute names. */
   readonly records: ReadonlyMap<string, readonly string[]>;
 }
 
 const LINE = /^([ \t]*)(-[ \t]+)?([^\s:]+)[ \t]*:(?:[ \t]+(.*?))?[ \t]*$/s;
 
-/** Views by absolute owner. `key` begins each view. Throws an ImportError. */
+/**
+ * Returns the views of each absolute owner name. `key` is the word that begins a view, such as
+ * `net`. Throws an ImportError.
+ */
 export function viewsOf(file: string, text: string, key: string): ReadonlyMap<string, View[]> {
   const names = new Map<string, View[]>();
   let owner: Uint8Array | null = null;
   let records: Map<string, string[]> | null = null;
+
   for (const [i, raw] of text.split(/\r?\n/).entries()) {
     const at = { file, line: i + 1 };
     const line = withoutComment(raw, at).trimEnd();
     if (line === "") continue;
+
     const [, indent, dash, word, rest = ""] = LINE.exec(line) ?? [];
     if (word === undefined) throw new ImportError(at, "expected `key: value`");
+
     if (indent === "" && dash === undefined) {
       owner = nameFromText(word.endsWith(".") ? word : `${word}.`);
       if (owner === null) throw new ImportError(at, `${word} is not a domain name`);
@@ -41,23 +48,24 @@ export function viewsOf(file: string, text: string, key: string): ReadonlyMap<st
       const name = nameToText(lowerName(owner));
       records = new Map();
       if (!names.has(name)) names.set(name, []);
-      names.get(name)!.push({ at, clients: valuesOf(at, rest)[0] ?? "", records });
+      names.get(name)!.push({ at, clients: splitValues(at, rest)[0] ?? "", records });
     } else if (owner !== null && records !== null && dash === undefined) {
       const type = typeNumber(word.toUpperCase());
       if (type <= 0) throw new ImportError(at, `${word} is not a record type`);
-      const data = valuesOf(at, rest).map((value) => dataOf(at, type, value, owner!));
+      const data = splitValues(at, rest).map((value) => normalizeRdata(at, type, value, owner!));
       records.set(typeText(type), [...(records.get(typeText(type)) ?? []), ...data]);
     } else throw new ImportError(at, `expected a name, or \`- ${key}:\` after one`);
   }
+
   // Knot ignores a view without records.
-  const full = [...names].map(
-    ([name, all]) => [name, all.filter((one) => one.records.size > 0)] as const,
+  const nonEmpty = [...names].map(
+    ([name, views]) => [name, views.filter((view) => view.records.size > 0)] as const,
   );
-  return new Map(full.filter(([, views]) => views.length > 0));
+  return new Map(nonEmpty.filter(([, views]) => views.length > 0));
 }
 
 /** `a`, `"a b"` or `[a, b]`. */
-function valuesOf(at: Place, text: string): readonly string[] {
+function splitValues(at: Place, text: string): readonly string[] {
   if (text === "") throw new ImportError(at, "the value is missing");
   if (text.startsWith("[") && !text.endsWith("]")) throw new ImportError(at, "[ without ]");
   const inner = text.startsWith("[") ? text.slice(1, -1) : text;
@@ -66,8 +74,8 @@ function valuesOf(at: Place, text: string): readonly string[] {
   );
 }
 
-function dataOf(at: Place, type: number, text: string, origin: Uint8Array): string {
-  const read = rdataFromText(type, text, origin);
-  if ("error" in read) throw new ImportError(at, `${typeText(type)} ${text}: ${read.error}`);
-  return rdataToText(type, read.rdata);
+function normalizeRdata(at: Place, type: number, text: string, origin: Uint8Array): string {
+  const parsed = rdataFromText(type, text, origin);
+  if ("error" in parsed) throw new ImportError(at, `${typeText(type)} ${text}: ${parsed.error}`);
+  return rdataToText(type, parsed.rdata);
 }

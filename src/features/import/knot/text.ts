@@ -18,14 +18,17 @@ import {
   readIncluded,
 } from "../draft.ts";
 
-/** What stands behind a key; of a key that stands several times, all of it. */
+/** A key with its values. If the key is repeated, the values are joined. */
 export interface Item {
   readonly at: Place;
   readonly key: string;
   readonly values: readonly string[];
 }
 
-/** What begins with `- id:`; of a section without such lines there is one. */
+/**
+ * One list entry of a section, such as `- id: …` with its items. A section without a list has a
+ * single block.
+ */
 export interface Block {
   readonly at: Place;
   readonly items: ReadonlyMap<string, Item>;
@@ -37,7 +40,7 @@ export interface Section {
   readonly blocks: readonly Block[];
 }
 
-/** The last value of a key, which is the one that holds; "" without. */
+/** Returns the last value of a key, which is the effective one, or "" if there is none. */
 export const lastOf = ({ items }: Pick<Block, "items">, key: string): string =>
   items.get(key)?.values.at(-1) ?? "";
 
@@ -63,7 +66,7 @@ export function knotSections(file: string, read: ReadText): readonly Section[] {
 
 const LINE = /^([ \t]*)(?:(-)[ \t]+)?([a-z][a-z0-9-]*)[ \t]*:(?:[ \t]+(.*))?$/is;
 
-/** Adds to `sections`, those of all files so far. */
+/** Appends the sections of one file to `sections`, which has those of all files read so far. */
 function readSections(
   file: string,
   read: ReadText,
@@ -72,32 +75,43 @@ function readSections(
   sections: DraftSection[],
 ): void {
   const lines = readIncluded(file, read, depth, from).split(/\r?\n/);
-  let open: DraftSection | undefined;
+  let currentSection: DraftSection | undefined;
+
   for (const [i, text] of lines.entries()) {
     const at = { file, line: i + 1 };
     const line = withoutComment(text, at);
     if (line.trim() === "") continue;
+
     const [, indent = "", dash, key, rest = ""] = LINE.exec(line) ?? [];
     if (key === undefined) throw new ImportError(at, "expected `key: value`");
-    const item = { at, key: key.toLowerCase(), values: valuesOf(rest, at) };
+    const item = { at, key: key.toLowerCase(), values: splitValues(rest, at) };
     if (indent !== "" || dash !== undefined) {
-      putItem(open, item, dash !== undefined);
+      putItem(currentSection, item, dash !== undefined);
       continue;
     }
-    const before = sections.at(-1);
-    readTop(item, read, depth, sections);
-    if (sections.at(-1) !== before) open = sections.at(-1);
+
+    const lastSection = sections.at(-1);
+    readTopLevelLine(item, read, depth, sections);
+    if (sections.at(-1) !== lastSection) currentSection = sections.at(-1);
   }
 }
 
-/** A section that begins, an include, or `clear`, which drops the earlier sections that it matches. */
-function readTop(item: Item, read: ReadText, depth: number, sections: DraftSection[]): void {
+/**
+ * Handles an unindented line: the start of a section, an `include`, or `clear`, which drops the
+ * earlier sections that it matches.
+ */
+function readTopLevelLine(
+  item: Item,
+  read: ReadText,
+  depth: number,
+  sections: DraftSection[],
+): void {
   const { at, key, values } = item;
   const [value = ""] = values;
   if (key === "include") {
-    // Knot passes a folder by, whether a pattern or a name leads there.
-    const files = includedFiles(value, folderOf(at.file)).filter((one) => !isFolder(one));
-    for (const one of files) readSections(one, read, depth + 1, at, sections);
+    // Knot skips folders, whether they are named directly or matched by a pattern.
+    const files = includedFiles(value, folderOf(at.file)).filter((path) => !isFolder(path));
+    for (const file of files) readSections(file, read, depth + 1, at, sections);
   } else if (key === "clear") {
     if (value === "") throw new ImportError(at, "clear needs a pattern of section names");
     const kept = sections.filter(({ name }) => !posix.matchesGlob(name, value));
@@ -111,9 +125,11 @@ function readTop(item: Item, read: ReadText, depth: number, sections: DraftSecti
   } else sections.push({ at, name: key, blocks: [] });
 }
 
-function putItem(section: DraftSection | undefined, item: Item, begins: boolean): void {
+function putItem(section: DraftSection | undefined, item: Item, beginsBlock: boolean): void {
   if (section === undefined) throw new ImportError(item.at, `${item.key} is outside any section`);
-  if (begins || section.blocks.length === 0) section.blocks.push({ at: item.at, items: new Map() });
+  if (beginsBlock || section.blocks.length === 0)
+    section.blocks.push({ at: item.at, items: new Map() });
+
   const { items } = section.blocks.at(-1)!;
   const existing = items.get(item.key);
   const values = [...(existing?.values ?? []), ...item.values];
@@ -132,7 +148,7 @@ export function withoutComment(line: string, at: Place): string {
 }
 
 /** `a`, `"a b"` or `[a, b]`. */
-function valuesOf(text: string, at: Place): readonly string[] {
+function splitValues(text: string, at: Place): readonly string[] {
   const trimmed = text.trim();
   if (trimmed === "") return [];
   const inner = trimmed.startsWith("[") ? trimmed.slice(1).replace(/\]$/, "") : trimmed;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The certificate, the authorities and the listeners for TLS of a knot.conf. */
+/**
+ * Converts the TLS settings of a knot.conf: the certificate, the trusted authorities and the
+ * listeners.
+ */
 import { resolve } from "node:path";
 import { type Draft, note, type RemoteTls } from "../draft.ts";
 import { addTlsListener } from "../tls.ts";
@@ -10,7 +13,7 @@ export const TLS_KEYS: readonly string[] = ["listen-tls", "cert-file", "key-file
 /** Where Debian's Knot looks for relative paths. */
 const CONFIG_FOLDER = "/etc/knot";
 
-/** Knot shows the certificate of the server also as a client. */
+/** The TLS files. Knot uses its server certificate as its client certificate too. */
 export type KnotTls = Omit<RemoteTls, "hostname">;
 
 /** Adds the listeners, and returns the files. */
@@ -19,7 +22,7 @@ export function fillTls(draft: Draft, servers: readonly Block[]): KnotTls {
   const toPath = (path = "") => (path === "" ? undefined : resolve(CONFIG_FOLDER, path));
   const certificate = toPath(lastOf({ items }, "cert-file"));
   const key = toPath(lastOf({ items }, "key-file"));
-  const own = certificate && key ? { certificate, key } : null;
+  const keyPair = certificate && key ? { certificate, key } : null;
 
   const authorities = items.get("ca-file");
   const ca = toPath(authorities?.values[0]);
@@ -31,10 +34,10 @@ export function fillTls(draft: Draft, servers: readonly Block[]): KnotTls {
     const [host = "", port = "853"] = value.split("@");
     const address = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
     const isAdded =
-      own !== null &&
+      keyPair !== null &&
       /^[\da-f:.]+$/i.test(host) &&
-      addTlsListener(draft, address, { ...own, clientCa: ca });
+      addTlsListener(draft, address, { ...keyPair, clientCa: ca });
     if (!isAdded) note(draft, listen!.at, `listen-tls ${value} is left out: add TLS by hand`);
   }
-  return { ca, ...own };
+  return { ca, ...keyPair };
 }

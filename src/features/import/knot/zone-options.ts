@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Converts the forwarding of updates, and ZONEMD, of a zone or template of a knot.conf. */
+/**
+ * Converts two settings of a zone or template in a knot.conf: the forwarding of updates, and
+ * ZONEMD.
+ */
 import { type Draft, type DraftZone, note, zoneRules } from "../draft.ts";
 import { accessOf, type KnotNames, serversOf } from "./acl.ts";
 import { type Item, isOn, lastOf } from "./text.ts";
@@ -18,8 +21,12 @@ export function convertForwarding(
   if (allowUpdateForwarding.length === 0) return { primaries };
 
   const master = items.get("ddns-master");
-  const first = master && lastOf({ items }, "ddns-master") ? serversOf(names, master) : [];
-  if (master && !(first.length > 0 && first.every((id) => primaries.includes(id)))) {
+  const updatePrimaries =
+    master && lastOf({ items }, "ddns-master") ? serversOf(names, master) : [];
+  if (
+    master &&
+    !(updatePrimaries.length > 0 && updatePrimaries.every((id) => primaries.includes(id)))
+  ) {
     note(draft, master.at, `zone ${apex}: updates are refused: ddns-master is not a primary of it`);
     return { primaries };
   }
@@ -27,17 +34,21 @@ export function convertForwarding(
   const text = `zone ${apex}: updates are forwarded with the client's key, which its primaries must allow`;
   note(draft, items.get("acl")!.at, text);
   return {
-    primaries: [...new Set([...first, ...primaries])],
+    primaries: [...new Set([...updatePrimaries, ...primaries])],
     ...zoneRules({ allowUpdateForwarding }),
   };
 }
 
 export function convertZonemd(draft: Draft, apex: string, items: Items): Pick<DraftZone, "zonemd"> {
-  const how = lastOf({ items }, "zonemd-generate").toLowerCase() || "none";
-  const generates = how.startsWith("zonemd-");
-  if (how !== "none" && how !== "zonemd-sha384") {
+  const digestMode = lastOf({ items }, "zonemd-generate").toLowerCase() || "none";
+  const generates = digestMode.startsWith("zonemd-");
+  if (digestMode !== "none" && digestMode !== "zonemd-sha384") {
     const result = generates ? "becomes SHA-384" : "is not mapped";
-    note(draft, items.get("zonemd-generate")!.at, `zone ${apex}: zonemd-generate ${how} ${result}`);
+    note(
+      draft,
+      items.get("zonemd-generate")!.at,
+      `zone ${apex}: zonemd-generate ${digestMode} ${result}`,
+    );
   }
 
   let verifies = isOn(lastOf({ items }, "zonemd-verify"));

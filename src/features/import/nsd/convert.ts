@@ -54,44 +54,50 @@ const ZONES_FOLDER = "/etc/nsd";
 
 export function importNsd(file: string, read: ReadText): Imported {
   return imported(file, (draft) =>
-    fill(draft, sectionsOf(attributesOf(file, read, 0, { file, line: 0 })), read),
+    fillDraft(draft, groupIntoSections(parseAttributes(file, read, 0, { file, line: 0 })), read),
   );
 }
 
-/** A `#` inside a word is part of it, and `'` is a character like any other. */
+/**
+ * The groups are: white space or a comment, a quoted string, a word. A `#` inside a word is part of
+ * it, and `'` is an ordinary character.
+ */
 const TOKENS = /(\s+|#[^\n]*)|"([^"\n]*)"|([^\s"]+)/y;
 
-function attributesOf(file: string, read: ReadText, depth: number, from: Place): Attribute[] {
+/** Parses a file into `key: values` attributes, and inserts those of included files. */
+function parseAttributes(file: string, read: ReadText, depth: number, from: Place): Attribute[] {
   const text = readIncluded(file, read, depth, from);
-  const out: { at: Place; key: string; values: string[] }[] = [];
+  const attributes: { at: Place; key: string; values: string[] }[] = [];
   const pattern = new RegExp(TOKENS);
   let line = 1;
-  for (let at = 0; at < text.length; at = pattern.lastIndex) {
-    pattern.lastIndex = at;
+
+  for (let offset = 0; offset < text.length; offset = pattern.lastIndex) {
+    pattern.lastIndex = offset;
     const match = pattern.exec(text);
     if (match === null) throw new ImportError({ file, line }, "a quote is not closed");
     const [whole, , quoted, word] = match;
     const value = quoted ?? word;
     if (word !== undefined && /^[a-z][a-z0-9_-]*:$/i.test(word)) {
-      out.push({ at: { file, line }, key: word.slice(0, -1).toLowerCase(), values: [] });
+      attributes.push({ at: { file, line }, key: word.slice(0, -1).toLowerCase(), values: [] });
     } else if (value !== undefined) {
-      const last = out.at(-1);
+      const last = attributes.at(-1);
       if (last === undefined)
         throw new ImportError({ file, line }, `${value} has no key before it`);
       last.values.push(value);
     }
     line += whole.split("\n").length - 1;
   }
-  return out.flatMap((attribute) => {
+
+  return attributes.flatMap((attribute) => {
     if (attribute.key !== "include") return [attribute];
     const pattern = (attribute.values[0] ?? "").replace(/^~(?=\/)/, homedir());
-    return includedFiles(pattern, folderOf(file)).flatMap((one) =>
-      attributesOf(one, read, depth + 1, attribute.at),
+    return includedFiles(pattern, folderOf(file)).flatMap((includedFile) =>
+      parseAttributes(includedFile, read, depth + 1, attribute.at),
     );
   });
 }
 
-function sectionsOf(attributes: readonly Attribute[]): readonly Section[] {
+function groupIntoSections(attributes: readonly Attribute[]): readonly Section[] {
   const sections: Section[] = [];
   for (const attribute of attributes) {
     const { at, key, values } = attribute;
@@ -102,60 +108,74 @@ function sectionsOf(attributes: readonly Attribute[]): readonly Section[] {
   return sections;
 }
 
-const oneOf = (section: readonly Attribute[], key: string): string =>
-  section.findLast((one) => one.key === key)?.values[0] ?? "";
+const readLastValue = (section: readonly Attribute[], key: string): string =>
+  section.findLast((attribute) => attribute.key === key)?.values[0] ?? "";
 
-function fill(draft: Draft, sections: readonly Section[], read: ReadText): void {
-  const named = (name: string) => sections.filter((one) => one.name === name);
-  const server = named("server").flatMap((one) => one.attributes);
+function fillDraft(draft: Draft, sections: readonly Section[], read: ReadText): void {
+  const listSections = (name: string) => sections.filter((section) => section.name === name);
+  const server = listSections("server").flatMap((section) => section.attributes);
   fillServer(draft, server);
   fillSettings(draft, server);
-  for (const { at, attributes } of named("key")) {
+
+  for (const { at, attributes } of listSections("key")) {
     const [name, algorithm, secret] = ["name", "algorithm", "secret"].map((key) =>
-      oneOf(attributes, key),
+      readLastValue(attributes, key),
     );
-    // `sha256` is short for `hmac-sha256`, and what holds without a word.
+    // `sha256` is short for `hmac-sha256`, which is also the default.
     const hash = algorithm!.replace(/^hmac-/i, "") || "sha256";
     addKey(draft, at, { name: name!, algorithm: `hmac-${hash}`, secret: secret! });
   }
-  for (const one of sections) {
-    if (["server", "key", "pattern", "zone", "tls-auth"].includes(one.name)) continue;
-    if (one.attributes.length === 0) continue;
-    noteUnmapped(draft, one.at, `the section ${one.name}`);
+
+  for (const section of sections) {
+    if (["server", "key", "pattern", "zone", "tls-auth"].includes(section.name)) continue;
+    if (section.attributes.length === 0) continue;
+    noteUnmapped(draft, section.at, `the section ${section.name}`);
   }
+
   const patterns = new Map(
-    named("pattern").map((one) => [oneOf(one.attributes, "name"), one.attributes]),
+    listSections("pattern").map((section) => [
+      readLastValue(section.attributes, "name"),
+      section.attributes,
+    ]),
   );
-  const folder = oneOf(server, "zonesdir") || ZONES_FOLDER;
-  const authSections = named("tls-auth").map(({ attributes }) => attributes);
+  const folder = readLastValue(server, "zonesdir") || ZONES_FOLDER;
+  const authSections = listSections("tls-auth").map(({ attributes }) => attributes);
   const auths = readTlsAuths(authSections, server, folder);
-  const needsCertificate = oneOf(server, "tls-auth-xfr-only") === "yes";
-  const whole = (attributes: readonly Attribute[]): readonly Attribute[] => {
-    const expanded = expand(draft, attributes, patterns, 0);
-    // NSD ignores such a rule then.
-    const isVoid = ({ key, values }: Attribute): boolean =>
+  const needsCertificate = readLastValue(server, "tls-auth-xfr-only") === "yes";
+
+  const resolveAttributes = (attributes: readonly Attribute[]): readonly Attribute[] => {
+    const expanded = expandPatterns(draft, attributes, patterns, 0);
+    // With `tls-auth-xfr-only`, NSD ignores a `provide-xfr` that names no `tls-auth`.
+    const isIgnored = ({ key, values }: Attribute): boolean =>
       needsCertificate && key === "provide-xfr" && values.length < 3 && values[1] !== "BLOCKED";
-    for (const { at } of expanded.filter(isVoid))
+    for (const { at } of expanded.filter(isIgnored))
       note(draft, at, "provide-xfr is left out: with tls-auth-xfr-only it needs a tls-auth");
-    return expanded.filter((attribute) => !isVoid(attribute));
+    return expanded.filter((attribute) => !isIgnored(attribute));
   };
-  const all = new Map([...patterns].map(([name, attributes]) => [name, whole(attributes)]));
-  // An added zone needs a pattern.
+
+  const resolvedPatterns = new Map(
+    [...patterns].map(([name, attributes]) => [name, resolveAttributes(attributes)]),
+  );
+  // A zone added with nsd-control needs a pattern, so without patterns there are none.
   const added = patterns.size === 0 ? [] : listedZones(draft, server, folder, read);
-  for (const zone of [...added, ...named("zone")]) {
-    addZone(draft, zone, whole(zone.attributes), { folder, patterns: all, auths });
+  for (const zone of [...added, ...listSections("zone")]) {
+    addZone(draft, zone, resolveAttributes(zone.attributes), {
+      folder,
+      patterns: resolvedPatterns,
+      auths,
+    });
   }
 }
 
-/** Ports on which NSD speaks something else than plain DNS, with what that is. */
-function otherPorts(server: readonly Attribute[]): ReadonlyMap<string, string> {
+/** Returns the ports on which NSD does not speak plain DNS, each with its protocol. */
+function findSpecialPorts(server: readonly Attribute[]): ReadonlyMap<string, string> {
   const ports = new Map<string, string>();
   for (const { key, values } of server) {
     if (key === "proxy-protocol-port") ports.set(values[0] ?? "", "PROXY");
   }
-  if (oneOf(server, "tls-service-key") === "") return ports;
-  ports.set(oneOf(server, "tls-port") || "853", "TLS");
-  return ports.set(oneOf(server, "tls-auth-port"), "TLS");
+  if (readLastValue(server, "tls-service-key") === "") return ports;
+  ports.set(readLastValue(server, "tls-port") || "853", "TLS");
+  return ports.set(readLastValue(server, "tls-auth-port"), "TLS");
 }
 
 const SERVER_KEYS: ReadonlySet<string> = new Set([
@@ -170,64 +190,71 @@ const SERVER_KEYS: ReadonlySet<string> = new Set([
   "tls-auth-xfr-only",
 ]);
 const TLS_KEYS = /^tls-(?:service-(?:key|pem)|(?:auth-)?port)$/;
-const INTERFACES: ReadonlySet<string> = new Set(["ip-address", "interface"]);
+const INTERFACE_KEYS: ReadonlySet<string> = new Set(["ip-address", "interface"]);
 
 function fillServer(draft: Draft, server: readonly Attribute[]): void {
-  const port = oneOf(server, "port") || "53";
-  const others = otherPorts(server);
-  const secure: { at: Place; host: string; port: string }[] = [];
+  const port = readLastValue(server, "port") || "53";
+  const specialPorts = findSpecialPorts(server);
+  const tlsListeners: { at: Place; host: string; port: string }[] = [];
   for (const { at, key, values } of server) {
-    if (INTERFACES.has(key)) {
-      const [host = "", own = port] = (values[0] ?? "").split("@");
+    if (INTERFACE_KEYS.has(key)) {
+      const [host = "", listenPort = port] = (values[0] ?? "").split("@");
       const isAddress = /^[\d.]+$|:/.test(host);
-      const other = others.get(own);
-      if (other === "TLS" && isAddress) secure.push({ at, host, port: own });
-      else if (other !== undefined) {
-        note(draft, at, `${host} port ${own} is left out: add ${other} by hand`);
-      } else if (isAddress)
-        draft.listen.push(host.includes(":") ? `[${host}]:${own}` : `${host}:${own}`);
-      else note(draft, at, `${host}: interface names are not mapped: write the address`);
+      const protocol = specialPorts.get(listenPort);
+
+      if (protocol === "TLS" && isAddress) {
+        tlsListeners.push({ at, host, port: listenPort });
+      } else if (protocol !== undefined) {
+        note(draft, at, `${host} port ${listenPort} is left out: add ${protocol} by hand`);
+      } else if (isAddress) {
+        draft.listen.push(host.includes(":") ? `[${host}]:${listenPort}` : `${host}:${listenPort}`);
+      } else {
+        note(draft, at, `${host}: interface names are not mapped: write the address`);
+      }
       if (values.length > 1) note(draft, at, `${values.slice(1).join(" ")} is not mapped`);
     } else if (!SERVER_KEYS.has(key) && !SETTING_KEYS.has(key) && !TLS_KEYS.test(key)) {
       noteUnmapped(draft, at, `server: ${key}`, `${key} ${values[0]}`);
     }
   }
 
-  const files = readServerTls(server, oneOf(server, "zonesdir") || ZONES_FOLDER);
-  for (const { at, host, port: own } of secure) {
-    const address = host.includes(":") ? `[${host}]:${own}` : `${host}:${own}`;
+  const files = readServerTls(server, readLastValue(server, "zonesdir") || ZONES_FOLDER);
+  for (const { at, host, port: tlsPort } of tlsListeners) {
+    const address = host.includes(":") ? `[${host}]:${tlsPort}` : `${host}:${tlsPort}`;
     if (files === null || !addTlsListener(draft, address, files))
-      note(draft, at, `${host} port ${own} is left out: add TLS by hand`);
+      note(draft, at, `${host} port ${tlsPort} is left out: add TLS by hand`);
   }
 
-  if (server.some(({ key }) => INTERFACES.has(key))) return;
-  const four = oneOf(server, "do-ip4") !== "no" && oneOf(server, "ip6-only") !== "yes";
-  const six = oneOf(server, "do-ip6") !== "no" && oneOf(server, "ip4-only") !== "yes";
-  if (four && six) draft.listen.push(`*:${port}`);
-  else if (four) draft.listen.push(`0.0.0.0:${port}`);
-  else if (six) draft.listen.push(`[::]:${port}`);
+  // Without any interface, NSD listens on all addresses of the enabled families.
+  if (server.some(({ key }) => INTERFACE_KEYS.has(key))) return;
+  const hasV4 =
+    readLastValue(server, "do-ip4") !== "no" && readLastValue(server, "ip6-only") !== "yes";
+  const hasV6 =
+    readLastValue(server, "do-ip6") !== "no" && readLastValue(server, "ip4-only") !== "yes";
+  if (hasV4 && hasV6) draft.listen.push(`*:${port}`);
+  else if (hasV4) draft.listen.push(`0.0.0.0:${port}`);
+  else if (hasV6) draft.listen.push(`[::]:${port}`);
 }
 
-/** The attributes of a zone with those of the patterns that it names. */
-function expand(
+/** Replaces each `include-pattern` by the attributes of that pattern. */
+function expandPatterns(
   draft: Draft,
   attributes: readonly Attribute[],
   patterns: ReadonlyMap<string, readonly Attribute[]>,
   depth: number,
 ): readonly Attribute[] {
-  return attributes.flatMap((one) => {
-    if (one.key !== "include-pattern") return [one];
-    const found = patterns.get(one.values[0] ?? "");
-    if (found === undefined || depth > INCLUDE_DEPTH_MAX) {
-      throw new ImportError(one.at, `pattern ${one.values[0]} does not exist`);
+  return attributes.flatMap((attribute) => {
+    if (attribute.key !== "include-pattern") return [attribute];
+    const pattern = patterns.get(attribute.values[0] ?? "");
+    if (pattern === undefined || depth > INCLUDE_DEPTH_MAX) {
+      throw new ImportError(attribute.at, `pattern ${attribute.values[0]} does not exist`);
     }
-    const inner = found.filter(({ key }) => key !== "name");
-    return expand(draft, inner, patterns, depth + 1);
+    const included = pattern.filter(({ key }) => key !== "name");
+    return expandPatterns(draft, included, patterns, depth + 1);
   });
 }
 
-/** What zones are looked up in: patterns with all that they include. */
-interface Surroundings {
+/** The settings that zones refer to. The patterns are already expanded. */
+interface ZoneContext {
   readonly folder: string;
   readonly auths: TlsAuths;
   readonly patterns: ReadonlyMap<string, readonly Attribute[]>;
@@ -237,39 +264,51 @@ function addZone(
   draft: Draft,
   { at }: Pick<Section, "at">,
   attributes: readonly Attribute[],
-  { folder, patterns, auths }: Surroundings,
+  { folder, patterns, auths }: ZoneContext,
 ): void {
-  const apex = wireName(oneOf(attributes, "name"));
+  const apex = wireName(readLastValue(attributes, "name"));
   if (nameFromText(apex) === null) {
     leaveZone(draft, at, JSON.stringify(apex), "it is not a domain name");
     return;
   }
+
   const clients = convertQueryList(draft, apex, attributes);
   if (clients === null) {
     leaveZone(draft, at, apex, UNCONVERTED_QUERIES);
     return;
   }
-  for (const one of attributes) {
-    if (ZONE_KEYS.has(one.key)) continue;
-    noteUnmapped(draft, one.at, `zone ${apex}: ${one.key}`, `${one.key} ${one.values[0]}`);
+
+  for (const attribute of attributes) {
+    if (ZONE_KEYS.has(attribute.key)) continue;
+    noteUnmapped(
+      draft,
+      attribute.at,
+      `zone ${apex}: ${attribute.key}`,
+      `${attribute.key} ${attribute.values[0]}`,
+    );
   }
-  const { primaries = [], ...lists } = settingsOf(draft, apex, attributes, auths);
+
+  const { primaries = [], ...lists } = convertTransferSettings(draft, apex, attributes, auths);
   const rules = { ...clients, ...zoneRules(lists) };
-  const catalog = catalogOf(draft, apex, attributes, { patterns, auths });
-  const file = oneOf(attributes, "zonefile");
+  const catalog = convertCatalog(draft, apex, attributes, { patterns, auths });
+
+  const file = readLastValue(attributes, "zonefile");
   if (attributes.some(({ key }) => key === "request-xfr")) {
     if (primaries.length > 0) putZone(draft, at, apex, { primaries, ...rules, ...catalog });
     else leaveZone(draft, at, apex, "none of its primaries could be converted");
   } else if (file === "") leaveZone(draft, at, apex, "it has no zonefile");
   else {
-    const path = resolve(folder, fileName(file, oneOf(attributes, "name")));
+    const path = resolve(folder, expandFileName(file, readLastValue(attributes, "name")));
     putZone(draft, at, apex, { file: path, ...rules, ...catalog });
   }
 }
 
 const UNCONVERTED_QUERIES = "allow-query restricts queries in a way that allowQuery cannot";
 
-/** Without `allow-query` everybody may ask; with it, those whom it lists. Null if none of its rules can be converted. */
+/**
+ * Converts `allow-query`. Without it, every client may query. Returns null if it has a BLOCKED
+ * rule, or none that can be converted.
+ */
 function convertQueryList(
   draft: Draft,
   what: string,
@@ -278,34 +317,46 @@ function convertQueryList(
   const rules = attributes.filter(({ key }) => key === "allow-query");
   if (rules.some(({ values }) => values[1] === "BLOCKED")) return null;
 
-  const open = rules.flatMap(({ values: [spec = "", key] }) => (key === "NOKEY" ? spec : []));
-  if (rules.length === 0 || coversEverybody(open)) return {};
+  const keylessSpecs = rules.flatMap(({ values: [spec = "", key] }) =>
+    key === "NOKEY" ? spec : [],
+  );
+  if (rules.length === 0 || coversEverybody(keylessSpecs)) return {};
 
-  const allowQuery = accessOf(draft, what, rules);
+  const allowQuery = convertAccessList(draft, what, rules);
   return allowQuery.length === 0 ? null : { allowQuery };
 }
 
 /** The primaries, secondaries and senders of NOTIFY of a zone, or of the zones of a pattern. */
-function settingsOf(draft: Draft, what: string, attributes: readonly Attribute[], auths: TlsAuths) {
-  const all = (key: string) => attributes.filter((one) => one.key === key);
-  const sources = all("outgoing-interface");
+function convertTransferSettings(
+  draft: Draft,
+  what: string,
+  attributes: readonly Attribute[],
+  auths: TlsAuths,
+) {
+  const listAttributes = (key: string) => attributes.filter((attribute) => attribute.key === key);
+  const sources = listAttributes("outgoing-interface");
   return {
-    primaries: all("request-xfr").flatMap((one) => serverOf(draft, one, sources, auths) ?? []),
-    notify: all("notify").flatMap((one) => serverOf(draft, one, sources, auths) ?? []),
-    allowTransfer: accessOf(draft, what, all("provide-xfr"), auths),
-    allowNotify: accessOf(draft, what, all("allow-notify")),
+    primaries: listAttributes("request-xfr").flatMap(
+      (attribute) => convertServer(draft, attribute, sources, auths) ?? [],
+    ),
+    notify: listAttributes("notify").flatMap(
+      (attribute) => convertServer(draft, attribute, sources, auths) ?? [],
+    ),
+    allowTransfer: convertAccessList(draft, what, listAttributes("provide-xfr"), auths),
+    allowNotify: convertAccessList(draft, what, listAttributes("allow-notify")),
   };
 }
 
 /**
- * `catalog: consumer`: the members' pattern is the template of all, and each other pattern that has
- * primaries that of a group of its name. Nothing of the catalog's own row holds for them.
+ * Converts `catalog: consumer`. The `catalog-member-pattern` gives the settings of all members, and
+ * each other pattern with primaries those of the group of its name. Members inherit nothing from
+ * the catalog zone itself.
  */
-function catalogOf(
+function convertCatalog(
   draft: Draft,
   apex: string,
   attributes: readonly Attribute[],
-  { patterns, auths }: Omit<Surroundings, "folder">,
+  { patterns, auths }: Omit<ZoneContext, "folder">,
 ): Pick<DraftZone, "catalog"> {
   const role = attributes.findLast(({ key }) => key === "catalog");
   if (role === undefined) return {};
@@ -313,26 +364,34 @@ function catalogOf(
     note(draft, role.at, `zone ${apex}: catalog ${role.values[0]} is not mapped`);
     return {};
   }
-  const own = oneOf(attributes, "catalog-member-pattern");
+
+  const memberPattern = readLastValue(attributes, "catalog-member-pattern");
   const members = new Map<string, DraftMembers>();
-  for (const [name, rows] of patterns) {
-    if (!rows.some(({ key }) => key === "request-xfr")) continue;
-    const clients = convertQueryList(draft, `pattern ${name}`, rows);
+  for (const [name, patternAttributes] of patterns) {
+    if (!patternAttributes.some(({ key }) => key === "request-xfr")) continue;
+    const clients = convertQueryList(draft, `pattern ${name}`, patternAttributes);
     if (clients === null) {
       const text = `pattern ${name} is left out: ${UNCONVERTED_QUERIES}`;
       note(draft, role.at, `zone ${apex}: ${text}`, lostMembers(apex));
       continue;
     }
-    const { primaries, ...lists } = settingsOf(draft, `pattern ${name}`, rows, auths);
+    const { primaries, ...lists } = convertTransferSettings(
+      draft,
+      `pattern ${name}`,
+      patternAttributes,
+      auths,
+    );
     if (primaries.length > 0) members.set(name, { primaries, ...clients, ...lists });
   }
-  const common = members.get(own);
+
+  const common = members.get(memberPattern);
   if (common === undefined) {
     const text = `zone ${apex}: its catalog is not mapped: no pattern of its members has primaries`;
     note(draft, role.at, text, lostMembers(apex));
     return {};
   }
-  members.delete(own);
+
+  members.delete(memberPattern);
   const groups = members.size === 0 ? {} : { groups: Object.fromEntries(members) };
   return { catalog: { members: common, ...groups } };
 }
@@ -350,8 +409,11 @@ const ZONE_KEYS: ReadonlySet<string> = new Set([
   "catalog-member-pattern",
 ]);
 
-/** `%s` is the zone as it is written, %1 to %3 its first characters, %z %y %x its last labels; `.` for what is not. */
-function fileName(pattern: string, apex: string): string {
+/**
+ * Expands the pattern of a `zonefile`. `%s` is the zone as it is written, %1 to %3 are its first
+ * characters, and %z %y %x its last labels. A missing one becomes `.`.
+ */
+function expandFileName(pattern: string, apex: string): string {
   const labels = wireName(apex).split(".").reverse();
   const values: Readonly<Record<string, string | undefined>> = {
     s: apex,
@@ -365,8 +427,10 @@ function fileName(pattern: string, apex: string): string {
   return pattern.replace(/%([s123zyx])/g, (_, letter: string) => values[letter] || ".");
 }
 
-/** `[AXFR|UDP] address[@port] key [tls-auth]`. */
-function serverOf(
+/**
+ * Adds the server of `[AXFR|UDP] address[@port] key [tls-auth]` to the draft, and returns its id.
+ */
+function convertServer(
   draft: Draft,
   { at, values }: Attribute,
   sources: readonly Attribute[],
@@ -383,8 +447,9 @@ function serverOf(
     );
     return null;
   }
+
   const [host = "", port = tls ? "853" : "53"] = spec.split("@");
-  const written = sources.map((one) => one.values[0] ?? "");
+  const written = sources.map((attribute) => attribute.values[0] ?? "");
   const source = sourceFor(draft, sources[0]?.at ?? at, host, written);
   return remoteId(draft, at, {
     host,
@@ -395,14 +460,17 @@ function serverOf(
   });
 }
 
-/** A list with BLOCKED gives nothing: an access list here cannot express exceptions. */
-function accessOf(
+/**
+ * Converts access rules. A list with BLOCKED becomes empty, because our lists cannot express
+ * exceptions.
+ */
+function convertAccessList(
   draft: Draft,
   apex: string,
   attributes: readonly Attribute[],
   auths: TlsAuths = new Map(),
 ): readonly (string | DraftAccess)[] {
-  const blocked = attributes.find((one) => one.values[1] === "BLOCKED");
+  const blocked = attributes.find((attribute) => attribute.values[1] === "BLOCKED");
   if (blocked !== undefined) {
     note(
       draft,
@@ -411,17 +479,20 @@ function accessOf(
     );
     return [];
   }
+
   return attributes.flatMap(({ at, key: what, values }) => {
     const [spec = "", key, tls] = values;
     if (key === undefined) {
       note(draft, at, `zone ${apex}: ${what} ${spec} is left out: it has neither a key nor NOKEY`);
       return [];
     }
+
     const name = tls === undefined ? undefined : auths.get(tls)?.hostname;
     if (tls !== undefined && name === undefined) {
       note(draft, at, `zone ${apex}: ${what} ${spec} is left out: its tls-auth is not usable`);
       return [];
     }
+
     if (/[&@]|-(?=[\d:])/.test(spec)) {
       note(
         draft,
@@ -430,6 +501,7 @@ function accessOf(
       );
       return [];
     }
+
     const prefix = spec.replace(/^::0\//, "::/");
     const row = accessRow(draft, at, { prefix, key: key === "NOKEY" ? null : key });
     if (row === null || name === undefined) return row ?? [];

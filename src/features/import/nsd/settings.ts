@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The attributes of `server:` in an nsd.conf for identity, cookies and limits. */
+/** Converts the attributes of `server:` in an nsd.conf for identity, cookies and limits. */
 import { existsSync } from "node:fs";
 import { type Draft, note, type Place } from "../draft.ts";
 import {
@@ -17,7 +17,7 @@ export interface Attribute {
   readonly values: readonly string[];
 }
 
-/** What this module answers for, so that it needs no note of its own. */
+/** The attributes that this file converts, which therefore get no "not mapped" note. */
 export const SETTING_KEYS: ReadonlySet<string> = new Set([
   "identity",
   "hide-identity",
@@ -43,36 +43,52 @@ interface Setting extends Origin {
 }
 
 /** The last attribute with this key. */
-type Get = (key: string) => Setting | undefined;
+type FindSetting = (key: string) => Setting | undefined;
 
 export function fillSettings(draft: Draft, server: readonly Attribute[]): void {
-  const get: Get = (key) => {
-    const found = server.findLast((one) => one.key === key);
-    return found && { draft, at: found.at, what: `server: ${key}`, value: found.values[0] ?? "" };
+  const findSetting: FindSetting = (key) => {
+    const attribute = server.findLast((candidate) => candidate.key === key);
+    return (
+      attribute && {
+        draft,
+        at: attribute.at,
+        what: `server: ${key}`,
+        value: attribute.values[0] ?? "",
+      }
+    );
   };
-  fillIdentity(get);
-  fillCookies(get);
-  fillLimits(get);
+  fillIdentity(findSetting);
+  fillCookies(findSetting);
+  fillLimits(findSetting);
 }
 
-function fillIdentity(get: Get): void {
-  const textOf = (key: string): Setting | undefined => {
-    const hidden = get(`hide-${key}`);
-    return hidden?.value === "yes" ? { ...hidden, value: "" } : get(key);
+function fillIdentity(findSetting: FindSetting): void {
+  const findUnlessHidden = (key: string): Setting | undefined => {
+    const hidden = findSetting(`hide-${key}`);
+    return hidden?.value === "yes" ? { ...hidden, value: "" } : findSetting(key);
   };
-  const [identity, version, nsid] = [textOf("identity"), textOf("version"), get("nsid")];
+
+  const [identity, version, nsid] = [
+    findUnlessHidden("identity"),
+    findUnlessHidden("version"),
+    findSetting("nsid"),
+  ];
   if (identity) setIdentity(identity, "serverId", identity.value);
   if (version) setIdentity(version, "version", version.value);
+
   if (nsid === undefined) {
-    // NSD has no NSID then, and ours would show the name of the machine that `identity` hides.
+    // NSD then sends no NSID. Our default would reveal the machine's name, which `identity` hides.
     if (identity) setIdentity(identity, "nsid", "");
   } else if (/^ascii_/i.test(nsid.value)) setIdentity(nsid, "nsid", nsid.value.slice(6));
   else setHexNsid(nsid, nsid.value);
 }
 
-function fillCookies(get: Get): void {
-  const [answers, file, secret] = ["answer-cookie", "cookie-secret-file", "cookie-secret"].map(get);
-  if (answers) setOption(answers, "cookies.enabled", answers.value === "yes");
+function fillCookies(findSetting: FindSetting): void {
+  const [answerCookie, file, secret] = ["answer-cookie", "cookie-secret-file", "cookie-secret"].map(
+    findSetting,
+  );
+  if (answerCookie) setOption(answerCookie, "cookies.enabled", answerCookie.value === "yes");
+
   if (file && existsSync(file.value)) {
     setOption(file, "cookies.secretFile", file.value);
     if (secret)
@@ -83,27 +99,34 @@ function fillCookies(get: Get): void {
       );
     return;
   }
+
   if (file?.value) note(file.draft, file.at, `${file.what} is left out: the file does not exist`);
-  const secrets = [secret, get("cookie-staging-secret")].flatMap((one) => one?.value ?? []);
+  const secrets = [secret, findSetting("cookie-staging-secret")].flatMap(
+    (setting) => setting?.value ?? [],
+  );
   if (secret) setOption(secret, "cookies.secrets", secrets);
 }
 
-function fillLimits(get: Get): void {
-  const count = (key: string, usual: number): number => countOf(get(key)?.value ?? `${usual}`);
-  const [connections, idle] = [get("tcp-count"), get("tcp-timeout")];
+function fillLimits(findSetting: FindSetting): void {
+  const readCount = (key: string, defaultCount: number): number =>
+    countOf(findSetting(key)?.value ?? `${defaultCount}`);
+  const [connections, idle] = [findSetting("tcp-count"), findSetting("tcp-timeout")];
   if (connections) {
-    // It holds for each process.
-    const total = countOf(connections.value) * count("server-count", 1);
+    // NSD's limit applies to each of its processes.
+    const total = countOf(connections.value) * readCount("server-count", 1);
     setOption(connections, "limits.tcpConnections", total);
   }
   if (idle) setOption(idle, "limits.tcpIdleSecs", countOf(idle.value));
-  const size = get("ipv4-edns-size") ?? get("ipv6-edns-size");
-  if (size) setUdpSize(size, count("ipv4-edns-size", 1232), count("ipv6-edns-size", 1232));
-  const limit = get("rrl-ratelimit") ?? get("rrl-slip") ?? get("rrl-size");
-  const rate = count("rrl-ratelimit", 200);
+
+  const size = findSetting("ipv4-edns-size") ?? findSetting("ipv6-edns-size");
+  if (size) setUdpSize(size, readCount("ipv4-edns-size", 1232), readCount("ipv6-edns-size", 1232));
+
+  const limit = findSetting("rrl-ratelimit") ?? findSetting("rrl-slip") ?? findSetting("rrl-size");
+  const rate = readCount("rrl-ratelimit", 200);
   if (limit === undefined || rate === 0) return;
+
   setOption(limit, "rateLimit.mode", "on");
   setOption(limit, "rateLimit.answersPerSecond", rate);
   setOption(limit, "rateLimit.answersAtOnce", rate);
-  setOption(get("rrl-slip") ?? limit, "rateLimit.slip", count("rrl-slip", 2));
+  setOption(findSetting("rrl-slip") ?? limit, "rateLimit.slip", readCount("rrl-slip", 2));
 }

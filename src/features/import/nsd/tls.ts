@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The sections `tls-auth` of an nsd.conf, and the certificate of its server. */
+/**
+ * Reads the TLS settings of an nsd.conf: the `tls-auth` sections, and the server's own certificate.
+ */
 import { resolve } from "node:path";
 import type { RemoteTls } from "../draft.ts";
 import type { ServerTls } from "../tls.ts";

@@ -1,17 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The zones that were added with `nsd-control addzone`. NSD keeps them in its zonelistfile, not in nsd.conf. */
+/**
+ * Reads the zones that were added with `nsd-control addzone`. NSD keeps them in its zonelistfile,
+ * not in nsd.conf.
+ */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { type Draft, note, type Place, type ReadText, readIncluded } from "../draft.ts";
 import type { Attribute } from "./settings.ts";
 
-/** Of Debian, and of NSD as its makers build it. */
+/** The default paths: that of Debian, and that of NSD's own build. */
 const USUAL_FILES = ["/var/lib/nsd/zone.list", "/var/db/nsd/zone.list"];
 
 /** `add NAME PATTERN`, or `cat NAME PATTERN ID` for a member of a catalog. A name may have spaces. */
 const ENTRY = /^(?:add (.+) (\S+)|cat (.+) (\S+) \S+)$/;
 
-/** Each zone as if it stood in nsd.conf. `folder`: the working folder of NSD. */
+/**
+ * Returns each zone with the attributes that it would have in nsd.conf. `folder` is the working
+ * folder of NSD.
+ */
 export function listedZones(
   draft: Draft,
   server: readonly Attribute[],
@@ -25,6 +31,7 @@ export function listedZones(
     note(draft, written.at, `${file} is not found: any zones added with nsd-control are missing`);
     return [];
   }
+
   const lines = readIncluded(file, read, 0, written?.at ?? { file, line: 0 }).split("\n");
   return lines.flatMap((text, i) => {
     const at = { file, line: i + 1 };
@@ -34,6 +41,7 @@ export function listedZones(
         note(draft, at, "this line is left out: it names no zone and pattern");
       return [];
     }
+
     const attributes = [
       { at, key: "name", values: [name] },
       { at, key: "include-pattern", values: [pattern] },

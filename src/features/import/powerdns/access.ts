@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The primaries of a zone, and its transfers, NOTIFY, updates and signing: from its metadata and pdns.conf. */
+/**
+ * Converts the settings of one PowerDNS zone: its primaries, transfers, NOTIFY, updates and
+ * signing. They come from the zone's metadata and from pdns.conf.
+ */
 import { parseServer } from "../../../steering/resource/server-address.ts";
 import {
   accessRow,
@@ -25,7 +28,10 @@ export interface ZoneSource {
   readonly metadata: ReadonlyMap<string, readonly string[]>;
 }
 
-/** Those that are converted here, and those about serials and signing, which need no note of their own. */
+/**
+ * The kinds of metadata that get no note: those converted here, and those about serials and
+ * signing.
+ */
 export const KNOWN_METADATA: ReadonlySet<string> = new Set([
   "ALLOW-AXFR-FROM",
   "ALLOW-DNSUPDATE-FROM",
@@ -46,14 +52,17 @@ export const KNOWN_METADATA: ReadonlySet<string> = new Set([
 
 export const listOf = (text = ""): readonly string[] => text.split(/[\s,]+/).filter(Boolean);
 
-/** A switch without a value is on. Some have an older name too. */
+/**
+ * Whether a switch is on under any of its names (some have an older one too). A switch without a
+ * value is on.
+ */
 export const isOn = (settings: Settings, ...names: readonly string[]): boolean =>
   names.some((name) => !["no", "off"].includes(settings.get(name) ?? "no"));
 
-const valuesOf = ({ metadata }: ZoneSource, kind: string): readonly string[] =>
-  (metadata.get(kind) ?? []).flatMap((one) => listOf(one));
+const listMetadata = ({ metadata }: ZoneSource, kind: string): readonly string[] =>
+  (metadata.get(kind) ?? []).flatMap((value) => listOf(value));
 
-function remotesOf(zone: ZoneSource, addresses: readonly string[], key?: string, source?: string) {
+function addRemotes(zone: ZoneSource, addresses: readonly string[], key?: string, source?: string) {
   const { draft, at } = zone;
   return addresses.flatMap((text) => {
     const server = parseServer(text, 53);
@@ -64,11 +73,14 @@ function remotesOf(zone: ZoneSource, addresses: readonly string[], key?: string,
 }
 
 export function primariesOf(zone: ZoneSource, masters: readonly string[]): readonly string[] {
-  const [key] = valuesOf(zone, "AXFR-MASTER-TSIG");
-  return remotesOf(zone, masters, key, valuesOf(zone, "AXFR-SOURCE")[0]);
+  const [key] = listMetadata(zone, "AXFR-MASTER-TSIG");
+  return addRemotes(zone, masters, key, listMetadata(zone, "AXFR-SOURCE")[0]);
 }
 
-/** `kind` is that of PowerDNS. */
+/**
+ * Converts the rules for transfers, updates and NOTIFY. `kind` is PowerDNS's kind of zone, such as
+ * Native or Slave.
+ */
 export function rulesOf(zone: ZoneSource, kind: string): DraftZone {
   const { settings } = zone;
   const isSecondary = kind === "Slave" || kind === "Consumer";
@@ -77,62 +89,68 @@ export function rulesOf(zone: ZoneSource, kind: string): DraftZone {
     : kind !== "Native" && isOn(settings, "primary", "master");
   return {
     ...zoneRules({
-      allowTransfer: transferRows(zone),
-      allowUpdate: isSecondary ? [] : updateRows(zone),
+      allowTransfer: convertTransferAccess(zone),
+      allowUpdate: isSecondary ? [] : convertUpdateAccess(zone),
     }),
-    ...(notifies ? notifyRules(zone) : {}),
+    ...(notifies ? convertNotify(zone) : {}),
   };
 }
 
-function transferRows(zone: ZoneSource) {
+function convertTransferAccess(zone: ZoneSource) {
   const { draft, at, settings, name } = zone;
   if (isOn(settings, "disable-axfr")) return [];
+
   const prefixes = [
     ...listOf(settings.get("allow-axfr-ips")),
-    ...valuesOf(zone, "ALLOW-AXFR-FROM"),
+    ...listMetadata(zone, "ALLOW-AXFR-FROM"),
   ];
   const isAuto = (text: string): boolean => text.toUpperCase() === "AUTO-NS";
   if (prefixes.some(isAuto)) {
     note(draft, at, `zone ${name}: AUTO-NS is left out: write these servers in allowTransfer`);
   }
+
   const rules = [
-    ...prefixes.filter((one) => !isAuto(one)).map((prefix) => ({ prefix, key: null })),
-    ...valuesOf(zone, "TSIG-ALLOW-AXFR").map((key) => ({ prefix: null, key })),
+    ...prefixes.filter((prefix) => !isAuto(prefix)).map((prefix) => ({ prefix, key: null })),
+    ...listMetadata(zone, "TSIG-ALLOW-AXFR").map((key) => ({ prefix: null, key })),
   ];
   return rules.flatMap((rule) => accessRow(draft, at, rule) ?? []);
 }
 
-/** PowerDNS needs one of the addresses, and one of the keys if the zone has any. */
-function updateRows(zone: ZoneSource) {
+/** PowerDNS requires one of the addresses, and also one of the keys if the zone has any. */
+function convertUpdateAccess(zone: ZoneSource) {
   const { draft, at, settings, name } = zone;
   if (!isOn(settings, "dnsupdate")) return [];
   if (settings.get("lua-dnsupdate-policy-script")) {
     note(draft, at, "no zone gets updates, since lua-dnsupdate-policy-script is not mapped");
     return [];
   }
-  const keys = valuesOf(zone, "TSIG-ALLOW-DNSUPDATE");
-  const own = valuesOf(zone, "ALLOW-DNSUPDATE-FROM");
-  const prefixes = [...listOf(settings.get("allow-dnsupdate-from")), ...own];
+
+  const keys = listMetadata(zone, "TSIG-ALLOW-DNSUPDATE");
+  const zonePrefixes = listMetadata(zone, "ALLOW-DNSUPDATE-FROM");
+  const prefixes = [...listOf(settings.get("allow-dnsupdate-from")), ...zonePrefixes];
   if (keys.length === 0 && prefixes.length > 0) {
-    const where = own.length > 0 ? `zone ${name}` : "allow-dnsupdate-from";
+    const where = zonePrefixes.length > 0 ? `zone ${name}` : "allow-dnsupdate-from";
     note(draft, at, `${where}: updates without a key are left out`);
   }
+
   return keys.flatMap((key) =>
     prefixes.flatMap((prefix) => accessRow(draft, at, { prefix, key }) ?? []),
   );
 }
 
-function notifyRules(zone: ZoneSource): DraftZone {
+function convertNotify(zone: ZoneSource): DraftZone {
   const { draft, at, settings } = zone;
-  const addresses = [...listOf(settings.get("also-notify")), ...valuesOf(zone, "ALSO-NOTIFY")];
-  const [key] = isOn(settings, "send-signed-notify") ? valuesOf(zone, "TSIG-ALLOW-AXFR") : [];
-  const only = listOf(settings.get("only-notify"));
-  const isAll = coversEverybody(only);
-  if (!isAll && only.length > 0) {
+  const addresses = [...listOf(settings.get("also-notify")), ...listMetadata(zone, "ALSO-NOTIFY")];
+  const [key] = isOn(settings, "send-signed-notify") ? listMetadata(zone, "TSIG-ALLOW-AXFR") : [];
+
+  const onlyNotify = listOf(settings.get("only-notify"));
+  const notifiesAllNs = coversEverybody(onlyNotify);
+  if (!notifiesAllNs && onlyNotify.length > 0) {
     note(draft, at, "only-notify is not mapped: write these servers in notify, or set notifyNs");
   }
-  const notify = remotesOf(zone, addresses, key);
-  return { ...zoneRules({ notify }), ...(isAll ? { notifyNs: true } : {}) };
+
+  const notify = addRemotes(zone, addresses, key);
+  return { ...zoneRules({ notify }), ...(notifiesAllNs ? { notifyNs: true } : {}) };
 }
 
 export const isPresigned = ({ metadata }: ZoneSource): boolean =>
@@ -147,6 +165,7 @@ export function signerOf(source: ZoneSource): FormerSigner {
   const database = settings.get("gsqlite3-database") || settings.get("bind-dnssec-db");
   const keys = isPresigned(source) ? null : database || null;
   const hasNsec3 = metadata.get("NSEC3PARAM")?.some(Boolean) === true;
+
   const advice = isPresigned(source)
     ? "it is presigned: in `azimuth dnssec import`, replace KEYS with the keys of its signer. Or make it a secondary of that signer"
     : `in \`azimuth dnssec import\`, replace KEYS with a file that has the output of \`pdnsutil export-zone-key ${name} ID\` for each key`;
@@ -158,8 +177,8 @@ export const runsLua = ({ settings, metadata }: ZoneSource): boolean =>
   isOn(settings, "enable-lua-records") || metadata.get("ENABLE-LUA-RECORDS")?.[0] === "1";
 
 export function noteMetadata({ draft, at, name, metadata }: ZoneSource): void {
-  for (const [word, values] of metadata) {
-    if (KNOWN_METADATA.has(word) || !values.some(Boolean)) continue;
-    note(draft, at, `zone ${name}: metadata ${word} is not mapped`);
+  for (const [kind, values] of metadata) {
+    if (KNOWN_METADATA.has(kind) || !values.some(Boolean)) continue;
+    note(draft, at, `zone ${name}: metadata ${kind} is not mapped`);
   }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The zones of the backends that have files: bind and geoip. */
+/** Converts the zones of the PowerDNS backends that keep them in files: bind and geoip. */
 import { basename, resolve } from "node:path";
 import { reasonOf } from "../../../base/common/reason.ts";
 import { loadSqlite } from "../../../base/system/sqlite.ts";
@@ -42,7 +42,7 @@ export interface Backend {
   pathOf(setting: string): string | null;
 }
 
-/** `launch=bind,geoip:second`. Relative paths begin at `folder`. */
+/** Lists the backends of `launch=bind,geoip:second`. Relative paths are resolved in `folder`. */
 export function backendsOf(settings: Settings, folder: string): readonly Backend[] {
   return listOf(settings.get("launch")).map((word) => ({
     kind: word.split(":")[0]!,
@@ -57,28 +57,39 @@ export function backendsOf(settings: Settings, folder: string): readonly Backend
 export async function addGeoZones(converter: Converter, backend: Backend): Promise<void> {
   const { draft, settings, folder } = converter;
   const [file, keyFolder] = [backend.pathOf("zones-file"), backend.pathOf("dnssec-keydir")];
-  // LUA records need the backend for its databases only.
+  // The backend may be launched only to give LUA records its databases.
   if (file === null) return;
+
   const keyFiles = keyFolder === null ? [] : filesIn(keyFolder, /\.key$/);
   const zoneOfKey = (path: string) => wireName(basename(path).replace(/(?:\.\d+){3}\.key$/, ""));
-  const keys = Map.groupBy(keyFiles, zoneOfKey);
+  const keyFilesByZone = Map.groupBy(keyFiles, zoneOfKey);
+
   for (const domain of readGeoDomains(file, folder)) {
     const { at } = domain;
     const source = { draft, at, settings, name: wireName(domain.domain), metadata: new Map() };
     const { name } = source;
     if (!isUsable(source)) continue;
+
     draft.progress?.(`converting ${name}`);
-    const traits = { hasLua: runsLua(source), isSigned: keys.has(name) };
+    const traits = { hasLua: runsLua(source), isSigned: keyFilesByZone.has(name) };
     const converted = await convertGeoDomain(converter, domain, traits);
     if (converted === null) continue;
+
     const row = { ...steeredRow(converted.steer), ...rulesOf(source, "Native") };
-    const signer = { name: "powerdns-nsec3", keys: keys.get(name) ?? null, hasNsec3: true };
+    const signer = {
+      name: "powerdns-nsec3",
+      keys: keyFilesByZone.get(name) ?? null,
+      hasNsec3: true,
+    };
     const signed = signer.keys === null ? row : signedZone(draft, at, name, signer, row);
     putZone(draft, at, name, { file: addZoneFile(draft, name, converted.text), ...signed });
   }
 }
 
-/** The first backend that has a zone serves it. */
+/**
+ * Whether a zone can be added; if not, it adds a note. As in PowerDNS, the first backend that has a
+ * zone serves it.
+ */
 function isUsable({ draft, at, name }: ZoneSource): boolean {
   if (draft.zones.has(name)) note(draft, at, `zone ${name}: only its first definition is used`);
   else if (nameFromText(name) === null) leaveZone(draft, at, name, "not a domain name");
@@ -86,7 +97,7 @@ function isUsable({ draft, at, name }: ZoneSource): boolean {
   return false;
 }
 
-/** Without a type a zone is native. */
+/** PowerDNS's kind of zone for each `type`. A zone without a type is native. */
 const KINDS: ReadonlyMap<string, string> = new Map(
   Object.entries({
     "": "Native",
@@ -98,39 +109,50 @@ const KINDS: ReadonlyMap<string, string> = new Map(
   }),
 );
 
-/** PowerDNS reads no more of named.conf than this. Throws an ImportError. */
+/**
+ * Adds the zones of the backend bind. Only those parts of named.conf are read that PowerDNS reads.
+ * Throws an ImportError.
+ */
 export async function addBindZones(converter: Converter, backend: Backend): Promise<void> {
   const { draft, settings, folder } = converter;
   const file = backend.pathOf("config");
   if (file === null) return;
+
   const statements = bindStatements(file, readText);
-  const options = statements.filter((one) => keyword(one) === "options").flatMap(blockOf);
+  const options = statements
+    .filter((statement) => keyword(statement) === "options")
+    .flatMap(blockOf);
   const directory = resolve(folder, wordOf(find([options], "directory")?.parts[1]));
   const stored = readKeyDatabase(converter, backend.pathOf("dnssec-db"));
-  for (const zone of statements.filter((one) => keyword(one) === "zone")) {
+
+  for (const zone of statements.filter((statement) => keyword(statement) === "zone")) {
     const { at } = zone;
-    const own = blockOf(zone);
+    const zoneBlock = blockOf(zone);
     const name = wireName(wordOf(zone.parts[1]));
-    const valueIn = (key: string): string => wordOf(find([own], key)?.parts[1]);
+    const readValue = (key: string): string => wordOf(find([zoneBlock], key)?.parts[1]);
+
     const metadata = new Map(stored.metadata.get(name));
-    const notified = [options, own].flatMap((scope) => serversIn(scope, "also-notify"));
+    const notified = [options, zoneBlock].flatMap((scope) => listServers(scope, "also-notify"));
     metadata.set("ALSO-NOTIFY", [...notified, ...(metadata.get("ALSO-NOTIFY") ?? [])]);
     const source = { draft, at, settings, name, metadata };
-    const kind = KINDS.get(valueIn("type").toLowerCase());
+
+    const kind = KINDS.get(readValue("type").toLowerCase());
     if (kind === undefined) {
       note(draft, at, `zone ${name} is left out: PowerDNS ignores its type`, { kind: "none" });
     }
     if (kind === undefined || !isUsable(source)) continue;
+
     draft.progress?.(`converting ${name}`);
     noteMetadata(source);
     const data =
       kind === "Slave"
-        ? secondaryOf(source, serversIn(own, "primaries", "masters"))
-        : await primaryOf(converter, source, resolve(directory, valueIn("file")), directory);
+        ? convertSecondary(source, listServers(zoneBlock, "primaries", "masters"))
+        : await convertPrimary(converter, source, resolve(directory, readValue("file")), directory);
     if (typeof data === "string") {
       leaveZone(draft, at, name, data);
       continue;
     }
+
     const row = { ...data, ...rulesOf(source, kind), allowUpdate: undefined };
     // The signatures of a presigned zone are in its file, or come with its transfers.
     const signs = stored.signed.has(name) && !isPresigned(source);
@@ -138,17 +160,18 @@ export async function addBindZones(converter: Converter, backend: Backend): Prom
   }
 }
 
-function serversIn(scope: readonly Statement[], ...names: string[]): readonly string[] {
+function listServers(scope: readonly Statement[], ...names: string[]): readonly string[] {
   const list = find([scope], ...names);
   return list === null ? [] : blockOf(list).map(({ parts }) => wordOf(parts[0]));
 }
 
-function secondaryOf(source: ZoneSource, masters: readonly string[]): DraftZone | string {
+function convertSecondary(source: ZoneSource, masters: readonly string[]): DraftZone | string {
   const primaries = primariesOf(source, masters);
   return primaries.length === 0 ? "it has no primary that can be used" : { primaries };
 }
 
-async function primaryOf(
+/** Returns the file and steered names of a primary zone, or the reason why it is left out. */
+async function convertPrimary(
   converter: Converter,
   source: ZoneSource,
   file: string,
@@ -157,7 +180,13 @@ async function primaryOf(
   try {
     const { records, needsCopy, textWithout } = readZoneText(file, source.name, directory);
     if (!needsCopy) return { file };
-    const { lines, steer, replaces } = await convertLuaNames(converter, source, records, completed);
+
+    const { lines, steer, replaces } = await convertLuaNames(
+      converter,
+      source,
+      records,
+      withAbsoluteNames,
+    );
     const text = textWithout(replaces) + lines.join("");
     return { file: addCopy(converter.draft, source.name, file, text), ...steeredRow(steer) };
   } catch (error) {
@@ -166,19 +195,23 @@ async function primaryOf(
   }
 }
 
-/** The content with whole names. */
-function completed({ type, content, origin }: WrittenRecord): string {
+/** Returns the content of a record with its names made absolute. */
+function withAbsoluteNames({ type, content, origin }: WrittenRecord): string {
   const [number, wire] = [typeNumber(type), nameFromText(origin)];
-  const read = number > 0 && wire !== null ? rdataFromText(number, content, wire) : null;
-  return read !== null && "rdata" in read ? rdataToText(number, read.rdata) : content;
+  const parsed = number > 0 && wire !== null ? rdataFromText(number, content, wire) : null;
+  return parsed !== null && "rdata" in parsed ? rdataToText(number, parsed.rdata) : content;
 }
 
-/** Metadata by zone, the signed zones, and into the draft the TSIG keys. */
+/**
+ * Reads the SQLite database of `bind-dnssec-db`. Returns the metadata by zone and the signed zones,
+ * and adds the TSIG keys to the draft.
+ */
 function readKeyDatabase({ draft }: Converter, file: string | null) {
   const metadata = new Map<string, Map<string, readonly string[]>>();
   if (file === null) return { metadata, signed: new Set<string>() };
+
   const at = { file, line: 0 };
-  const rowsOf = (query: string): string[][] => {
+  const runQuery = (query: string): string[][] => {
     try {
       const database = new (loadSqlite().DatabaseSync)(file, { readOnly: true, timeout: 5000 });
       try {
@@ -196,13 +229,20 @@ function readKeyDatabase({ draft }: Converter, file: string | null) {
       );
     }
   };
-  for (const [zone, kind, value] of rowsOf("SELECT domain, kind, content FROM domainmetadata")) {
-    const own = metadata.get(wireName(zone!)) ?? new Map<string, readonly string[]>();
-    metadata.set(wireName(zone!), own.set(kind!, [...(own.get(kind!) ?? []), value!]));
+
+  for (const [zone, kind, value] of runQuery("SELECT domain, kind, content FROM domainmetadata")) {
+    const zoneMetadata = metadata.get(wireName(zone!)) ?? new Map<string, readonly string[]>();
+    metadata.set(
+      wireName(zone!),
+      zoneMetadata.set(kind!, [...(zoneMetadata.get(kind!) ?? []), value!]),
+    );
   }
-  for (const [name, algorithm, secret] of rowsOf("SELECT name, algorithm, secret FROM tsigkeys")) {
+  for (const [name, algorithm, secret] of runQuery(
+    "SELECT name, algorithm, secret FROM tsigkeys",
+  )) {
     addKey(draft, at, { name: name!, algorithm: algorithm!, secret: secret! });
   }
-  const signed = rowsOf("SELECT domain FROM cryptokeys WHERE active").flat();
+
+  const signed = runQuery("SELECT domain FROM cryptokeys WHERE active").flat();
   return { metadata, signed: new Set(signed.map(wireName)) };
 }

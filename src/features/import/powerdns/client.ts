@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads from the API of a running PowerDNS. It sends only GET, and the key to no other server. */
+/**
+ * A client for the API of a running PowerDNS. It sends only GET requests, and never sends the API
+ * key to another server.
+ */
 import * as z from "zod";
 import { reasonOf } from "../../../base/common/reason.ts";
 import { readRegular } from "../../../base/system/file.ts";
@@ -17,6 +20,7 @@ export interface PowerDnsSource {
 
 const texts = z.array(z.string());
 
+/** The schemas of the API's replies. */
 export const shapes = {
   config: z.array(z.object({ name: z.string(), value: z.string() })),
   zones: z.array(
@@ -74,29 +78,35 @@ class StatusError extends ImportError {
   }
 }
 
-/** A JSON text cannot be much longer in Node.js. It holds some three million records. */
+/** About the longest JSON text that Node.js can parse. It holds some three million records. */
 const REPLY_MAX = 500 * 1024 * 1024;
 const KEY_SIZE_MAX = 4096;
-/** PowerDNS makes a whole reply before it sends the first byte. */
+/** The timeout is long, because PowerDNS builds a whole reply before it sends the first byte. */
 const IDLE = { ms: 120_000, message: "PowerDNS has sent nothing for two minutes" };
 
-/** Older versions do not decode `%3D`. */
+/**
+ * Encodes an id for a URL path. `=` is kept, because older versions of PowerDNS do not decode
+ * `%3D`.
+ */
 export const inPath = (id: string): string => encodeURIComponent(id).replaceAll("%3D", "=");
 
 /** Throws an ImportError. */
 export function openClient(source: PowerDnsSource): Client {
-  const base = baseOf(source.url);
+  const base = parseBaseUrl(source.url);
   const failure = (text: string) => new ImportError({ file: base, line: 0 }, text);
-  const headers = { "x-api-key": keyOf(source, base), accept: "application/json" };
+  const headers = { "x-api-key": readApiKey(source, base), accept: "application/json" };
+
   const context = source.ca === null ? undefined : loadAuthorities(source.ca);
   if (typeof context === "string") throw failure(context);
   const isSecure = base.startsWith("https:");
   const trust = context ? { secureContext: context } : isSecure ? systemAuthorities() : {};
+
   const pool = createConnectionPool();
-  const read = async (path: string): Promise<unknown> => {
+  const fetchJson = async (path: string): Promise<unknown> => {
     const url = new URL(`${base}/api/v1/servers/localhost${path}`);
     const response = await sendRequest({ url, headers, pool, idle: IDLE, ...trust });
     const body = await readBody(response, REPLY_MAX);
+
     const status = response.statusCode;
     if (status === 401) throw new Error("the key is refused");
     if (status !== 200) throw new StatusError(base, path, status!);
@@ -107,12 +117,14 @@ export function openClient(source: PowerDnsSource): Client {
       throw new Error("the reply is not JSON");
     }
   };
+
   return {
     name: base,
     async get(path, shape) {
-      const document = await read(path).catch((error: unknown) => {
+      const document = await fetchJson(path).catch((error: unknown) => {
         throw error instanceof StatusError ? error : failure(`GET ${path}: ${reasonOf(error)}`);
       });
+
       const { data, error } = shape.safeParse(document);
       if (error === undefined) return data;
       const field = error.issues[0]!.path.join(".") || "the reply";
@@ -122,7 +134,10 @@ export function openClient(source: PowerDnsSource): Client {
   };
 }
 
-/** The TSIG keys. A server none of whose backends can store keys answers with status 500. */
+/**
+ * Lists the TSIG keys. If no backend can store keys, PowerDNS answers with status 500, and the list
+ * is empty.
+ */
 export async function keysOf(client: Client, draft: Draft) {
   try {
     return await client.get("/tsigkeys", shapes.keys);
@@ -133,7 +148,7 @@ export async function keysOf(client: Client, draft: Draft) {
   }
 }
 
-/** By kind. A backend that cannot store any answers with status 404. */
+/** Fetches a zone's metadata, by kind. A backend that cannot store any answers with status 404. */
 export async function metadataOf(client: Client, zonePath: string) {
   const rows = await client.get(`${zonePath}/metadata`, shapes.metadata).catch((error: Error) => {
     if (error instanceof StatusError && error.status === 404) return [];
@@ -142,21 +157,22 @@ export async function metadataOf(client: Client, zonePath: string) {
   return new Map(rows.map((row) => [row.kind, row.metadata]));
 }
 
-/** Without the paths of the API, which people often include. */
-function baseOf(text: string): string {
+/** Returns the base URL, without the path of the API, which people often include. */
+function parseBaseUrl(text: string): string {
   const url = URL.parse(text);
   if (url !== null && /^https?:$/.test(url.protocol)) {
     const path = url.pathname.replace(/(?:\/api(?:\/v1(?:\/servers(?:\/localhost)?)?)?)?\/*$/, "");
     if (url.username + url.password + url.search === "") return url.origin + path;
   }
-  // It may have a password.
+  // The message does not quote the URL, which may have a password.
   throw new ImportError({ file: "URL", line: 0 }, "write it as http://127.0.0.1:8081");
 }
 
-function keyOf({ key, keyFile }: PowerDnsSource, base: string): string {
+function readApiKey({ key, keyFile }: PowerDnsSource, base: string): string {
   const at = { file: keyFile ?? base, line: 0 };
   const octets = keyFile === null ? Buffer.from(key) : readRegular(keyFile, KEY_SIZE_MAX);
   if (typeof octets === "string") throw new ImportError(at, octets);
+
   const text = Buffer.from(octets).toString().trim();
   if (/^[ -~]+$/.test(text)) return text;
   throw new ImportError(at, "the API key is needed, on one line: use --key-file or PDNS_API_KEY");

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the classes of clients that a record tells apart, by evaluating it for made-up clients and
- * watching what it asks about them. Countries are tried only where a record asks for the country,
- * networks only if it names them.
+ * Finds the classes of clients that get different answers from a dynamic record of PowerDNS, such
+ * as a LUA record. It evaluates the record for synthetic clients, and observes which of their
+ * properties it tests. So countries are tried only if the record tests the country, and networks
+ * only if it names them.
  *
- * Each named network stands for its addresses outside of longer named ones. These get the same
- * answer to every question, so the first match of a script becomes the longest match of a map.
+ * Each named network represents its addresses outside any longer named one. All of these pass the
+ * same tests, so the first match of a script becomes the longest match of a map.
  */
 import { addressText } from "../../../base/common/address.ts";
 import {
@@ -20,31 +21,40 @@ import type { Geography } from "../../../steering/translate/form.ts";
 import { freeId } from "../../../steering/translate/ids.ts";
 import type { Databases, Location } from "./geography.ts";
 
-/** Why a name cannot be converted. */
+/** Thrown with the reason why a name cannot be converted. */
 export class Unconvertible extends Error {}
 
-/** `place`: 0 for the continent, 1 for the country, 2 for the region. */
+/**
+ * A test that a record applies to a client. `place` is 0 for the continent, 1 for the country, 2
+ * for the region.
+ */
 export type Question =
   | { readonly place: 0 | 1 | 2 }
   | { readonly networks: readonly Prefix[] }
   | { readonly asns: readonly number[] };
 
 export interface Client {
-  /** Equal for clients that give the same answers. */
+  /** Identifies the client: clients with the same key have the same properties. */
   readonly key: string;
-  /** A code in lower case or `unknown`; for lists, whether the client is in one of the entries. */
+  /**
+   * For a place, returns its code in lower case or `unknown`. For a list, returns whether the
+   * client is in one of its entries.
+   */
   ask(question: Question): string | boolean;
 }
 
 export interface Classes<T> {
-  /** By the rows of the form. */
+  /** The result for each row of the map: `default`, a location, `net/<id>` or `asn/<id>`. */
   readonly rows: ReadonlyMap<string, T>;
   readonly geography: Geography;
   /** What the rows cannot express. */
   readonly differences: readonly string[];
 }
 
-/** As PowerDNS reads it: an address alone is a network, and bits beyond the length do not count. */
+/**
+ * Parses a network as PowerDNS does: a single address is allowed, and bits beyond the length are
+ * ignored.
+ */
 export function netmaskOf(text: string): Prefix {
   const [, host = "", length] = /^([^/]*)(?:\/(\d+))?$/.exec(text.trim()) ?? [];
   const address = parseAddress(host);
@@ -59,22 +69,30 @@ const ALL_V4 = netmaskOf("0.0.0.0/0");
 export const ALL_V6 = netmaskOf("::/0");
 const PRIVATE = privatePrefixes.map(netmaskOf);
 
+/** The properties of a synthetic client. `codes` are its continent, country and region. */
 interface Traits {
   readonly codes?: () => readonly string[];
   readonly network?: Prefix;
   readonly asn?: () => number;
 }
 
-/** `keyOf` is equal for equal results. */
+/**
+ * Calls `evaluate` for each class of clients, and returns the results as rows of a map. `keyOf`
+ * must return the same value for equal results.
+ */
 export function classify<T>(
   databases: () => Databases,
   evaluate: (client: Client) => T,
   keyOf: (result: T) => unknown,
 ): Classes<T> {
+  // The networks and AS numbers that the record has tested so far.
   const networks = new Map<string, Prefix>();
   const asns = new Set<number>();
   const seen = new WeakSet<Question>();
-  const run = (key: string, { codes, network = ALL_V4, asn }: Traits) => {
+
+  // Evaluates the record for one client. `depth` is the finest level of place that it tested; 0 for
+  // none.
+  const evaluateFor = (key: string, { codes, network = ALL_V4, asn }: Traits) => {
     let depth = 0;
     let asksAsn = false;
     const ask = (question: Question): string | boolean => {
@@ -82,78 +100,97 @@ export function classify<T>(
         depth = Math.max(depth, question.place + 1);
         return codes?.()[question.place] || "unknown";
       }
+
       if ("asns" in question) {
         asksAsn = true;
-        for (const one of question.asns) asns.add(one);
+        for (const number of question.asns) asns.add(number);
         return question.asns.includes(asn?.() ?? 0);
       }
-      for (const one of seen.has(question) ? [] : question.networks) {
-        const named = one.length === 0 ? ALL_V6 : one;
+
+      for (const prefix of seen.has(question) ? [] : question.networks) {
+        const named = prefix.length === 0 ? ALL_V6 : prefix;
         networks.set(printPrefix(named), named);
       }
       seen.add(question);
-      return question.networks.some((one) => covers(one, network));
+      return question.networks.some((prefix) => covers(prefix, network));
     };
+
     const result = evaluate({ key, ask });
     return { result, depth, asksAsn, key: keyOf(result) };
   };
-  const usual = run("default", {});
-  const rows = new Map([["default", usual.result]]);
-  const visit = (outer: Location, around: typeof usual): void => {
-    for (const place of outer.parts) {
-      const isApart = place.codes[0] !== outer.codes[0];
-      if (around.depth < place.codes.length && !isApart) continue;
-      const own = run(place.path, { codes: () => place.codes });
-      if (own.key !== around.key) rows.set(place.path, own.result);
-      visit(place, own);
+
+  // First the places, starting from a client of which nothing is known.
+  const defaultRun = evaluateFor("default", {});
+  const rows = new Map([["default", defaultRun.result]]);
+  const addPlaces = (parent: Location, parentRun: typeof defaultRun): void => {
+    for (const place of parent.parts) {
+      const isOnOtherContinent = place.codes[0] !== parent.codes[0];
+      if (parentRun.depth < place.codes.length && !isOnOtherContinent) continue;
+      const placeRun = evaluateFor(place.path, { codes: () => place.codes });
+      if (placeRun.key !== parentRun.key) rows.set(place.path, placeRun.result);
+      addPlaces(place, placeRun);
     }
   };
-  if (usual.depth > 0) visit(databases().world, usual);
+  if (defaultRun.depth > 0) addPlaces(databases().world, defaultRun);
   const hasPlaces = rows.size > 1;
+
+  // Then the AS numbers and networks.
   const differences = new Set<string>();
-  const groups = { net: groupsOf<string, T>("net", rows), asn: groupsOf<number, T>("asn", rows) };
+  const groups = {
+    net: createGroups<string, T>("net", rows),
+    asn: createGroups<number, T>("asn", rows),
+  };
+
   const addAsn = (number: number): void => {
     if (databases().files.asn === undefined) return;
-    const own = run(`AS${number}`, { asn: () => number });
-    if (own.depth > 0)
+    const asnRun = evaluateFor(`AS${number}`, { asn: () => number });
+    if (asnRun.depth > 0)
       differences.add(`all clients of AS${number} are treated as having no location`);
-    groups.asn.add(number, `as${number}`, own);
+    groups.asn.add(number, `as${number}`, asnRun);
   };
+
   const differsByFamily = (key: string, traits: Traits) => {
-    const own = run(`IPv6 ${key}`, { ...traits, network: ALL_V6 });
-    return { depth: own.depth, differs: own.key !== run(key, traits).key };
+    const v6Run = evaluateFor(`IPv6 ${key}`, { ...traits, network: ALL_V6 });
+    return { depth: v6Run.depth, differs: v6Run.key !== evaluateFor(key, traits).key };
   };
-  const hasOwnIpv6 = (outer: Location, asked: number): boolean =>
-    outer.parts.some((place) => {
-      if (asked < place.codes.length) return false;
+
+  const hasIpv6Difference = (parent: Location, testedDepth: number): boolean =>
+    parent.parts.some((place) => {
+      if (testedDepth < place.codes.length) return false;
       const { depth, differs } = differsByFamily(place.path, { codes: () => place.codes });
-      return differs || hasOwnIpv6(place, depth);
+      return differs || hasIpv6Difference(place, depth);
     });
+
   const addNetwork = (text: string, network: Prefix): void => {
-    const own = run(text, traitsOf(databases, network));
-    const usesAsn = own.asksAsn && databases().files.asn !== undefined;
-    if (network === ALL_V6 && own.key === usual.key) {
+    const networkRun = evaluateFor(text, lookUpTraits(databases, network));
+    const usesAsn = networkRun.asksAsn && databases().files.asn !== undefined;
+    if (network === ALL_V6 && networkRun.key === defaultRun.key) {
       // A row for IPv6 would hide the rows of places and of AS numbers.
-      const isOwn =
-        (own.depth > 0 && hasOwnIpv6(databases().world, own.depth)) ||
+      const differsForIpv6 =
+        (networkRun.depth > 0 && hasIpv6Difference(databases().world, networkRun.depth)) ||
         (usesAsn &&
-          [...asns].some((one) => differsByFamily(`AS${one}`, { asn: () => one }).differs));
-      if (isOwn) differences.add("clients with IPv6 get the answers for those with IPv4");
+          [...asns].some(
+            (number) => differsByFamily(`AS${number}`, { asn: () => number }).differs,
+          ));
+      if (differsForIpv6) differences.add("clients with IPv6 get the answers for those with IPv4");
       return;
     }
-    if (!PRIVATE.some((one) => covers(one, network))) {
-      const all = `all clients in ${text} are treated as being`;
-      if (own.depth > 0) differences.add(`${all} where its first address is`);
-      if (usesAsn) differences.add(`${all} in the AS of its first address`);
+
+    if (!PRIVATE.some((block) => covers(block, network))) {
+      const subject = `all clients in ${text} are treated as being`;
+      if (networkRun.depth > 0) differences.add(`${subject} where its first address is`);
+      if (usesAsn) differences.add(`${subject} in the AS of its first address`);
     }
-    groups.net.add(text, network === ALL_V6 ? "ipv6" : text, own);
+    groups.net.add(text, network === ALL_V6 ? "ipv6" : text, networkRun);
   };
-  // The answer for one class may name further ones.
+
+  // Evaluating one class may reveal further networks or AS numbers, so repeat until all are done.
   const done = new Set<string | number>();
   while (done.size < networks.size + asns.size) {
-    for (const [text, network] of networks) if (isNew(done, text)) addNetwork(text, network);
-    for (const number of asns) if (isNew(done, number)) addAsn(number);
+    for (const [text, network] of networks) if (addIfNew(done, text)) addNetwork(text, network);
+    for (const number of asns) if (addIfNew(done, number)) addAsn(number);
   }
+
   const { files, problem } =
     hasPlaces || asns.size > 0 ? databases() : { files: {}, problem: null };
   if (problem && hasPlaces && !("database" in files)) {
@@ -162,31 +199,36 @@ export function classify<T>(
   if (problem && asns.size > 0 && !("asn" in files)) {
     differences.add(`AS numbers have no effect, since ${problem}`);
   }
+
   const geography = { ...files, networks: groups.net.members, asns: groups.asn.members };
   return { rows, geography, differences: [...differences] };
 }
 
-const isNew = <T>(done: Set<T>, one: T): boolean => !done.has(one) && done.add(one).size > 0;
+/** Adds `value` to the set, and returns whether it was missing. */
+const addIfNew = <T>(done: Set<T>, value: T): boolean =>
+  !done.has(value) && done.add(value).size > 0;
 
-function traitsOf(databases: () => Databases, network: Prefix): Traits {
-  const found = () => databases().lookUp(addressText(network.octets));
+/** Returns the properties of a client at the first address of a network. */
+function lookUpTraits(databases: () => Databases, network: Prefix): Traits {
+  const lookUpRecords = () => databases().lookUp(addressText(network.octets));
   return {
     network,
     codes() {
-      const record = found().find(({ continent, country }) => continent || country);
+      const record = lookUpRecords().find(({ continent, country }) => continent || country);
       const codes = record ? [record.continent, record.country, record.subdivision] : [];
-      return codes.map((one) => one.toLowerCase());
+      return codes.map((code) => code.toLowerCase());
     },
-    asn: () => found().find(({ asn }) => asn > 0)?.asn ?? 0,
+    asn: () => lookUpRecords().find(({ asn }) => asn > 0)?.asn ?? 0,
   };
 }
 
 /** Networks or AS numbers with the same result share a row, which has the name of the first. */
-function groupsOf<Member, T>(kind: string, rows: Map<string, T>) {
+function createGroups<Member, T>(kind: string, rows: Map<string, T>) {
   const members: Record<string, Member[]> = {};
   const ids = new Map<unknown, string>();
   const add = (member: Member, name: string, { key, result }: { key: unknown; result: T }) => {
-    const id = ids.get(key) ?? freeId(name, { has: (one) => Object.hasOwn(members, one) });
+    const id =
+      ids.get(key) ?? freeId(name, { has: (candidate) => Object.hasOwn(members, candidate) });
     ids.set(key, id);
     rows.set(`${kind}/${id}`, result);
     members[id] ??= [];

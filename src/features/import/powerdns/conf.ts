@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads pdns.conf and its `include-dir`. Notes never have values, since some are passwords. */
+/**
+ * Reads pdns.conf and the files of its `include-dir`. Notes never quote values, since some are
+ * passwords.
+ */
 import { readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { reasonOf } from "../../../base/common/reason.ts";
@@ -7,7 +10,7 @@ import { type Draft, folderOf, ImportError, note, type Place, readIncluded } fro
 import { readText } from "../read.ts";
 import type { Settings } from "./access.ts";
 
-/** Those of PowerDNS, as far as they are converted and not empty or `no`. */
+/** The defaults of PowerDNS for the converted settings, except those that are empty or `no`. */
 const DEFAULTS = {
   "local-address": "0.0.0.0, ::",
   "allow-axfr-ips": "127.0.0.0/8, ::1",
@@ -16,16 +19,16 @@ const DEFAULTS = {
   "send-signed-notify": "yes",
 };
 
-const patternOf = (...parts: string[]): RegExp => new RegExp(`^(?:${parts.join("|")})$`);
+const matchAnyOf = (...parts: string[]): RegExp => new RegExp(`^(?:${parts.join("|")})$`);
 
-const CONVERTED = patternOf(
+const CONVERTED = matchAnyOf(
   ...Object.keys(DEFAULTS),
   "launch|include-dir|local-port|primary|master|secondary|slave|secondary-do-renotify|slave-renotify",
   "also-notify|disable-axfr|dnsupdate|edns-subnet-processing|enable-lua-records|expand-alias",
   "lua-global-include-dir|lua-health-checks-interval|lua-records-insert-whitespace|lua-dnsupdate-policy-script",
   "bind-(?:.*-)?(?:config|dnssec-db)|geoip-(?:.*-)?(?:zones-file|database-files|dnssec-keydir)",
 );
-const HARMLESS = patternOf(
+const HARMLESS = matchAnyOf(
   "set[ug]id|daemon|guardian|config-dir|module-dir|socket-dir|write-pid|.*log.*|carbon-.*|api.*",
   "webserver.*|security-poll-suffix|.*cache.*|.*-threads|reuseport|non-local-bind|.*-fail",
   "consistent-backends|max-queue-length|queue-limit|overload-queue-length|.*tcp.*|bind-check-interval|.*journal-mode",
@@ -36,13 +39,14 @@ const HARMLESS = patternOf(
 export function readSettings(draft: Draft, file: string): Settings {
   const settings = new Map(Object.entries(DEFAULTS));
   const readFile = (path: string): void => {
-    for (const { at, name, isAdded, value } of entriesOf(path)) {
+    for (const { at, name, isAdded, value } of parseSettings(path)) {
       const before = isAdded ? settings.get(name) : undefined;
       settings.set(name, before ? `${before}, ${value}` : value);
       if (CONVERTED.test(name)) continue;
       note(draft, at, `${name} is not mapped`, HARMLESS.test(name) ? { kind: "none" } : undefined);
     }
   };
+
   readFile(file);
   const folder = settings.get("include-dir");
   const included = folder ? filesIn(resolve(folderOf(file), folder), /^[^.].*\.conf$/) : [];
@@ -50,7 +54,10 @@ export function readSettings(draft: Draft, file: string): Settings {
   return settings;
 }
 
-/** In the order in which PowerDNS reads them. Throws an ImportError. */
+/**
+ * Lists the matching files of a folder, in the order in which PowerDNS reads them. Throws an
+ * ImportError.
+ */
 export function filesIn(folder: string, pattern: RegExp): readonly string[] {
   try {
     const names = readdirSync(folder).filter((name) => pattern.test(name));
@@ -61,18 +68,20 @@ export function filesIn(folder: string, pattern: RegExp): readonly string[] {
   }
 }
 
-function* entriesOf(file: string) {
+function* parseSettings(file: string) {
   const lines = readIncluded(file, readText, 0, { file, line: 0 }).split("\n");
-  let whole = "";
+  let joinedLine = "";
   for (const [i, line] of lines.entries()) {
-    whole += line.trimEnd();
-    if (whole.endsWith("\\")) {
-      whole = whole.slice(0, -1);
+    joinedLine += line.trimEnd();
+    if (joinedLine.endsWith("\\")) {
+      joinedLine = joinedLine.slice(0, -1);
       continue;
     }
-    const text = whole.replace(/(?:^|\s)#.*/, "").trim();
-    whole = "";
+
+    const text = joinedLine.replace(/(?:^|\s)#.*/, "").trim();
+    joinedLine = "";
     if (text === "") continue;
+
     const at: Place = { file, line: i + 1 };
     const [, name, sign, value] = /^([\w-]+)\s*(?:(\+?=)\s*(.*))?$/.exec(text) ?? [];
     if (name === undefined) throw new ImportError(at, "this is not a setting of a pdns.conf");

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Takes the zones of PowerDNS, over its API or from pdns.conf and the files that it names: zone
- * files, and a configuration with its secondary zones, keys, access rules and steering.
+ * `azimuth import powerdns`: reads the zones of PowerDNS, over its API or from pdns.conf and the
+ * files that it names. It produces zone files, and a configuration with the secondary zones, keys,
+ * access rules and steering.
  *
  * Invariant
  *   P1  If a request fails, there is no result: a missing zone or rule could go unnoticed. Only keys
- *       and metadata may be missing, which some backends do not have: that allows less.
+ *       and metadata may be missing, since some backends have none. That only grants fewer rights.
  */
 import { lowerName, nameFromText } from "../../../dns/protocol/names.ts";
 import { parseServer, printServer } from "../../../steering/resource/server-address.ts";
@@ -67,8 +68,9 @@ export async function importPowerDns(
     if (typeof source === "string") await convertFiles(draft, source);
     else {
       client = openClient(source);
-      await convert(draft, client);
+      await convertFromApi(draft, client);
     }
+
     noteTransfers(draft, client?.name ?? String(source));
     const { files, notes, zones } = draft;
     const yaml = draftYaml(draft, client?.name ?? String(source));
@@ -81,7 +83,10 @@ export async function importPowerDns(
   }
 }
 
-/** Transfers from this machine alone, the default of PowerDNS, feed no secondary. */
+/**
+ * Notes steered zones that have secondaries. Transfers to loopback alone, the default of PowerDNS,
+ * do not count.
+ */
 function noteTransfers(draft: Draft, file: string): void {
   const isRemote = (rule: unknown): boolean => !/^(?:127\.|::1$)/.test(String(rule));
   for (const [name, { steer, allowTransfer }] of draft.zones) {
@@ -91,30 +96,35 @@ function noteTransfers(draft: Draft, file: string): void {
   }
 }
 
-const BY_API = "import from the URL of its API";
+const USE_API_ADVICE = "import from the URL of its API";
 
 async function convertFiles(draft: Draft, file: string): Promise<void> {
   const at = { file, line: 0 };
   const settings = readSettings(draft, file);
   const converter = createConverter(draft, settings, folderOf(file));
   const backends = backendsOf(settings, converter.folder);
+
   if (backends.length === 0)
     throw new ImportError(at, "it is not a pdns.conf, or launches no backend");
   if (!backends.some(({ kind }) => kind === "bind" || kind === "geoip")) {
-    throw new ImportError(at, `its zones are not in files: ${BY_API}`);
+    throw new ImportError(at, `its zones are not in files: ${USE_API_ADVICE}`);
   }
+
   addListeners({ draft, at, settings });
   for (const backend of backends) {
     if (backend.kind === "bind") await addBindZones(converter, backend);
     else if (backend.kind === "geoip") await addGeoZones(converter, backend);
     else {
-      const text = `the zones of the backend ${backend.kind} are left out: ${BY_API}`;
+      const text = `the zones of the backend ${backend.kind} are left out: ${USE_API_ADVICE}`;
       note(draft, at, text, { kind: "lost", zone: `those of ${backend.kind}` });
     }
   }
 }
 
-/** The API has no records of the backend geoip. Its file can be read if this is the same machine. */
+/**
+ * The API does not return the records of the backend geoip, so its file is read, which works on the
+ * same machine only.
+ */
 async function addGeoFiles(server: Server): Promise<void> {
   for (const backend of backendsOf(server.settings, server.folder)) {
     try {
@@ -126,41 +136,48 @@ async function addGeoFiles(server: Server): Promise<void> {
   }
 }
 
-async function convert(draft: Draft, client: Client): Promise<void> {
+async function convertFromApi(draft: Draft, client: Client): Promise<void> {
   const at = { file: client.name, line: 0 };
   const config = await client.get("/config", shapes.config);
   const settings = new Map(config.map(({ name, value }) => [name, value]));
   const server = { ...createConverter(draft, settings, "/"), at, client };
   addListeners(server);
+
   for (const { id } of await keysOf(client, draft)) {
     const { key, ...fields } = await client.get(`/tsigkeys/${inPath(id)}`, shapes.key);
     addKey(draft, at, { ...fields, secret: key });
   }
   await addGeoFiles(server);
+
   const listed = await client.get("/zones?dnssec=false", shapes.zones);
   const zones = listed.filter(({ name }) => !draft.zones.has(wireName(name)));
   zones.sort((a, b) => (a.name < b.name ? -1 : 1));
+
   const isConsumer = ({ kind }: ZoneEntry): boolean => kind === "Consumer";
   const isProducer = ({ kind }: ZoneEntry): boolean => kind === "Producer";
   // With an SQL backend the list does not have the catalog of a zone.
-  for (const zone of zones.some((one) => isConsumer(one) || isProducer(one)) ? zones : []) {
+  for (const zone of zones.some((entry) => isConsumer(entry) || isProducer(entry)) ? zones : []) {
     const path = `/zones/${inPath(zone.id)}?rrsets=false`;
     zone.catalog = (await client.get(path, shapes.membership)).catalog;
   }
+
   for (const zone of zones.filter(isConsumer)) await addZone(server, zone);
   for (const zone of zones) {
     draft.progress?.(`converting ${wireName(zone.name)}`);
-    // The catalog will bring its members again.
+    // The members of a consumed catalog are skipped, because the catalog will add them again.
     const isMember =
       zone.kind === "Slave" && draft.zones.get(wireName(zone.catalog ?? ""))?.catalog;
     if (!isConsumer(zone) && !isProducer(zone) && !isMember) await addZone(server, zone);
   }
+
   for (const producer of zones.filter(isProducer)) {
-    const own = zones.filter(
+    const memberEntries = zones.filter(
       ({ kind, catalog }) =>
         kind === "Master" && wireName(catalog ?? "") === wireName(producer.name),
     );
-    const members = own.map(({ name }) => wireName(name)).filter((one) => draft.zones.has(one));
+    const members = memberEntries
+      .map(({ name }) => wireName(name))
+      .filter((name) => draft.zones.has(name));
     await addZone(server, producer, members);
   }
 }
@@ -176,12 +193,13 @@ export function addListeners({
     if (typeof address === "string") note(draft, at, `local-address ${text} is left out`);
     else draft.listen.push(printServer(address));
   }
+
   if (draft.listen.length > 0) return;
   note(draft, at, "it has no local-address, so only this machine gets answers: set node.listen");
   draft.listen.push("127.0.0.1:53");
 }
 
-/** `members`: of a catalog that is produced. */
+/** `members` is given for a catalog that this server produces. */
 async function addZone(
   server: Server,
   entry: ZoneEntry,
@@ -190,17 +208,19 @@ async function addZone(
   const { draft, at, client } = server;
   const { kind } = entry;
   const name = wireName(entry.name);
-  const leave = (why: string): void => leaveZone(draft, at, name, why);
+  const leaveOut = (why: string): void => leaveZone(draft, at, name, why);
   const apex = nameFromText(entry.name);
-  if (apex === null) return leave("its name is not a domain name");
+  if (apex === null) return leaveOut("its name is not a domain name");
+
   const path = `/zones/${inPath(entry.id)}`;
   const metadata = await metadataOf(client, path);
   const source: ZoneSource = { ...server, name, metadata };
   noteMetadata(source);
+
   if (kind === "Producer") return addCatalog(source, members);
   if (kind === "Slave" || kind === "Consumer") {
     const primaries = primariesOf(source, entry.masters);
-    if (primaries.length === 0) return leave("it has no primary that can be used");
+    if (primaries.length === 0) return leaveOut("it has no primary that can be used");
     const catalog = kind === "Consumer" ? { catalog: { members: {} } } : {};
     const row = { primaries, ...rulesOf(source, kind), ...catalog };
     // The signatures of a presigned zone come with its transfers.
@@ -208,35 +228,40 @@ async function addZone(
     const signs = maySign && (await client.get(`${path}?rrsets=false`, shapes.membership)).dnssec;
     return putZone(draft, at, name, signs ? withSigning(source, row) : row);
   }
+
   const zone = await client.get(path, shapes.zone);
   const converted = await convertRecords(server, source, lowerName(apex), zone);
   if (converted === null) {
     if (isOfGeoip(server.settings, zone))
-      return leave("the API of PowerDNS returns none of its records: import pdns.conf instead");
+      return leaveOut("the API of PowerDNS returns none of its records: import pdns.conf instead");
     // PowerDNS does not serve it either.
     return note(draft, at, `zone ${name}: it is left out: its SOA is missing or disabled`, {
       kind: "none",
     });
   }
+
   const { text, steer } = converted;
   const file = addZoneFile(draft, name, text);
   const row = { ...steeredRow(steer), ...rulesOf(source, kind) };
   putZone(draft, at, name, { file, ...(zone.dnssec ? withSigning(source, row) : row) });
 }
 
-/** The backend geoip serves its zones, but lists no records. */
+/**
+ * Whether a zone seems to belong to the backend geoip, for whose zones the API lists no records.
+ */
 export const isOfGeoip = (settings: Settings, { rrsets }: ZoneData): boolean =>
   rrsets.length === 0 && /geoip/.test(settings.get("launch") ?? "");
 
 function addCatalog(source: ZoneSource, members: readonly string[]): void {
   const { draft, at, name } = source;
-  const say = (text: string): void => note(draft, at, `catalog ${name}: ${text}`);
+  const addNote = (text: string): void => note(draft, at, `catalog ${name}: ${text}`);
   if (members.length === 0) {
-    say("it is left out: it has no members");
+    addNote("it is left out: it has no members");
     return;
   }
-  say("its members get new ids, so secondaries fetch them again; their groups are not mapped");
+
+  addNote("its members get new ids, so secondaries fetch them again; their groups are not mapped");
   const { notify, allowTransfer } = rulesOf(source, "Producer");
-  const zones = members.map((one) => one.replaceAll("*", "\\*"));
+  const zones = members.map((member) => member.replaceAll("*", "\\*"));
   draft.catalogs.set(name, { zones, notify, allowTransfer });
 }

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Leaves out the records of PowerDNS for which our API would refuse their whole zone. Each gets a note. */
+/**
+ * Filters the records of a zone for `azimuth import powerdns --into`, which copies zones into a
+ * running server. Records for which our API would refuse the whole zone are left out, each with a
+ * note.
+ */
 import { nameFromText } from "../../../dns/protocol/names.ts";
 import { Refusal } from "../../../runtime/powerdns/fields.ts";
 import { readEdits } from "../../../runtime/powerdns/rrsets.ts";
@@ -12,7 +16,10 @@ type SentRRset = ZoneData["rrsets"][number];
 
 const isServed = ({ records }: SentRRset): boolean => records.some(({ disabled }) => !disabled);
 
-/** Null if the zone has no SOA, with which PowerDNS does not serve it either. */
+/**
+ * Returns the record sets to send. Returns null if the zone has no SOA, in which case PowerDNS does
+ * not serve it either.
+ */
 export function acceptedRRsets(
   source: ZoneSource,
   zone: string,
@@ -20,42 +27,49 @@ export function acceptedRRsets(
 ): readonly SentRRset[] | null {
   const apex = nameFromText(zone.toLowerCase());
   if (apex === null) return null;
-  const say = (text: string, effect?: Effect): void =>
+
+  const addNote = (text: string, effect?: Effect): void =>
     note(source.draft, source.at, `zone ${source.name}: ${text}`, effect);
   const addressed = addressedNames(rrsets);
-  const whyRefused = (rrset: SentRRset): string | null =>
+  const findRefusal = (rrset: SentRRset): string | null =>
     rrset.type === "ALIAS" && isServed(rrset) && addressed.has(rrset.name)
       ? "the name has addresses of its own"
-      : whyUnreadable(rrset, apex);
-  const accepted = rrsets.flatMap((whole) => {
-    if (SIGNING_TYPES.has(whole.type)) return [];
-    if (whyRefused(whole) === null) return [whole];
-    let rrset: SentRRset = { ...whole, records: [] };
-    // Of two records that rule each other out, the one that is served stays.
-    for (const record of whole.records.toSorted(
+      : findParseError(rrset, apex);
+
+  const accepted = rrsets.flatMap((original) => {
+    if (SIGNING_TYPES.has(original.type)) return [];
+    if (findRefusal(original) === null) return [original];
+
+    let rrset: SentRRset = { ...original, records: [] };
+    // Try the records one by one, enabled ones first, so that these stay if two records conflict.
+    for (const record of original.records.toSorted(
       (a, b) => Number(a.disabled) - Number(b.disabled),
     )) {
       const next = { ...rrset, records: [...rrset.records, record] };
-      const why = whyRefused(next);
+      const why = findRefusal(next);
       if (why === null) rrset = next;
       else {
-        const isIdle = record.disabled || (whole.type === "LUA" && !runsLua(source));
-        const effect = effectOfLeaving(source, apex, { ...whole, disabled: isIdle });
-        say(`a record of ${whole.name} ${whole.type} is left out: ${why}`, effect);
+        const isInactive = record.disabled || (original.type === "LUA" && !runsLua(source));
+        const effect = effectOfLeaving(source, apex, { ...original, disabled: isInactive });
+        addNote(`a record of ${original.name} ${original.type} is left out: ${why}`, effect);
       }
     }
     return rrset.records.length > 0 ? [rrset] : [];
   });
+
   const served = new Set(accepted.filter(isServed).map(({ type }) => type));
   if (!served.has("SOA")) return null;
   if (served.has("LUA"))
-    say(
+    addNote(
       "its dynamic records become policies, so its secondaries are refused until you set `transferSteered: flatten`",
     );
-  return accepted.map((one) => (one.type === "SOA" && serial ? withSerial(one, serial) : one));
+
+  return accepted.map((rrset) =>
+    rrset.type === "SOA" && serial ? withSerial(rrset, serial) : rrset,
+  );
 }
 
-function whyUnreadable(rrset: SentRRset, apex: Uint8Array): string | null {
+function findParseError(rrset: SentRRset, apex: Uint8Array): string | null {
   try {
     Array.from(readEdits([rrset], apex, true));
     return null;
@@ -65,11 +79,11 @@ function whyUnreadable(rrset: SentRRset, apex: Uint8Array): string | null {
   }
 }
 
-/** With SOA-EDIT, secondaries have seen another serial than the stored one. */
+/** Replaces the stored serial. With SOA-EDIT, secondaries have seen a different one. */
 function withSerial(soa: SentRRset, serial: number): SentRRset {
-  const records = soa.records.map((one) => ({
-    ...one,
-    content: one.content.replace(/ \d+ /, ` ${serial} `),
+  const records = soa.records.map((record) => ({
+    ...record,
+    content: record.content.replace(/ \d+ /, ` ${serial} `),
   }));
   return { ...soa, records };
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Copies the keys and zones of a running PowerDNS into a running Azimuth, as if its clients had made them
- * there. So they read back what they have written, and can change and delete it.
+ * `azimuth import powerdns --into`: copies the keys and zones of a running PowerDNS into a running
+ * Azimuth, through Azimuth's PowerDNS-compatible API. The result is as if the API clients of
+ * PowerDNS had created them there, so these can read back, change and delete what they have
+ * written.
  *
  * Invariants
  *   Y1  A zone is made by one request: with its records and rules, or not at all.
@@ -45,26 +47,29 @@ import {
 import { addListeners, isOfGeoip } from "./convert.ts";
 import { acceptedRRsets } from "./copy-records.ts";
 
-/** Asks Azimuth: a POST if there is a body. */
+/** Sends a request to Azimuth: a POST if there is a body, otherwise a GET. */
 export type Send = (path: string, body?: object) => Promise<ServerReply>;
 
 export interface CopyReport {
-  /** Zones that were made, and zones that the server lacks. */
+  /** The number of zones that were created. `failed` counts those that could not be. */
   copied: number;
   failed: number;
   isAborted: boolean;
   readonly notes: readonly ImportNote[];
 }
 
-interface Copy extends Omit<ZoneSource, "name" | "metadata"> {
+interface CopyContext extends Omit<ZoneSource, "name" | "metadata"> {
   readonly client: Client;
   readonly send: Send;
 }
 
-/** In the lists of each zone, clients would take these for their own, and remove them. */
+/**
+ * Global lists of PowerDNS, and our options for them. They are not copied into each zone's lists,
+ * because API clients would take the entries for their own, and remove them.
+ */
 const GLOBAL_LISTS = { "allow-axfr-ips": "allowTransfer", "also-notify": "notify" };
 
-/** The attributes for kinds of metadata. */
+/** The zone attribute that stores each kind of metadata. */
 const ATTRIBUTES = new Map([
   ["API-RECTIFY", "api_rectify"],
   ["SOA-EDIT", "soa_edit"],
@@ -80,15 +85,18 @@ export async function copyPowerDns(source: PowerDnsSource, send: Send): Promise<
     client = openClient(source);
     const config = await client.get("/config", shapes.config);
     const settings = new Map(config.map(({ name, value }) => [name, value]));
-    const c = { draft, at: { file: client.name, line: 0 }, settings, client, send };
-    addListeners(c);
+    const context = { draft, at: { file: client.name, line: 0 }, settings, client, send };
+    addListeners(context);
+
     for (const [name, list] of Object.entries(GLOBAL_LISTS)) {
       const value = settings.get(name);
-      if (value) note(draft, c.at, `${name} is not copied: add ${value} to zoneDefaults.${list}`);
+      if (value)
+        note(draft, context.at, `${name} is not copied: add ${value} to zoneDefaults.${list}`);
       settings.delete(name);
     }
-    await copyKeys(c);
-    await copyZones(c, report);
+
+    await copyKeys(context);
+    await copyZones(context, report);
   } catch (error) {
     if (!(error instanceof ImportError)) throw error;
     note(draft, error.at, error.message);
@@ -99,105 +107,135 @@ export async function copyPowerDns(source: PowerDnsSource, send: Send): Promise<
   return report;
 }
 
-/** The refusal of Azimuth; null if there is none. */
-async function refusalOf({ send }: Copy, path: string, body?: object) {
+/** Sends a request to Azimuth. Returns its problem reply, or null on success. */
+async function sendForRefusal({ send }: CopyContext, path: string, body?: object) {
   const reply = await send(SERVER + path, body);
-  if (reply.kind === "unreachable") throw failure(`no server answers: ${reply.reason}`);
+  if (reply.kind === "unreachable") throw createServerError(`no server answers: ${reply.reason}`);
   return reply.kind === "problem" ? reply : null;
 }
 
-const failure = (text: string) => new ImportError({ file: "azimuth", line: 0 }, text);
+const createServerError = (text: string) => new ImportError({ file: "azimuth", line: 0 }, text);
 
-async function copyKeys(c: Copy): Promise<void> {
-  const { client, draft, at } = c;
+async function copyKeys(context: CopyContext): Promise<void> {
+  const { client, draft, at } = context;
   // A version without this route would also ignore the settings of the zones.
-  const closed = await refusalOf(c, "/tsigkeys");
-  if (closed !== null) throw failure(`the server cannot take an import: ${closed.detail}`);
+  const routeRefusal = await sendForRefusal(context, "/tsigkeys");
+  if (routeRefusal !== null)
+    throw createServerError(`the server cannot take an import: ${routeRefusal.detail}`);
+
   for (const { id } of await keysOf(client, draft)) {
     const key = await client.get(`/tsigkeys/${inPath(id)}`, shapes.key);
     const name = wireName(key.name);
     addKey(draft, at, { ...key, secret: key.key });
-    const known = draft.keys.get(name);
-    if (known === undefined) continue;
-    draft.keys.set(name, { ...known, id: storedKeyId(`${name}.`) });
-    const refusal = await refusalOf(c, "/tsigkeys", key);
+    const draftKey = draft.keys.get(name);
+    if (draftKey === undefined) continue;
+
+    draft.keys.set(name, { ...draftKey, id: storedKeyId(`${name}.`) });
+    const refusal = await sendForRefusal(context, "/tsigkeys", key);
     if (refusal !== null) note(draft, at, `key ${name} is not copied: ${refusal.detail}`);
   }
 }
 
-async function copyZones(c: Copy, report: CopyReport): Promise<void> {
-  const entries = await c.client.get("/zones?dnssec=false", shapes.zones);
-  const consumed = new Set(entries.flatMap(({ kind, name }) => (kind === "Consumer" ? name : [])));
+async function copyZones(context: CopyContext, report: CopyReport): Promise<void> {
+  const entries = await context.client.get("/zones?dnssec=false", shapes.zones);
+  const consumedCatalogs = new Set(
+    entries.flatMap(({ kind, name }) => (kind === "Consumer" ? name : [])),
+  );
   for (const entry of entries) {
-    const say = (text: string): void =>
-      note(c.draft, c.at, `zone ${wireName(entry.name)}: ${text}`);
+    const addNote = (text: string): void =>
+      note(context.draft, context.at, `zone ${wireName(entry.name)}: ${text}`);
     const path = `/zones/${inPath(entry.id)}`;
-    const exists = async () => (await refusalOf(c, `${path}?rrsets=false`)) === null;
-    const isKnown = await exists();
-    const zone = await c.client.get(path, shapes.zone);
-    // The catalog will bring its members again.
-    if (entry.kind === "Slave" && consumed.has(zone.catalog ?? "")) continue;
-    const source = { ...c, name: wireName(entry.name), metadata: await metadataOf(c.client, path) };
-    if (isKnown) {
-      say("it already exists in Azimuth, and is not changed");
-      await compareSerials(c, path, entry, zone);
-      // For its notes: what the first copy has left out is still missing.
+    const exists = async () => (await sendForRefusal(context, `${path}?rrsets=false`)) === null;
+    const existedBefore = await exists();
+
+    const zone = await context.client.get(path, shapes.zone);
+    // The members of a consumed catalog are skipped, because the catalog will add them again.
+    if (entry.kind === "Slave" && consumedCatalogs.has(zone.catalog ?? "")) continue;
+
+    const source = {
+      ...context,
+      name: wireName(entry.name),
+      metadata: await metadataOf(context.client, path),
+    };
+    if (existedBefore) {
+      addNote("it already exists in Azimuth, and is not changed");
+      await compareSerials(context, path, entry, zone);
+      // Called only for its notes: the records that the first copy left out are still missing.
       if (entry.kind !== "Slave") acceptedRRsets(source, entry.name, zone);
       continue;
     }
-    const body = requestOf({ ...source, say }, entry, zone);
+
+    const body = buildZoneRequest({ ...source, say: addNote }, entry, zone);
     const why =
-      typeof body === "string" ? body : (await refusalOf(c, "/zones?rrsets=false", body))?.detail;
+      typeof body === "string"
+        ? body
+        : (await sendForRefusal(context, "/zones?rrsets=false", body))?.detail;
     // A zone that waits for its keys is saved, but not served.
-    const isMade = why === undefined || (await exists());
-    if (!isMade) {
+    const isCreated = why === undefined || (await exists());
+    if (!isCreated) {
       const lost = { kind: "lost", zone: wireName(entry.name) } as const;
-      note(c.draft, c.at, `zone ${lost.zone}: it is not copied: ${why}`, lost);
-    } else if (why !== undefined) say(why);
-    report[isMade ? "copied" : "failed"] += 1;
+      note(context.draft, context.at, `zone ${lost.zone}: it is not copied: ${why}`, lost);
+    } else if (why !== undefined) addNote(why);
+    report[isCreated ? "copied" : "failed"] += 1;
   }
 }
 
-/** Either side may have changed the zone since its copy. A secondary catches up by itself. */
-async function compareSerials(c: Copy, path: string, entry: ZoneEntry, zone: ZoneData) {
-  const reply = await c.send(`${SERVER}${path}?rrsets=false`);
+/**
+ * Notes if the serials differ, since either side may have changed the zone after it was copied. A
+ * secondary catches up by itself.
+ */
+async function compareSerials(
+  context: CopyContext,
+  path: string,
+  entry: ZoneEntry,
+  zone: ZoneData,
+) {
+  const reply = await context.send(`${SERVER}${path}?rrsets=false`);
   if (entry.kind === "Slave" || reply.kind !== "document") return;
+
   const [ours, theirs] = [(reply.document as { serial?: number }).serial, zone.edited_serial];
   if (!ours || !theirs || ours === theirs) return;
+
   const name = wireName(entry.name);
   const text = `zone ${name}: its serial is ${theirs} in PowerDNS and ${ours} in Azimuth, so records may differ: delete it in Azimuth to copy it again`;
-  note(c.draft, c.at, text, { kind: "approximated", zone: name });
+  note(context.draft, context.at, text, { kind: "approximated", zone: name });
 }
 
 type Source = ZoneSource & { readonly say: (text: string) => void };
 
-/** The body that creates the zone, or why there is none. */
-function requestOf(
+/** Builds the request body that creates the zone, or returns the reason why it cannot be copied. */
+function buildZoneRequest(
   source: Source,
   { name, kind, masters }: ZoneEntry,
   zone: ZoneData,
 ): object | string {
   if (kind === "Producer" || kind === "Consumer")
     return "catalogs must be configured in azimuth.yaml";
+
   const isSecondary = kind === "Slave";
   const primaries = isSecondary ? primariesOf(source, masters) : [];
   if (isSecondary && primaries.length === 0) return "it has no primary that can be used";
+
   const rrsets = isSecondary ? [] : acceptedRRsets(source, name, zone);
   if (rrsets === null && isOfGeoip(source.settings, zone)) {
     return "the API of PowerDNS returns none of its records: import pdns.conf into files";
   }
   if (rrsets === null) return "its SOA is missing or disabled";
+
   // The signatures of a presigned zone come with its transfers.
   const isSigned = zone.dnssec && !(isSecondary && isPresigned(source));
   const settings = {
-    ...settingsOf(source, kind, primaries),
-    ...(isSigned && { dnssec: policyOf(source) }),
+    ...buildSettings(source, kind, primaries),
+    ...(isSigned && { dnssec: requireSigningPolicy(source) }),
   };
-  const attributes = attributesOf(source);
-  const sources = new Set(settings.allowUpdate?.map((row) => (row as DraftAccess).prefix));
-  if (sources.size > 0) attributes["ALLOW-DNSUPDATE-FROM"] = JSON.stringify([...sources]);
+
+  const attributes = metadataToAttributes(source);
+  const updatePrefixes = new Set(settings.allowUpdate?.map((row) => (row as DraftAccess).prefix));
+  if (updatePrefixes.size > 0)
+    attributes["ALLOW-DNSUPDATE-FROM"] = JSON.stringify([...updatePrefixes]);
+
   const { account, catalog } = zone;
-  // As a field, `soa_edit_api` would raise the serial.
+  // The real `soa_edit_api` is sent as an attribute, because as a field it would raise the serial.
   return {
     name,
     kind,
@@ -210,14 +248,18 @@ function requestOf(
   };
 }
 
-/** The server does not have the remotes of the draft, so they are given by address. */
-function settingsOf(source: Source, kind: string, primaries: readonly string[]) {
+/**
+ * Builds the zone's settings. The running server does not have the remotes of the draft, so they
+ * are given by address.
+ */
+function buildSettings(source: Source, kind: string, primaries: readonly string[]) {
   const { notify = [], allowTransfer, ...rest } = rulesOf(source, kind);
-  const remoteOf = (id: string) =>
-    source.draft.remotes.values().find((one) => one.id === id)!.fields;
-  const [first] = [...primaries, ...notify].map(remoteOf);
+  const findRemote = (id: string) =>
+    source.draft.remotes.values().find((remote) => remote.id === id)!.fields;
+  const [first] = [...primaries, ...notify].map(findRemote);
   if (first?.source !== undefined) source.say("metadata AXFR-SOURCE is not mapped");
-  const addresses = notify.flatMap((id) => remoteOf(id).addresses);
+
+  const addresses = notify.flatMap((id) => findRemote(id).addresses);
   return {
     ...rest,
     key: first?.key,
@@ -226,7 +268,7 @@ function settingsOf(source: Source, kind: string, primaries: readonly string[]) 
   };
 }
 
-function attributesOf({ metadata, say }: Source): Record<string, string> {
+function metadataToAttributes({ metadata, say }: Source): Record<string, string> {
   const attributes: Record<string, string> = {};
   for (const [kind, values] of metadata) {
     if (!values.some(Boolean)) continue;
@@ -238,8 +280,11 @@ function attributesOf({ metadata, say }: Source): Record<string, string> {
   return attributes;
 }
 
-/** Y3 */
-function policyOf(source: Source): string {
+/**
+ * Returns the id of the signing policy, and notes how to add it and the keys. Until then the zone
+ * is not served (Y3).
+ */
+function requireSigningPolicy(source: Source): string {
   const { draft, name, say } = source;
   const signer = signerOf(source);
   const id = policyId(draft, signer);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The databases of `geoip-database-files`: the places that PowerDNS can name, and what lies where. */
+/**
+ * Reads the databases of PowerDNS's `geoip-database-files`. It lists the places that a record can
+ * distinguish, as a tree of continents, countries and regions, and looks up addresses.
+ */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
@@ -20,7 +23,7 @@ export interface Location {
 }
 
 export interface Databases {
-  /** Files that Azimuth can use in their place. */
+  /** The files that an Azimuth map can use, for locations and for AS numbers. */
   readonly files: { readonly database?: string; readonly asn?: string };
   /** Why a database is not used; null if all are. */
   readonly problem: string | null;
@@ -28,33 +31,40 @@ export interface Databases {
   lookUp(address: string): readonly GeoRecord[];
 }
 
-/** `mmdb:/path;mode=mmap`, or a path whose ending is the driver. */
-function filesOf(setting: string | undefined, folder: string) {
+/**
+ * Parses the setting. An entry is `mmdb:/path;mode=mmap`, or a path whose extension names the
+ * driver.
+ */
+function parseDatabaseFiles(setting: string | undefined, folder: string) {
   return listOf(setting).map((text) => {
     const [, driver, path = ""] = /^(?:(\w+):)?([^;]*)/.exec(text)!;
     return { isLegacy: (driver ?? path.split(".").at(-1)) === "dat", file: resolve(folder, path) };
   });
 }
 
-/** It reads whole files, which takes seconds for cities. */
+/** Reads the whole files, which takes seconds for a database of cities. */
 export function readDatabases(setting: string | undefined, folder: string): Databases {
   let problem: string | null = null;
-  const usable = filesOf(setting, folder).flatMap(({ file, isLegacy }) => {
-    const read = isLegacy ? null : readMmdb(file);
-    if (read?.value) return { file, records: read.value.records };
-    problem ??= `${file} cannot be used (${read?.faults[0]?.detail ?? "it is not an MMDB file"})`;
+  const usable = parseDatabaseFiles(setting, folder).flatMap(({ file, isLegacy }) => {
+    const opened = isLegacy ? null : readMmdb(file);
+    if (opened?.value) return { file, records: opened.value.records };
+    problem ??= `${file} cannot be used (${opened?.faults[0]?.detail ?? "it is not an MMDB file"})`;
     return [];
   });
-  const having = (field: keyof GeoRecord) =>
+
+  const findDatabaseWith = (field: keyof GeoRecord) =>
     usable.find(({ records }) => records.some((record) => record[field]));
-  const places = having("subdivision") ?? having("country");
-  const asns = having("asn");
-  const isBlind = places === undefined && problem === null;
+  const places = findDatabaseWith("subdivision") ?? findDatabaseWith("country");
+  const asns = findDatabaseWith("asn");
+  const locatesNoClient = places === undefined && problem === null;
+
   let readers: readonly Reader<object>[] | undefined;
   return {
     files: { ...(places && { database: places.file }), ...(asns && { asn: asns.file }) },
     problem: places === undefined || asns === undefined ? problem : null,
-    world: isBlind ? { path: "default", codes: [], parts: [] } : worldOf(places?.records),
+    world: locatesNoClient
+      ? { path: "default", codes: [], parts: [] }
+      : buildWorld(places?.records),
     lookUp(address) {
       readers ??= usable.map(({ file }) => new Reader(readFileSync(file)));
       return readers.map((reader) => readRecord(reader.get(address)));
@@ -62,14 +72,20 @@ export function readDatabases(setting: string | undefined, folder: string): Data
   };
 }
 
-/** All countries, since the next version of a database may have more; but only its own regions. */
-function worldOf(records: readonly GeoRecord[] = standardRegions()): Location {
+/**
+ * Builds the tree of places. It has all countries, since the next version of a database may add
+ * some, but only the regions of `records`.
+ */
+function buildWorld(records: readonly GeoRecord[] = listIsoRegions()): Location {
   const byCountry = Map.groupBy(records, ({ country }) => country);
-  const countryOf = (code: string, continent: string): Location => {
-    const own = byCountry.get(code) ?? [];
-    // Databases disagree on the continent of a few countries. The row has ours, the codes theirs.
-    const codes = [own[0]?.continent || continent, code].map((one) => one.toLowerCase());
-    const regions = new Map(own.map((record) => [record.subdivision, record]));
+  const buildCountry = (code: string, continent: string): Location => {
+    const countryRecords = byCountry.get(code) ?? [];
+    // Databases disagree on the continent of a few countries. The path has our continent, and the
+    // codes have the database's.
+    const codes = [countryRecords[0]?.continent || continent, code].map((part) =>
+      part.toLowerCase(),
+    );
+    const regions = new Map(countryRecords.map((record) => [record.subdivision, record]));
     regions.delete("");
     const parts = [...regions.keys()].sort().map((region) => ({
       path: pathOfRecord(regions.get(region)!, "subdivision"),
@@ -78,11 +94,12 @@ function worldOf(records: readonly GeoRecord[] = standardRegions()): Location {
     }));
     return { path: `${continent}/${code}`, codes, parts };
   };
+
   const parts = [...continents.keys()].map((path) => ({
     path,
     codes: [path.toLowerCase()],
     parts: [...countries].flatMap(([code, row]) =>
-      row.continent === path ? countryOf(code, path) : [],
+      row.continent === path ? buildCountry(code, path) : [],
     ),
   }));
   return { path: "default", codes: [], parts };
@@ -91,7 +108,7 @@ function worldOf(records: readonly GeoRecord[] = standardRegions()): Location {
 const load = createRequire(import.meta.url);
 type Standard = typeof import("iso-3166");
 
-function standardRegions(): readonly GeoRecord[] {
+function listIsoRegions(): readonly GeoRecord[] {
   const { iso31662 } = load("iso-3166/2.js") as Standard;
   return iso31662.flatMap(({ code, parent }) => {
     const [country = "", subdivision = ""] = code.split("-");
@@ -99,9 +116,12 @@ function standardRegions(): readonly GeoRecord[] {
   });
 }
 
-/** What `%co` makes of the code of a country: databases of the legacy format have three letters. */
+/**
+ * Creates the function that expands `%co` for a country code. With a legacy database that gives
+ * three letters.
+ */
 export function countryNamer(setting: string | undefined): (code: string) => string {
-  if (!filesOf(setting, "/")[0]?.isLegacy) return (code) => code;
-  const { iso31661Alpha2ToAlpha3: long } = load("iso-3166/1-a2-to-1-a3.js") as Standard;
-  return (code) => long[code.toUpperCase()]?.toLowerCase() ?? code;
+  if (!parseDatabaseFiles(setting, "/")[0]?.isLegacy) return (code) => code;
+  const { iso31661Alpha2ToAlpha3: threeLetterCodes } = load("iso-3166/1-a2-to-1-a3.js") as Standard;
+  return (code) => threeLetterCodes[code.toUpperCase()]?.toLowerCase() ?? code;
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Converts a name whose records depend on the client, on chance or on health: a service of the geoip
- * backend, weighted records, or LUA. A type that is the same for all clients becomes plain records.
+ * Converts a PowerDNS name whose records depend on the client, on chance or on health: a service of
+ * the geoip backend, weighted records, or LUA. Each type of the name becomes a steered name, or
+ * plain records if it is the same for all clients.
  *
  * Invariant
  *   N1  Each type of the name is served, or the name is reported as lost with the reason.
@@ -69,17 +70,20 @@ export function createConverter(draft: Draft, settings: Settings, folder: string
     databases: () => (databases ??= readDatabases(settings.get("geoip-database-files"), folder)),
     evaluator: () =>
       (evaluator ??= openEvaluator(
-        libraryOf(draft, settings, folder),
+        readLuaLibrary(draft, settings, folder),
         settings.get("lua-health-checks-interval"),
       )),
   };
 }
 
-/** Without it, the scripts that need it are lost. */
-function libraryOf(draft: Draft, settings: Settings, folder: string): readonly string[] {
-  const own = settings.get("lua-global-include-dir");
+/**
+ * Reads the scripts of `lua-global-include-dir`. If that fails, only the records that need them are
+ * lost.
+ */
+function readLuaLibrary(draft: Draft, settings: Settings, folder: string): readonly string[] {
+  const includeFolder = settings.get("lua-global-include-dir");
   try {
-    const files = own ? filesIn(resolve(folder, own), /\.lua$/) : [];
+    const files = includeFolder ? filesIn(resolve(folder, includeFolder), /\.lua$/) : [];
     return files.map((file) => readIncluded(file, readText, 0, { file, line: 0 }));
   } catch (error) {
     if (!(error instanceof ImportError)) throw error;
@@ -95,11 +99,11 @@ export interface SourceZone {
   readonly hasLua: boolean;
   readonly isSigned?: boolean;
   readonly negativeTtlSecs: number;
-  /** Those of a name, for `include`. */
+  /** Returns the LUA records of a name, for `include`. */
   luaRecordsOf(owner: string): readonly SourceRecord[];
 }
 
-/** From an SOA whose times are numbers. */
+/** Returns the TTL of negative answers. The SOA's times must be plain numbers. */
 export const negativeTtlOf = (soa: SourceRecord | undefined): number =>
   Math.min(soa?.ttl ?? 0, Number(soa?.content.trim().split(/\s+/).at(-1)) || 0);
 
@@ -112,7 +116,10 @@ export interface SourceName {
   readonly owner: string;
   /** Throws Unconvertible. */
   recordsFor(client: Client): readonly SourceRecord[];
-  /** The same without CNAMEs, for a name that is one for some clients only. */
+  /**
+   * Like `recordsFor`, but with CNAMEs resolved. It is used if the name is a CNAME for some clients
+   * only.
+   */
   flatFor?(client: Client): readonly SourceRecord[];
 }
 
@@ -139,7 +146,7 @@ export async function convertName(
   name: SourceName,
 ): Promise<ConvertedName> {
   const converted: ConvertedName = { lines: [], steered: [] };
-  const attempt = (what: string, convert: () => void): boolean => {
+  const tryConvert = (what: string, convert: () => void): boolean => {
     try {
       convert();
       return true;
@@ -149,70 +156,93 @@ export async function convertName(
       return false;
     }
   };
+
+  // The records of each class of clients. The first are those of the default class.
   const variants: (readonly SourceRecord[])[] = [];
-  attempt("it", () => {
+  tryConvert("it", () => {
     variants.push(...classify(converter.databases, name.recordsFor, JSON.stringify).rows.values());
   });
-  const isAlias = (all: readonly SourceRecord[]) => all.some(({ type }) => type === "CNAME");
+
+  const hasCname = (records: readonly SourceRecord[]) =>
+    records.some(({ type }) => type === "CNAME");
   const { flatFor, ...plain } = name;
-  if (
-    flatFor &&
-    variants.some(isAlias) &&
-    variants.some((all) => all.length > 0 && !isAlias(all))
-  ) {
+  const isCnameForSome = (): boolean =>
+    variants.some(hasCname) && variants.some((records) => records.length > 0 && !hasCname(records));
+  if (flatFor && isCnameForSome()) {
     return convertName(converter, zone, { ...plain, recordsFor: flatFor });
   }
+
   const hasLua = variants.flat().some(({ kind }) => kind === "lua");
   if (hasLua && !zone.hasLua) {
     const text = `zone ${zone.name}: its LUA records are left out: PowerDNS does not run them`;
     note(converter.draft, { ...name.at, line: 0 }, text, { kind: "none" });
   }
+
   const evaluate = hasLua && zone.hasLua ? await converter.evaluator() : null;
   const isServed = ({ kind }: SourceRecord): boolean => kind !== "lua" || evaluate !== null;
-  const types = new Set(variants.flatMap((all) => all.filter(isServed).map(({ type }) => type)));
-  // Such a record is only there to be included.
+  const types = new Set(
+    variants.flatMap((records) => records.filter(isServed).map(({ type }) => type)),
+  );
+  // A record with the answer type LUA exists only to be included by other scripts.
   if (types.delete("LUA") && types.size === 0) {
     const text =
       "it has only LUA code that other records include, so it gets NXDOMAIN instead of an empty answer";
     say(converter, zone, name, "approximated", text);
   }
+
   const reflecting: SourceRecord[] = [];
   for (const type of types) {
-    const own = (all: readonly SourceRecord[]) =>
-      all.filter((one) => one.type === type && isServed(one));
-    const isAlike = new Set(variants.map((all) => JSON.stringify(own(all)))).size === 1;
-    const usual = own(variants[0]!);
-    if (isAlike && usual.length === 1 && isReflecting(usual[0]!)) {
-      const loss = `${type} is left out: it uses ${usual[0]!.content}, which cannot be signed in advance`;
+    const filterType = (records: readonly SourceRecord[]) =>
+      records.filter((record) => record.type === type && isServed(record));
+    const isSameForAll =
+      new Set(variants.map((records) => JSON.stringify(filterType(records)))).size === 1;
+    const defaultRecords = filterType(variants[0]!);
+    if (isSameForAll && defaultRecords.length === 1 && isReflecting(defaultRecords[0]!)) {
+      const loss = `${type} is left out: it uses ${defaultRecords[0]!.content}, which cannot be signed in advance`;
       if (zone.isSigned) say(converter, zone, name, "lost", loss);
-      else reflecting.push(usual[0]!);
+      else reflecting.push(defaultRecords[0]!);
       continue;
     }
-    const recordsFor = (client: Client) => own(isAlike ? variants[0]! : name.recordsFor(client));
+
+    const recordsFor = (client: Client) =>
+      filterType(isSameForAll ? variants[0]! : name.recordsFor(client));
     const conversion = { converter, zone, type, evaluate };
-    const isDone = attempt(type, () => {
+    const isDone = tryConvert(type, () => {
       if (type === "CNAME" && types.size > 1) throw new Unconvertible("the name has other records");
       convertType(conversion, { ...name, recordsFor }, converted);
     });
-    const fixed = usual.filter(({ kind }) => kind !== "lua");
-    if (isDone || !isAlike || !hasLua || type === "CNAME" || fixed.length === 0) continue;
-    attempt(type, () => convertType(conversion, { ...name, recordsFor: () => fixed }, converted));
+
+    // If a script could not be converted, the plain records beside it are still served.
+    const fixed = defaultRecords.filter(({ kind }) => kind !== "lua");
+    if (isDone || !isSameForAll || !hasLua || type === "CNAME" || fixed.length === 0) continue;
+    tryConvert(type, () =>
+      convertType(conversion, { ...name, recordsFor: () => fixed }, converted),
+    );
   }
+
+  addReflectLine(converter, zone, name, reflecting, converted);
+  return converted;
+}
+
+/** Joins the records that return the client's address into one REFLECT record, and notes how its TTLs differ. */
+function addReflectLine(
+  converter: Converter,
+  zone: SourceZone,
+  name: SourceName,
+  reflecting: readonly SourceRecord[],
+  converted: ConvertedName,
+): void {
   if (reflecting.length > 0)
     converted.lines.push(writeReflectLine(name.owner, reflecting, converter.settings));
+
   const ttls = reflecting.map(({ ttl }) => ttl);
   const denial = describeShorterDenial(Math.min(...ttls), zone.negativeTtlSecs);
   if (denial !== null && reflecting.some(({ type }) => type !== "TXT"))
     say(converter, zone, name, "approximated", denial);
-  if (new Set(ttls).size > 1)
-    say(
-      converter,
-      zone,
-      name,
-      "approximated",
-      "all records that return the client's address get the lowest of their TTLs",
-    );
-  return converted;
+  if (new Set(ttls).size > 1) {
+    const text = "all records that return the client's address get the lowest of their TTLs";
+    say(converter, zone, name, "approximated", text);
+  }
 }
 
 interface Conversion {
@@ -222,6 +252,7 @@ interface Conversion {
   readonly evaluate: Evaluate | null;
 }
 
+/** The answer for one class of clients. */
 interface Outcome extends Answer {
   readonly ttl: number;
   readonly isHost: boolean;
@@ -234,24 +265,33 @@ const APPROXIMATIONS: Readonly<Record<string, string>> = {
   nearest: "distances are measured in another way, so some clients get another address",
 };
 
+/** Converts one type of a name, and adds the plain records or the steered name to `out`. */
 function convertType(conversion: Conversion, name: SourceName, out: ConvertedName): void {
   const { converter, zone, type } = conversion;
   const { at, owner } = name;
-  const outcomeFor = (client: Client) => outcomeOf(conversion, name.recordsFor(client), client);
-  const classes = classify(converter.databases, outcomeFor, keyOf);
+  const outcomeFor = (client: Client) =>
+    computeOutcome(conversion, name.recordsFor(client), client);
+  const classes = classify(converter.databases, outcomeFor, serializeOutcome);
   const outcomes = [...classes.rows.values()];
-  const usual = outcomes[0]!;
-  const isPlain = usual.tiers.length === 1 && usual.tiers[0]!.kind === "all" && !usual.isHost;
+  const defaultOutcome = outcomes[0]!;
+
+  const isPlain =
+    defaultOutcome.tiers.length === 1 &&
+    defaultOutcome.tiers[0]!.kind === "all" &&
+    !defaultOutcome.isHost;
   const selections = outcomes.flatMap(({ tiers }) => tiers);
-  if (isPlain && outcomes.every((one) => keyOf(one) === keyOf(usual))) {
-    const data = usual.tiers[0]!.items.map(({ value }) => dataOf(type, value));
-    out.lines.push(...data.map((one) => `${owner} ${usual.ttl} IN ${type} ${one}\n`));
+  if (
+    isPlain &&
+    outcomes.every((outcome) => serializeOutcome(outcome) === serializeOutcome(defaultOutcome))
+  ) {
+    const data = defaultOutcome.tiers[0]!.items.map(({ value }) => contentToRdata(type, value));
+    out.lines.push(...data.map((rdata) => `${owner} ${defaultOutcome.ttl} IN ${type} ${rdata}\n`));
   } else {
     if (UNSTEERED.test(type)) throw new Unconvertible("this type cannot be steered");
     const isEmpty = ({ tiers }: Outcome): boolean => tiers.at(-1)!.items.length === 0;
-    const endsEmpty = outcomes.some((one) => one.tiers.length > 1 && isEmpty(one));
+    const endsEmpty = outcomes.some((outcome) => outcome.tiers.length > 1 && isEmpty(outcome));
     const rows = [...classes.rows].map(
-      ([row, one]) => [row, setsOf(conversion, one, endsEmpty)] as const,
+      ([row, outcome]) => [row, buildRecordSets(conversion, outcome, endsEmpty)] as const,
     );
     const isNearest = selections.some(({ kind }) => kind === "nearest");
     out.steered.push({
@@ -260,15 +300,17 @@ function convertType(conversion: Conversion, name: SourceName, out: ConvertedNam
       types: [type],
       route: { rows: new Map(rows) },
       geography: { ...classes.geography, ...(isNearest && converter.databases().files) },
-      ttlSecs: (outcomes.find((one) => one.tiers[0]!.items.length > 0) ?? usual).ttl,
+      ttlSecs: (outcomes.find((outcome) => outcome.tiers[0]!.items.length > 0) ?? defaultOutcome)
+        .ttl,
       ...(outcomes.some(isEmpty) && { negativeTtlSecs: zone.negativeTtlSecs }),
       ...(endsEmpty && { allDown: "none" }),
       byResolver: !isOn(converter.settings, "edns-subnet-processing"),
     });
   }
+
   const differences = [
     ...classes.differences,
-    ...outcomes.flatMap((one) => one.differences),
+    ...outcomes.flatMap((outcome) => outcome.differences),
     ...selections.flatMap(({ kind }) => APPROXIMATIONS[kind] ?? []),
   ];
   for (const text of differences) say(converter, zone, name, "approximated", text);
@@ -276,38 +318,42 @@ function convertType(conversion: Conversion, name: SourceName, out: ConvertedNam
 
 const UNSTEERED = /^(?:NS|SOA|DNAME|ALIAS|C?DS|C?DNSKEY|RRSIG|NSEC.*)$/;
 
-/** Thousands of regions share a few answers of a script. */
-const keys = new WeakMap<Answer["tiers"], string>();
+/** Caches the JSON of tiers, because thousands of regions share a few answers of a script. */
+const tierTexts = new WeakMap<Answer["tiers"], string>();
 
-function keyOf({ tiers, ttl, isHost, differences }: Outcome): string {
-  if (!keys.has(tiers)) keys.set(tiers, JSON.stringify(tiers));
-  return `${ttl} ${isHost} ${differences} ${keys.get(tiers)}`;
+function serializeOutcome({ tiers, ttl, isHost, differences }: Outcome): string {
+  if (!tierTexts.has(tiers)) tierTexts.set(tiers, JSON.stringify(tiers));
+  return `${ttl} ${isHost} ${differences} ${tierTexts.get(tiers)}`;
 }
 
-function outcomeOf(
+function computeOutcome(
   { converter, zone, type, evaluate }: Conversion,
   records: readonly SourceRecord[],
   client: Client,
 ): Outcome {
   for (const { problem } of records) if (problem !== undefined) throw new Unconvertible(problem);
-  const codeOf = (record: SourceRecord) => scriptOf(record, converter.settings);
+
+  const readCode = (record: SourceRecord) => scriptOf(record, converter.settings);
   const include = (label: string) =>
-    zone.luaRecordsOf(`${wireName(label)}.${zone.name}.`).map(codeOf);
+    zone.luaRecordsOf(`${wireName(label)}.${zone.name}.`).map(readCode);
   const answers = records.flatMap((record): Answer | [] => {
     if (record.kind !== "lua") return [];
-    return evaluate!({ code: codeOf(record), zone: zone.name, include }, client);
+    return evaluate!({ code: readCode(record), zone: zone.name, include }, client);
   });
-  const drawn = records.filter(({ weight }) => weight !== undefined);
-  if (drawn.some(({ kind }) => kind === "lua"))
+
+  const weighted = records.filter(({ weight }) => weight !== undefined);
+  if (weighted.some(({ kind }) => kind === "lua"))
     throw new Unconvertible("weights on LUA records are not supported");
   const fixed = records.filter(({ kind, weight }) => kind !== "lua" && weight === undefined);
-  const items = drawn.map(({ content, weight = 1 }) => ({ value: content, weight }));
-  const only = (tier: Selection) => ({ tiers: [tier], differences: [] });
-  if (drawn.length > 0) answers.push(only({ kind: "random", count: 1, items }));
-  if (fixed.length > 0) answers.push(only(allOf(fixed.map(({ content }) => content))));
+  const items = weighted.map(({ content, weight = 1 }) => ({ value: content, weight }));
+  const answerWithTier = (tier: Selection) => ({ tiers: [tier], differences: [] });
+  if (weighted.length > 0) answers.push(answerWithTier({ kind: "random", count: 1, items }));
+  if (fixed.length > 0) answers.push(answerWithTier(allOf(fixed.map(({ content }) => content))));
+
   const ttl = Math.min(...records.map((record) => record.ttl));
   const isHost = records.some(({ kind }) => kind === "host");
   if (answers.length === 1) return { ...answers[0]!, ttl, isHost };
+
   const tiers = answers.flatMap((answer) => answer.tiers);
   if (tiers.length > answers.length || tiers.some(({ kind }) => kind !== "all")) {
     throw new Unconvertible(`it joins the answers of several ${type} records, of which one varies`);
@@ -317,27 +363,40 @@ function outcomeOf(
   return { tiers: [allOf(values)], differences, ttl, isHost };
 }
 
-/** `endsEmpty`: the name has no answer when all is down. Otherwise that is the first tier. */
-function setsOf(conversion: Conversion, outcome: Outcome, endsEmpty: boolean): RecordSet[] {
+/**
+ * Converts the tiers to record sets. `endsEmpty` means that the name has no answer when all
+ * addresses are down. Otherwise Azimuth falls back on the first tier, so a last tier that repeats
+ * it is dropped.
+ */
+function buildRecordSets(
+  conversion: Conversion,
+  outcome: Outcome,
+  endsEmpty: boolean,
+): RecordSet[] {
   const { type, converter } = conversion;
   const { tiers, ttl: ttlSecs, isHost } = outcome;
-  const isImplied =
+  const isLastImplied =
     !endsEmpty && tiers.length > 1 && outlineOf(tiers[0]!) === outlineOf(tiers.at(-1)!);
-  const own = (isImplied ? tiers.slice(0, -1) : tiers).filter(({ items }) => items.length > 0);
-  return own.map(({ kind, count, items: listed }, i): RecordSet => {
-    // Rows have the same sets in other orders, and should share their pools.
+  const usedTiers = (isLastImplied ? tiers.slice(0, -1) : tiers).filter(
+    ({ items }) => items.length > 0,
+  );
+
+  return usedTiers.map(({ kind, count, items: listed }, i): RecordSet => {
+    // Sorted, because rows may have the same set in different orders, and should share their pool.
     const items = listed.toSorted((a, b) => (a.value < b.value ? -1 : 1));
     const isChecked = items.some(({ checks }) => checks !== undefined);
-    const isAmongMany = isChecked && own.length > 2;
-    const label = isAmongMany ? items[0]!.value : i > 0 && !isChecked ? "last-resort" : null;
+    const isAmongMany = isChecked && usedTiers.length > 2;
+    const fallbackLabel = i > 0 && !isChecked ? "last-resort" : null;
+    const label = isAmongMany ? items[0]!.value : fallbackLabel;
     const common = { ttlSecs, ...(label !== null && { label }) };
     if (kind === "all" && !isHost && !isChecked) {
-      const data = items.map(({ value }) => dataOf(type, value));
+      const data = items.map(({ value }) => contentToRdata(type, value));
       return { ...setOf(type, data), ...common };
     }
+
     const members = items.map(({ value, ...rest }): Member => {
-      const site = kind === "nearest" && { site: siteOf(converter.databases(), value) };
-      const data = isHost ? { host: wireName(value) } : memberOf(type, dataOf(type, value));
+      const site = kind === "nearest" && { site: locateSite(converter.databases(), value) };
+      const data = isHost ? { host: wireName(value) } : memberOf(type, contentToRdata(type, value));
       return { ...data, ...rest, ...site };
     });
     const isNearest = kind === "nearest";
@@ -345,27 +404,32 @@ function setsOf(conversion: Conversion, outcome: Outcome, endsEmpty: boolean): R
   });
 }
 
-/** PowerDNS takes an address that its databases lack to be at 0°, 0°. */
-function siteOf(databases: Databases, address: string): ImportedPop {
+/**
+ * Locates an address for `pickclosest`. PowerDNS assumes 0°, 0° for an address that its databases
+ * lack.
+ */
+function locateSite(databases: Databases, address: string): ImportedPop {
   if (parseAddress(address) === null) throw new Unconvertible(`${address} is not an address`);
-  const found = databases.lookUp(address).find(({ latitude }) => latitude !== null);
-  if (found === undefined && databases.problem !== null) {
+  const record = databases.lookUp(address).find(({ latitude }) => latitude !== null);
+  if (record === undefined && databases.problem !== null) {
     throw new Unconvertible(`the place of ${address} is unknown, since ${databases.problem}`);
   }
-  if (found === undefined) return { name: "unknown" };
-  const name = (found.city || found.country || address).toLowerCase();
-  return { name, latitude: found.latitude!, longitude: found.longitude! };
+  if (record === undefined) return { name: "unknown" };
+
+  const name = (record.city || record.country || address).toLowerCase();
+  return { name, latitude: record.latitude!, longitude: record.longitude! };
 }
 
-/** A content as the data of a zone file. Throws Unconvertible. */
-function dataOf(type: string, content: string): string {
-  // Each row of a script repeats its addresses, and the reader of all types is slow to start.
+/** Converts the content of a PowerDNS record to zone file syntax. Throws Unconvertible. */
+function contentToRdata(type: string, content: string): string {
+  // Addresses take a fast path: each row repeats them, and the general parser is slow to start.
   const family = parseAddress(content)?.family;
   if (family !== undefined && type === (family === 4 ? "A" : "AAAA")) return plainAddress(content);
+
   const number = typeNumber(type);
   if (number <= 0) throw new Unconvertible("Azimuth does not support this type");
   const text = type === "TXT" && !content.startsWith('"') ? `"${content}"` : content;
-  const read = rdataFromText(number, text, ROOT_NAME);
-  if ("error" in read) throw new Unconvertible(read.error);
-  return rdataToText(number, read.rdata);
+  const parsed = rdataFromText(number, text, ROOT_NAME);
+  if ("error" in parsed) throw new Unconvertible(parsed.error);
+  return rdataToText(number, parsed.rdata);
 }

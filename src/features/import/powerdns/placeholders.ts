@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The placeholders of the geoip backend, such as `%cc`, in names of services and in records. */
+/**
+ * Expands the placeholders of PowerDNS's geoip backend, such as `%cc` for the client's country, in
+ * service templates and in records.
+ */
 import { ALL_V6, type Client, Unconvertible } from "./clients.ts";
 
 export interface Mapping {
@@ -14,7 +17,10 @@ const IS_V6 = { networks: [ALL_V6] };
 /** City, AS number and provider. */
 const TOO_FINE = ["%ci", "%as", "%na"];
 
-/** With `differs`, what is finer than a region counts as unknown. Throws Unconvertible. */
+/**
+ * If `differs` is given, placeholders finer than a region become "unknown" and are reported to it.
+ * Otherwise they throw Unconvertible, like all others that are not known at import.
+ */
 export function expand(
   text: string,
   client: Client,
@@ -29,6 +35,7 @@ export function expand(
     if (word === "%co") return mapping.countryName(place(1));
     if (word === "%re") return place(2);
     if (word === "%af") return client.ask(IS_V6) ? "v6" : "v4";
+
     if (word === "%mp") {
       for (const format of mapping.formats) {
         const value = mapping.values.get(
@@ -38,6 +45,7 @@ export function expand(
       }
       return "unknown";
     }
+
     if (differs === undefined || !TOO_FINE.includes(word)) {
       throw new Unconvertible(`it uses ${word}, which is not known at import`);
     }

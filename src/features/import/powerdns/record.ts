@@ -1,16 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Records as PowerDNS stores them. That of LUA has a type, and a script in one or more pairs of quotes. */
+/**
+ * The records of PowerDNS as the importer handles them, and the parsing of LUA records. The content
+ * of a LUA record is the type of its answers, then a script in one or more quoted parts.
+ */
 import { isOn, type Settings } from "./access.ts";
 
 export interface SourceRecord {
-  /** In upper case. That of a LUA record is the one of its answers. */
+  /** In upper case. For a LUA record it is the type of its answers. */
   readonly type: string;
   readonly ttl: number;
   /** As PowerDNS stores it: all names are complete. */
   readonly content: string;
   /** `lua`: the content is a script in quotes. `host`: it is a name whose addresses are meant. */
   readonly kind?: "lua" | "host";
-  /** One of the records with a weight is drawn. */
+  /** Among the records with a weight, one is chosen at random. */
   readonly weight?: number;
   /** Why it cannot be converted. */
   readonly problem?: string;
@@ -25,12 +28,14 @@ export function luaRecord(content: string, ttl: number): SourceRecord {
 const PART_MAX = 255;
 const JOIN = "lua-records-insert-whitespace";
 
-/** A record is asked for thousands of regions. */
+/** Caches the scripts, because a record is evaluated for thousands of regions. */
 const scripts = new WeakMap<SourceRecord, string>();
 
 /**
- * Escapes are left to Lua. Before version 5 parts are joined with a space, and from then on without.
- * A pdns.conf does not tell its version, but only a part that was cut is harmed by a space.
+ * Joins the quoted parts of a LUA record into its script. Escapes are left to Lua. PowerDNS before
+ * version 5 joins them with a space, and later versions without. A pdns.conf does not show its
+ * version, so without the setting a space is added except after a part that was cut, where it would
+ * do harm.
  */
 export function scriptOf(record: SourceRecord, settings: Settings): string {
   if (scripts.has(record)) return scripts.get(record)!;

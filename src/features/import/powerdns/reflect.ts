@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Records of the geoip backend that hold nothing but the client's address become one REFLECT record. */
+/**
+ * Converts the records of PowerDNS's geoip backend that hold nothing but the client's address to
+ * one REFLECT record.
+ */
 import { isOn, type Settings } from "./access.ts";
 import type { SourceRecord } from "./record.ts";
 

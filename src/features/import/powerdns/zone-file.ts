@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The RRsets of PowerDNS as a zone file, and the LUA records among them as policies.
+ * Converts the RRsets that the API of PowerDNS returns to a zone file, and the LUA records among
+ * them to policies.
  *
  * Invariant
  *   Z1  Each record is served, or is both a comment in the file and a note.
@@ -32,7 +33,10 @@ import { convertLuaNames } from "./lua/names.ts";
 import type { Converter } from "./names.ts";
 import { absolute } from "./zone-text.ts";
 
-/** PowerDNS keeps no NSEC of a zone that was signed elsewhere, so the others would be of no use. */
+/**
+ * The types that are left out of a signed zone. PowerDNS keeps no NSEC of a zone that was signed
+ * elsewhere, so its signatures would be of no use.
+ */
 export const SIGNING_TYPES: ReadonlySet<string> = new Set(["RRSIG", "NSEC", "NSEC3", "NSEC3PARAM"]);
 
 export interface ZoneFile {
@@ -40,7 +44,7 @@ export interface ZoneFile {
   readonly steer: Readonly<Record<string, string | object>>;
 }
 
-/** Null if the zone has no SOA, with which PowerDNS does not serve it either. */
+/** Returns null if the zone has no SOA, in which case PowerDNS does not serve it either. */
 export async function convertRecords(
   converter: Converter,
   source: ZoneSource,
@@ -53,11 +57,13 @@ export async function convertRecords(
     equalName(lowerName(nameFromText(name) ?? ROOT_NAME), apex) &&
     records.some(({ disabled }) => !disabled);
   if (!zone.rrsets.some(isSoa)) return null;
+
   const steer: Record<string, object> = {};
   const hasDynamics = zone.rrsets.some(({ type }) => type === "LUA");
   const maps = hasDynamics ? new SharedMaps(draft.steering.maps, draft.steering.policies) : null;
   const lines = zone.account ? [`; account: ${JSON.stringify(zone.account)}\n`] : [];
-  // PowerDNS sorts them backwards.
+
+  // PowerDNS lists the RRsets in reverse order. The SOA must come first.
   const rrsets = zone.rrsets.toReversed().sort((a, b) => Number(isSoa(b)) - Number(isSoa(a)));
   const addressed = addressedNames(rrsets);
   const served = rrsets.flatMap(({ name, type, ttl, records }) =>
@@ -67,40 +73,50 @@ export async function convertRecords(
   );
   const inZone = served.filter(({ owner }) => isSubdomain(nameFromText(owner) ?? ROOT_NAME, apex));
   const scripts = await convertLuaNames(converter, source, inZone);
-  for (const { name, type: word, ttl, records, comments } of rrsets) {
+
+  for (const { name, type: typeName, ttl, records, comments } of rrsets) {
     for (const { account, content } of comments) {
       lines.push(`; ${JSON.stringify(account === "" ? content : `${account}: ${content}`)}\n`);
     }
+
     const owner = lowerName(nameFromText(name) ?? ROOT_NAME);
-    const type = typeNumber(word);
-    /** Why the record is left out; null if it is not. */
-    const add = (content: string): string | null => {
+    const type = typeNumber(typeName);
+
+    /** Adds one record. Returns the reason if it is left out, and otherwise null. */
+    const addRecord = (content: string): string | null => {
       if (!isSubdomain(owner, apex)) return "it is not in the zone";
-      if (word === "LUA" && isOfOctoDns(content)) {
+      if (typeName === "LUA" && isOfOctoDns(content)) {
         if (scripts.steers(nameToText(owner))) return "the name has other LUA records";
         return addDynamic(draft, maps!, steer, { apex, owner, ttl, content });
       }
-      if (scripts.replaces({ owner: nameToText(owner), type: word })) {
-        lines.push(`; ${JSON.stringify(`${name} ${ttl} ${word} ${content}`)}\n`);
+
+      if (scripts.replaces({ owner: nameToText(owner), type: typeName })) {
+        lines.push(`; ${JSON.stringify(`${name} ${ttl} ${typeName} ${content}`)}\n`);
         return null;
       }
+
       if (type === Type.ALIAS && addressed.has(name)) return "the name has addresses of its own";
       if (type <= 0) return "Azimuth does not support this type";
-      if (SIGNING_TYPES.has(word)) return "the zone is imported without signatures";
-      const read = rdataFromText(type, content, ROOT_NAME);
-      if ("error" in read) return read.error;
-      // With SOA-EDIT, secondaries have seen another serial than the stored one.
+      if (SIGNING_TYPES.has(typeName)) return "the zone is imported without signatures";
+
+      const parsed = rdataFromText(type, content, ROOT_NAME);
+      if ("error" in parsed) return parsed.error;
+      // With SOA-EDIT, secondaries have seen a different serial from the stored one.
       const serial = type === Type.SOA ? zone.edited_serial : undefined;
-      const rdata = serial ? soaWithSerial(read.rdata, serial) : read.rdata;
+      const rdata = serial ? soaWithSerial(parsed.rdata, serial) : parsed.rdata;
       lines.push(linesOf({ owner, type, ttl, rdatas: [rdata] }));
       return null;
     };
+
     for (const { content, disabled } of records) {
-      const why = disabled ? "it is disabled" : add(content);
+      const why = disabled ? "it is disabled" : addRecord(content);
       if (why === null) continue;
-      lines.push(`; left out: ${JSON.stringify(`${name} ${ttl} ${word} ${content}`)}\n`);
-      const what = SIGNING_TYPES.has(word) ? `each ${word}` : `a record of ${name} ${word}`;
-      const effect = effectOfLeaving(source, apex, { name, type: word, disabled });
+
+      lines.push(`; left out: ${JSON.stringify(`${name} ${ttl} ${typeName} ${content}`)}\n`);
+      const what = SIGNING_TYPES.has(typeName)
+        ? `each ${typeName}`
+        : `a record of ${name} ${typeName}`;
+      const effect = effectOfLeaving(source, apex, { name, type: typeName, disabled });
       note(draft, at, `zone ${zoneName}: ${what} is left out: ${why}`, effect);
     }
   }
@@ -111,7 +127,7 @@ export async function convertRecords(
   return { text: [...lines, ...scripts.lines].join(""), steer: { ...scripts.steer, ...steer } };
 }
 
-/** What clients notice if this record is left out. */
+/** Returns the effect on clients of leaving out this record. */
 export function effectOfLeaving(
   source: ZoneSource,
   apex: Uint8Array,
@@ -124,9 +140,10 @@ export function effectOfLeaving(
   return { kind, zone: source.name, name: wireName(name) };
 }
 
-/** These have their pools and rules in a comment. */
+/** Whether a LUA record was written by octoDNS, which stores its pools and rules in a comment. */
 const isOfOctoDns = (content: string): boolean => content.includes(`";-- octodns-dynamic:`);
 
+/** Returns the names that have an enabled A or AAAA record. */
 export function addressedNames(rrsets: ZoneData["rrsets"]): ReadonlySet<string> {
   return new Set(
     rrsets.flatMap(({ name, type, records }) =>
@@ -142,7 +159,10 @@ interface LuaRecord {
   readonly content: string;
 }
 
-/** Why it is left out; null if it is not. */
+/**
+ * Converts a dynamic record of octoDNS to a policy. Returns the reason if it is left out, and
+ * otherwise null.
+ */
 function addDynamic(
   { steering }: Draft,
   maps: SharedMaps,
@@ -153,10 +173,12 @@ function addDynamic(
   const dynamic = readDynamic(content);
   if (typeof dynamic === "string") return dynamic;
   if (Object.hasOwn(steer, name)) return "a name can have only one dynamic record";
+
   const policy = policyIdOf(nameToText(apex), name);
   const surroundings = { database: { country: "default" }, hasProbe: false };
   const rows = dynamicRows(policy, dynamic, ttl, surroundings);
   if (typeof rows === "string") return rows;
+
   steering.pops.set(OCTODNS, POP_ROW);
   maps.put(...rows.policy, rows.map);
   for (const pool of rows.pools) steering.pools.set(...pool);

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads a zone file as the BIND backend of PowerDNS does, and writes a copy that means the same to us.
+ * Reads a zone file as the BIND backend of PowerDNS does, and writes a copy if Azimuth would read
+ * the original differently.
  *
- * There `$ORIGIN` is absolute without a final dot too. `$INCLUDE` is mere insertion, from the folder
- * of named.conf's `directory`. The first TTL is 3600, a TXT without quotes is one string, and there
- * are LUA records. The copy is one file, and keeps all other text with its comments.
+ * In PowerDNS, `$ORIGIN` is absolute even without a final dot. `$INCLUDE` only inserts text, and is
+ * relative to named.conf's `directory`. The initial TTL is 3600, a TXT without quotes is one
+ * string, and there are LUA records. The copy is a single file, and keeps all other text with its
+ * comments.
  */
 import { join, resolve } from "node:path";
 import { tokenText, tokenTtl } from "../../../dns/protocol/fields.ts";
@@ -41,9 +43,9 @@ export interface WrittenRecord {
 
 export interface ZoneText {
   readonly records: readonly WrittenRecord[];
-  /** The file cannot be served as it is. */
+  /** Whether Azimuth cannot serve the file as it is. */
   readonly needsCopy: boolean;
-  /** With these records as comments. */
+  /** Returns the text of the copy, with the matching records turned into comments. */
   textWithout(isLeftOut: (record: WrittenRecord) => boolean): string;
 }
 
@@ -60,13 +62,16 @@ interface State {
   needsCopy: boolean;
   origin: string;
   owner: string;
-  /** Of `$TTL`, and of the last record that has one. */
+  /** `ttl` is from `$TTL`. `ttlLast` is that of the last record with an explicit TTL. */
   ttl: number | null;
   ttlLast: number | null;
 }
 
-const TTL_FIRST = 3600;
-/** Of one zone: a few files that include each other twice would never end. */
+const INITIAL_TTL = 3600;
+/**
+ * The most included files of one zone. A few files that each include the next twice would take for
+ * ever.
+ */
 const FILES_MAX = 1000;
 
 /** Throws an ImportError if a file cannot be read. */
@@ -83,29 +88,32 @@ export function readZoneText(file: string, zone: string, directory: string): Zon
     ttl: null,
     ttlLast: null,
   };
+
   scanFile(state, file, 0, { file, line: 0 });
   const { pieces, needsCopy } = state;
   const textWithout: ZoneText["textWithout"] = (isLeftOut) => {
     let isAfterGap = false;
     const texts = pieces.map(({ text, record }) => {
       if (record === undefined) return text;
-      const whole = isAfterGap && /^\s/.test(text) ? `${record.owner}${text}` : text;
+      // After a record that became a comment, a blank owner must be written out.
+      const withOwner = isAfterGap && /^\s/.test(text) ? `${record.owner}${text}` : text;
       isAfterGap = isLeftOut(record);
-      return isAfterGap ? text.replace(/^(?=.)/gm, "; ") : whole;
+      return isAfterGap ? text.replace(/^(?=.)/gm, "; ") : withOwner;
     });
     return texts.join("");
   };
+
   return { records: pieces.flatMap(({ record }) => record ?? []), needsCopy, textWithout };
 }
 
-/** The path of a zone file that an import writes. */
+/** Adds a zone file to the files that the import writes, and returns its path. */
 export function addZoneFile({ files, zonesFolder }: Draft, zone: string, text: string): string {
   const path = join(zonesFolder, `${idOf(absolute(zone, "."))}zone`);
   files.push({ path, text });
   return path;
 }
 
-/** For `import bind`: the file of a zone of type `native`, or its copy. */
+/** For `import bind`: returns the file of a zone of type `native`, or a copy if it needs one. */
 export function nativeFile(draft: Draft, zone: string, file: string, directory: string): string {
   try {
     const { records, needsCopy, textWithout } = readZoneText(file, zone, directory);
@@ -135,11 +143,14 @@ export function addCopy(draft: Draft, zone: string, file: string, text: string):
   return path;
 }
 
-/** A name in lower case, with its final dot. One that is none stays, for the check to report. */
+/**
+ * Returns a name in lower case, with its final dot. An invalid name is kept, so that the check
+ * reports it.
+ */
 export function absolute(name: string, origin: string): string {
   if (name === "@") return origin;
-  const isWhole = /(?:^|[^\\])\.$/.test(name);
-  const text = isWhole ? name : `${name}.${origin === "." ? "" : origin}`;
+  const isAbsolute = /(?:^|[^\\])\.$/.test(name);
+  const text = isAbsolute ? name : `${name}.${origin === "." ? "" : origin}`;
   const wire = nameFromText(text);
   return wire === null ? text : nameToText(lowerName(wire));
 }
@@ -147,29 +158,31 @@ export function absolute(name: string, origin: string): string {
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 function scanFile(state: State, file: string, depth: number, from: Place): void {
-  const whole = readIncluded(file, readOctets, depth, from);
-  const octets = Buffer.from(whole.endsWith("\n") ? whole : `${whole}\n`);
-  const t = createTokeniser();
-  for (; ; startNextEntry(t)) {
-    const got = nextEntry(t, octets, octets.length, true);
-    if (got === Entry.END) return;
-    const text = decoder.decode(octets.subarray(t.start, t.at));
-    const at = { file, line: t.startLine };
+  const source = readIncluded(file, readOctets, depth, from);
+  const octets = Buffer.from(source.endsWith("\n") ? source : `${source}\n`);
+  const tokeniser = createTokeniser();
+
+  for (; ; startNextEntry(tokeniser)) {
+    const status = nextEntry(tokeniser, octets, octets.length, true);
+    if (status === Entry.END) return;
+
+    const text = decoder.decode(octets.subarray(tokeniser.start, tokeniser.at));
+    const at = { file, line: tokeniser.startLine };
     // Broken entries stay, so that the check reports them.
-    if (got !== Entry.READY || t.list.count === 0) state.pieces.push({ text });
-    else if (text.startsWith("$")) directive(state, t.list, { text, at, depth });
-    else record(state, t.list, { text, at, depth });
+    if (status !== Entry.READY || tokeniser.list.count === 0) state.pieces.push({ text });
+    else if (text.startsWith("$")) handleDirective(state, tokeniser.list, { text, at, depth });
+    else handleRecord(state, tokeniser.list, { text, at, depth });
   }
 }
 
-interface Written {
+interface WrittenEntry {
   readonly text: string;
   readonly at: Place;
-  /** Of includes. */
+  /** How deeply its file is included. */
   readonly depth: number;
 }
 
-function directive(state: State, list: TokenList, { text, at, depth }: Written): void {
+function handleDirective(state: State, list: TokenList, { text, at, depth }: WrittenEntry): void {
   const word = list.count > 1 ? tokenText(list, 0).toUpperCase() : "";
   if (word === "$INCLUDE") {
     const file = resolve(state.directory, tokenText(list, 1));
@@ -177,10 +190,12 @@ function directive(state: State, list: TokenList, { text, at, depth }: Written):
     state.fileCount += 1;
     if (state.fileCount > FILES_MAX) throw new ImportError(at, `more than ${FILES_MAX} files`);
     scanFile(state, file, depth + 1, at);
-    const isPlain = folderOf(file) === state.folder && state.directory === state.folder;
-    if (!isPlain || list.count > 2 || state.origin !== origin) state.needsCopy = true;
+
+    const isInSameFolder = folderOf(file) === state.folder && state.directory === state.folder;
+    if (!isInSameFolder || list.count > 2 || state.origin !== origin) state.needsCopy = true;
     return;
   }
+
   if (word === "$TTL") state.ttl = Math.max(0, tokenTtl(list, 1));
   if (word === "$ORIGIN") state.origin = absolute(tokenText(list, 1), ".");
   const isRelative = word === "$ORIGIN" && !tokenText(list, 1).endsWith(".");
@@ -188,16 +203,18 @@ function directive(state: State, list: TokenList, { text, at, depth }: Written):
   state.pieces.push({ text: isRelative ? `$ORIGIN ${state.origin}\n` : text });
 }
 
-function record(state: State, list: TokenList, { text, at }: Written): void {
+function handleRecord(state: State, list: TokenList, { text, at }: WrittenEntry): void {
   const isBlank = /^\s/.test(text);
   if (!isBlank) state.owner = absolute(tokenText(list, 0), state.origin);
-  const before = state.pieces.findLast((piece) => piece.record)?.record;
-  if (isBlank && before !== undefined && before.at.file !== at.file) state.needsCopy = true;
+  const previous = state.pieces.findLast((piece) => piece.record)?.record;
+  if (isBlank && previous !== undefined && previous.at.file !== at.file) state.needsCopy = true;
+
   let next = isBlank ? 0 : 1;
-  let written: number | null = null;
+  let writtenTtl: number | null = null;
   for (; next < list.count && /^(?:\d|IN$)/i.test(tokenText(list, next)); next += 1) {
-    if (/^\d/.test(tokenText(list, next))) written = Math.max(0, tokenTtl(list, next));
+    if (/^\d/.test(tokenText(list, next))) writtenTtl = Math.max(0, tokenTtl(list, next));
   }
+
   const type = next < list.count ? tokenText(list, next).toUpperCase() : "";
   const words = Array.from({ length: Math.max(0, list.count - next - 1) }, (_, i) => {
     const word = decoder.decode(
@@ -205,15 +222,18 @@ function record(state: State, list: TokenList, { text, at }: Written): void {
     );
     return list.flags[next + 1 + i]! & TOKEN_QUOTED ? `"${word}"` : word;
   });
-  const isLoose = type === "TXT" && words.length > 1 && !words.join("").includes('"');
-  const content = isLoose ? `"${words.join(" ")}"` : words.join(" ");
-  const isGuessed = written === null && state.ttl === null;
-  if (type === "LUA" || isLoose || (isGuessed && state.ttlLast === null)) state.needsCopy = true;
-  state.ttlLast = written ?? state.ttlLast;
-  const ttl = written ?? state.ttl ?? state.ttlLast ?? TTL_FIRST;
+
+  const isUnquotedTxt = type === "TXT" && words.length > 1 && !words.join("").includes('"');
+  const content = isUnquotedTxt ? `"${words.join(" ")}"` : words.join(" ");
+  const inheritsLastTtl = writtenTtl === null && state.ttl === null;
+  if (type === "LUA" || isUnquotedTxt || (inheritsLastTtl && state.ttlLast === null))
+    state.needsCopy = true;
+  state.ttlLast = writtenTtl ?? state.ttlLast;
+  const ttl = writtenTtl ?? state.ttl ?? state.ttlLast ?? INITIAL_TTL;
   const { owner, origin } = state;
-  // The record before may become a comment, and its TTL with it.
-  const timed = isGuessed ? text.replace(/^\S*/, (name) => `${name} ${ttl}`) : text;
-  const own = isLoose ? `${owner} ${ttl} IN ${type} ${content}\n` : timed;
-  state.pieces.push({ text: own, record: { at, owner, origin, type, ttl, content } });
+
+  // Write the TTL out, because the record that it is inherited from may become a comment.
+  const withTtl = inheritsLastTtl ? text.replace(/^\S*/, (name) => `${name} ${ttl}`) : text;
+  const newText = isUnquotedTxt ? `${owner} ${ttl} IN ${type} ${content}\n` : withTtl;
+  state.pieces.push({ text: newText, record: { at, owner, origin, type, ttl, content } });
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `azimuth import route53`: converts the lists of `aws route53` to azimuth.yaml and zone files. It
- * needs no credentials, and asks nobody.
+ * `azimuth import route53`: converts the JSON output of `aws route53` to azimuth.yaml and zone
+ * files. It needs no credentials, and makes no network requests.
  *
  * Names with a routing policy are steered, and so are the aliases that lead to them. All other sets
  * become records as in any import of a zone.
@@ -37,11 +37,12 @@ import { CLOUDFRONT, isCloudFront, type RoutingContext, tiersOf, Unservable } fr
 import { notePrivateTargets } from "./targets.ts";
 
 export function importRoute53(path: string, read: ReadText, zonesFolder?: string): Imported {
-  return imported(path, (draft) => fill(draft, path, readExport(path, read)), zonesFolder);
+  return imported(path, (draft) => fillDraft(draft, path, readExport(path, read)), zonesFolder);
 }
 
-/** The server in the SOA of every private zone. */
+/** The name server in the SOA of every private zone of Route 53. */
 const PRIVATE_SERVER = "ns-1536.awsdns-00.co.uk.";
+/** The most record sets that are visited for one name. */
 const SETS_MAX = 10_000;
 
 type Sets = readonly Route53Set[];
@@ -54,21 +55,28 @@ interface Zone {
   readonly source: Pick<RoutingContext, "checks" | "collectionOf" | "find">;
 }
 
-function fill(draft: Draft, path: string, { zones, checks, collections }: Export): void {
+function fillDraft(draft: Draft, path: string, { zones, checks, collections }: Export): void {
   draft.listen.push("*:53");
-  const used = new Set(
+  const usedCollections = new Set(
     zones.flatMap(({ sets }) =>
       sets.flatMap(({ routing }) => (routing?.kind === "cidr" ? routing.collectionId : [])),
     ),
   );
+
+  // A collection is found by its id in the file's name. If there is only one of each, the name does
+  // not matter.
   const collectionOf = (id: string) =>
-    [...collections].find(([file]) => file.includes(id) || used.size * collections.size === 1)?.[1];
+    [...collections].find(
+      ([file]) => file.includes(id) || usedCollections.size * collections.size === 1,
+    )?.[1];
+
   for (const { file, sets } of zones) {
     const at = { file, line: 0 };
     const soa = sets.find(({ type }) => type === "SOA");
     if (soa === undefined || nameFromText(soa.name) === null) {
       throw new ImportError(at, "the file has no SOA record, so it is only a part of a zone");
     }
+
     const apex = wireName(soa.name);
     if (soa.values[0]?.startsWith(PRIVATE_SERVER)) {
       leaveZone(draft, at, apex, "it is private, and the networks that may query it are not known");
@@ -80,18 +88,20 @@ function fill(draft: Draft, path: string, { zones, checks, collections }: Export
       addZone({ draft, at, apex, source: { checks, collectionOf, find } }, [...groups.values()]);
     }
   }
+
   const text = "the SOA and NS records name the servers of AWS: change them before you switch over";
   note(draft, { file: path, line: 0 }, text, { kind: "none" });
 }
 
 function addZone(zone: Zone, groups: readonly Sets[]): void {
   const { draft, at, apex } = zone;
-  const steered = steeredOf(zone, groups);
+  const steered = findSteeredGroups(zone, groups);
   // Pools are named after the first name that has them, which should not be an alias.
-  const aliases = (sets: Sets): number => Number(sets.some(({ alias }) => alias));
-  const ordered = [...steered].sort((a, b) => aliases(a) - aliases(b));
-  const names = ordered.flatMap((sets) => steeredName(zone, sets) ?? []);
+  const rankAliasLast = (sets: Sets): number => Number(sets.some(({ alias }) => alias));
+  const ordered = [...steered].sort((a, b) => rankAliasLast(a) - rankAliasLast(b));
+  const names = ordered.flatMap((sets) => convertSteeredName(zone, sets) ?? []);
   const steer = writeSteering(draft, apex, names);
+
   const { records, notes } = plainRecords(groups.filter((sets) => !steered.has(sets)).flat());
   for (const { kind, reason, record } of notes) {
     const name = wireName(record.split(" ")[0]!);
@@ -100,14 +110,16 @@ function addZone(zone: Zone, groups: readonly Sets[]): void {
     if (kind !== "left-out") continue;
     note(draft, at, `${record} is l${reason.slice(1)}`, { kind: "lost", zone: apex, name });
   }
+
   for (const { name, type, data } of records) {
-    if (type === "ALIAS" && isCloudFront(data)) differs(zone, name, CLOUDFRONT);
+    if (type === "ALIAS" && isCloudFront(data)) noteDifference(zone, name, CLOUDFRONT);
     if (type === "ALIAS") noteOtherFamily(zone, name, data);
   }
   notePrivateTargets(zone, groups.flat(), zone.source.find);
+
   const file = join(draft.zonesFolder, `${zoneFileName(`${apex}.`)}.zone`);
   const lines = records.toSorted((a, b) => Number(b.type === "SOA") - Number(a.type === "SOA"));
-  draft.files.push({ path: file, text: lines.map((one) => `${lineOf(one)}\n`).join("") });
+  draft.files.push({ path: file, text: lines.map((record) => `${lineOf(record)}\n`).join("") });
   draft.zones.set(apex, { file, ...(names.length > 0 && { steer }) });
 }
 
@@ -116,17 +128,25 @@ function noteOtherFamily(zone: Zone, name: string, target: string): void {
   const { find } = zone.source;
   for (const type of familiesAt(target, find) ?? ["A", "AAAA"]) {
     if (find(name, type)) continue;
-    differs(zone, name, `it had no ${type} alias, but now gets the ${type} records of ${target}`);
+    noteDifference(
+      zone,
+      name,
+      `it had no ${type} alias, but now gets the ${type} records of ${target}`,
+    );
   }
 }
 
-/** The groups with a routing policy, and the aliases that lead to them. */
-function steeredOf({ source: { find } }: Zone, groups: readonly Sets[]): ReadonlySet<Sets> {
+/**
+ * Returns the groups (the sets of one name and type) with a routing policy, and the aliases that
+ * lead to them.
+ */
+function findSteeredGroups({ source: { find } }: Zone, groups: readonly Sets[]): ReadonlySet<Sets> {
   const steered = new Set(groups.filter((sets) => sets.some(({ routing }) => routing)));
   const aliases = Map.groupBy(groups, ([set]) => set!.alias && find(set!.alias.target, set!.type));
   for (const sets of steered) {
     for (const alias of aliases.get(sets) ?? []) steered.add(alias);
-    // An ALIAS record cannot stand beside a steered address.
+    // An ALIAS record cannot coexist with a steered address, so an alias for the other family is
+    // steered too.
     const { name, type } = sets[0]!;
     const twin = type === "A" ? find(name, "AAAA") : type === "AAAA" ? find(name, "A") : undefined;
     if (twin?.[0]?.alias) steered.add(twin);
@@ -134,8 +154,8 @@ function steeredOf({ source: { find } }: Zone, groups: readonly Sets[]): Readonl
   return steered;
 }
 
-/** Null if it is left out. */
-function steeredName(zone: Zone, sets: Sets): SteeredName | null {
+/** Converts the sets of one name and type. Returns null, with a note, if the name is left out. */
+function convertSteeredName(zone: Zone, sets: Sets): SteeredName | null {
   const { draft, at, apex, source } = zone;
   const { name: owner, type } = sets[0]!;
   const networks = new Map<string, readonly string[]>();
@@ -143,14 +163,16 @@ function steeredName(zone: Zone, sets: Sets): SteeredName | null {
     ...source,
     networks,
     budget: { left: SETS_MAX },
-    differs: (text: string) => differs(zone, owner, text),
+    differs: (text: string) => noteDifference(zone, owner, text),
   };
+
   try {
     const tiers = tiersOf(context, sets);
     const route = tiers.length === 1 && "rows" in tiers[0]! ? tiers[0] : routeOf(tiers);
-    if (networks.size > 0 && hasSeveralTables(route)) {
+    if (networks.size > 0 && usesLocationTwice(route)) {
       context.differs("all clients of a CIDR location are treated as being in one place");
     }
+
     const ttlSecs = setsIn(route)[0]?.ttlSecs ?? 0;
     return {
       at,
@@ -174,8 +196,9 @@ function steeredName(zone: Zone, sets: Sets): SteeredName | null {
 }
 
 /**
- * Route 53 chooses a record by policy and health alone. If that is an alias to a target without IPv6, AAAA
- * has no data; it does not go to the standby.
+ * Whether clients can stay with a choice that has no IPv6. Route 53 chooses a record by policy and
+ * health alone. If that is an alias to a target without IPv6, AAAA has no data, and does not fall
+ * back on the standby.
  */
 function canKeepWithoutIpv6(route: Route, differs: (text: string) => void): boolean {
   const hasHost = (tier: Tier): boolean =>
@@ -192,15 +215,15 @@ function canKeepWithoutIpv6(route: Route, differs: (text: string) => void): bool
   return false;
 }
 
-/** Whether more than one of its parts asks where the client is. */
-function hasSeveralTables(route: Route): boolean {
-  const asking = [...tiersIn(route)].filter((tier) =>
+/** Whether more than one part of a route depends on the client's location. */
+function usesLocationTwice(route: Route): boolean {
+  const byLocation = [...tiersIn(route)].filter((tier) =>
     "rows" in tier ? tier.rows.size > 1 : "members" in tier && tier.isNearest,
   );
-  return asking.length > 1;
+  return byLocation.length > 1;
 }
 
-function differs({ draft, at, apex }: Zone, owner: string, text: string): void {
+function noteDifference({ draft, at, apex }: Zone, owner: string, text: string): void {
   const name = wireName(owner);
   note(draft, at, `${name}: ${text}`, { kind: "approximated", zone: apex, name });
 }

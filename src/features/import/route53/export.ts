@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the JSON files of `aws route53`. Their content tells what they list, whatever their names. */
+/**
+ * Reads the JSON files that `aws route53` has written: record sets, health checks and CIDR blocks.
+ * Each file is recognised by its content, not by its name.
+ */
 import { readdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import * as z from "zod";
@@ -42,50 +45,60 @@ export interface Export {
   readonly zones: { readonly file: string; readonly sets: readonly Route53Set[] }[];
   /** By id. */
   readonly checks: Map<string, HealthCheck>;
-  /** By the name of the file: the list does not say which collection it is of. */
+  /** By file name, because a list of CIDR blocks does not name its collection. */
   readonly collections: Map<string, Collection>;
 }
 
 /** `path`: a file, or a folder with files that end in `.json`. Throws an ImportError. */
 export function readExport(path: string, read: ReadText): Export {
   const names = isFolder(path)
-    ? readdirSync(path).filter((one) => /^[^.].*\.json$/i.test(one))
+    ? readdirSync(path).filter((name) => /^[^.].*\.json$/i.test(name))
     : null;
-  const found: Export = { zones: [], checks: new Map(), collections: new Map() };
+
+  const exported: Export = { zones: [], checks: new Map(), collections: new Map() };
   for (const file of names?.sort().map((name) => join(path, name)) ?? [path]) {
-    const got = read(file);
-    if ("error" in got) throw new ImportError({ file, line: 0 }, got.error);
+    const result = read(file);
+    if ("error" in result) throw new ImportError({ file, line: 0 }, result.error);
     try {
-      if (!/^\s*[[{]/.test(got.text))
+      if (!/^\s*[[{]/.test(result.text))
         throw new Unreadable("is not JSON: list it with --output json");
-      addList(found, file, parseJson(got.text));
+      addList(exported, file, parseJson(result.text));
     } catch (error) {
       if (!(error instanceof Unreadable)) throw error;
       throw new ImportError({ file, line: 0 }, `the file ${error.message}`);
     }
   }
-  if (found.zones.length > 0) return found;
+
+  if (exported.zones.length > 0) return exported;
   const text = "there is no output of `aws route53 list-resource-record-sets`";
   throw new ImportError({ file: path, line: 0 }, text);
 }
 
-function addList(found: Export, file: string, document: unknown): void {
+function addList(exported: Export, file: string, document: unknown): void {
   const has = (key: string): boolean => Object.hasOwn(document as object, key);
   if (Array.isArray(document) || has("ResourceRecordSets")) {
-    found.zones.push({ file, sets: route53Sets(document) });
+    exported.zones.push({ file, sets: route53Sets(document) });
   } else if (has("HealthChecks")) {
-    const { HealthChecks: checks } = whole(checksShape, document);
-    for (const { Id, HealthCheckConfig } of checks) found.checks.set(Id, HealthCheckConfig);
+    const { HealthChecks: checks } = parseCompleteList(checksShape, document);
+    for (const { Id, HealthCheckConfig } of checks) exported.checks.set(Id, HealthCheckConfig);
   } else if (has("CidrBlocks")) {
-    const places = Map.groupBy(whole(blocksShape, document).CidrBlocks, (one) => one.LocationName);
-    const networks = [...places].map(([at, all]) => [at, all.map((one) => one.CidrBlock)] as const);
-    found.collections.set(basename(file), new Map(networks));
+    const places = Map.groupBy(
+      parseCompleteList(blocksShape, document).CidrBlocks,
+      (block) => block.LocationName,
+    );
+    const networks = [...places].map(
+      ([location, blocks]) => [location, blocks.map((block) => block.CidrBlock)] as const,
+    );
+    exported.collections.set(basename(file), new Map(networks));
   } else if (!has("HostedZones") && !has("CidrCollections")) {
     throw new Unreadable("is not a list of record sets, health checks or CIDR blocks of Route 53");
   }
 }
 
-function whole<T extends z.infer<typeof pageShape>>(shape: z.ZodType<T>, document: unknown): T {
+function parseCompleteList<T extends z.infer<typeof pageShape>>(
+  shape: z.ZodType<T>,
+  document: unknown,
+): T {
   const list = shaped(shape, document, "a list of Route 53");
   if (!list.IsTruncated && !list.NextToken) return list;
   throw new Unreadable("is only one page of a list of Route 53: list it without --max-items");

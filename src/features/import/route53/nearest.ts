@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Routing by latency and by proximity: the nearest site serves.
+ * Converts the latency and geoproximity routing of Route 53 to "the nearest site serves".
  *
  * Only endpoints can be compared by distance, and not lists of them. So if sites have a failover of
  * their own, the first sets of all sites are one tier, the second sets the next one, and so on.
@@ -14,7 +14,10 @@ import type {
   Tier,
 } from "../../../steering/translate/form.ts";
 
-/** The cities after which AWS names its regions, or their largest ones: country, latitude, longitude. */
+/**
+ * The country, latitude and longitude of each AWS region: those of the city that it is named after,
+ * or of its largest city.
+ */
 const REGIONS: Readonly<Record<string, readonly [string, number, number]>> = {
   "af-south-1": ["ZA", -33.9, 18.4],
   "ap-east-1": ["HK", 22.3, 114.2],
@@ -62,6 +65,9 @@ export interface NearBranch extends Omit<Branch, "weight"> {
   readonly routing: NearRouting;
 }
 
+/**
+ * Returns the tiers that are chosen by distance, then those of the sites whose location is unknown.
+ */
 export function nearestTiers(
   branches: readonly NearBranch[],
   differs: (text: string) => void,
@@ -71,45 +77,50 @@ export function nearestTiers(
       ? "clients get the nearest region, which may not be the one with the lowest latency at AWS"
       : "Azimuth measures distances along the main cable routes, so some clients get another location",
   );
-  const sites = branches.map((branch) => siteOf(branch, differs));
-  const columns = branches.flatMap(({ tiers }, i) => {
+
+  const sites = branches.map((branch) => locateSite(branch, differs));
+  const setsBySite = branches.flatMap(({ tiers }, i) => {
     const site = sites[i];
-    const place = (set: RecordSet) => ({
+    const assignSite = (set: RecordSet) => ({
       ...set,
-      members: set.members.map((one) => ({ ...one, site: site! })),
+      members: set.members.map((member) => ({ ...member, site: site! })),
     });
-    return site === null ? [] : [tiers.flatMap(layersOf).map(place)];
+    return site === null ? [] : [tiers.flatMap(flattenTier).map(assignSite)];
   });
+
   const isPlain = branches.every(({ tiers }) => tiers.length === 1 && "members" in tiers[0]!);
-  const layers = zip(columns);
+  const layers = zip(setsBySite);
   if (!isPlain || layers.length > 1) {
     differs("when a location fails, the next one serves before any failover within the first");
   }
-  const near = layers.map((sets): RecordSet => {
-    const several = sets.filter(({ members }) => members.length > 1);
-    if (new Set(several.map(({ choice, answers }) => `${choice} ${answers}`)).size > 1) {
+
+  const nearTiers = layers.map((sets): RecordSet => {
+    const withSeveralMembers = sets.filter(({ members }) => members.length > 1);
+    if (new Set(withSeveralMembers.map(({ choice, answers }) => `${choice} ${answers}`)).size > 1) {
       differs(
         "its locations choose among their records in different ways; all now use the method of the first",
       );
     }
-    const { label: _, ...first } = several[0] ?? sets[0]!;
+    const { label: _, ...first } = withSeveralMembers[0] ?? sets[0]!;
     return { ...first, members: sets.flatMap(({ members }) => members), isNearest: true };
   });
-  return [...near, ...branches.flatMap(({ tiers }, i) => (sites[i] === null ? tiers : []))];
+  return [...nearTiers, ...branches.flatMap(({ tiers }, i) => (sites[i] === null ? tiers : []))];
 }
 
-/** Null if its place is not known. */
-function siteOf(
+/** Returns the site of a branch, or null if its location is not known. */
+function locateSite(
   { routing, label }: NearBranch,
   differs: (text: string) => void,
 ): ImportedPop | null {
-  const near =
+  const proximity =
     routing.kind === "geoproximity"
       ? routing
       : { bias: 0, coordinates: undefined, localZone: undefined };
-  const { bias, coordinates, localZone } = near;
-  const named = (name: string): string => (bias === 0 ? name : `${name}-bias${bias}`);
-  if (coordinates !== undefined) return { name: named(label ?? "site"), ...coordinates, bias };
+  const { bias, coordinates, localZone } = proximity;
+  const nameWithBias = (name: string): string => (bias === 0 ? name : `${name}-bias${bias}`);
+  if (coordinates !== undefined)
+    return { name: nameWithBias(label ?? "site"), ...coordinates, bias };
+
   const region = routing.region ?? /^.*?-\d+/.exec(localZone ?? "")?.[0] ?? "";
   if (!Object.hasOwn(REGIONS, region)) {
     differs(`the place of the region ${region} is not known, so it serves only if all others fail`);
@@ -119,31 +130,40 @@ function siteOf(
     differs(
       `the local zone ${localZone} gets the coordinates of ${region}: correct them in its POP`,
     );
+
   const [country, latitude, longitude] = REGIONS[region]!;
-  return { name: named(localZone ?? region), latitude, longitude, country, bias };
+  return { name: nameWithBias(localZone ?? region), latitude, longitude, country, bias };
 }
 
-/** A tier as sets in failover order. Of a route the default row stands for all. */
-function layersOf(tier: Tier): readonly RecordSet[] {
+/**
+ * Flattens a tier to record sets in failover order. Members with weight 0 come last. Of a route,
+ * only the default row is used.
+ */
+function flattenTier(tier: Tier): readonly RecordSet[] {
   if ("rows" in tier)
-    return (tier.rows.get("default") ?? [...tier.rows.values()][0] ?? []).flatMap(layersOf);
+    return (tier.rows.get("default") ?? [...tier.rows.values()][0] ?? []).flatMap(flattenTier);
+
   if ("members" in tier) {
-    const parts = [false, true].map((is) =>
-      tier.members.filter(({ weight }) => (weight === 0) === is),
+    const parts = [false, true].map((isStandby) =>
+      tier.members.filter(({ weight }) => (weight === 0) === isStandby),
     );
     return parts.flatMap((members) =>
-      members.length === 0 ? [] : { ...tier, members: members.map(weighed) },
+      members.length === 0 ? [] : { ...tier, members: members.map(withPositiveWeight) },
     );
   }
-  const parts = [false, true].map((is) =>
-    tier.branches.filter(({ weight }) => (weight === 0) === is),
+
+  const parts = [false, true].map((isStandby) =>
+    tier.branches.filter(({ weight }) => (weight === 0) === isStandby),
   );
   return parts.flatMap((branches) => {
     const columns = branches.map(({ weight, tiers }) =>
-      tiers.flatMap(layersOf).map((set) => {
-        const total = set.members.reduce((sum, one) => sum + one.weight!, 0);
-        const share = (one: Member) => Math.ceil((100 * (weight || 1) * one.weight!) / total);
-        return { ...set, members: set.members.map((one) => ({ ...one, weight: share(one) })) };
+      tiers.flatMap(flattenTier).map((set) => {
+        const total = set.members.reduce((sum, member) => sum + member.weight!, 0);
+        const share = (member: Member) => Math.ceil((100 * (weight || 1) * member.weight!) / total);
+        return {
+          ...set,
+          members: set.members.map((member) => ({ ...member, weight: share(member) })),
+        };
       }),
     );
     return zip(columns).map((sets) => {
@@ -152,7 +172,7 @@ function layersOf(tier: Tier): readonly RecordSet[] {
   });
 }
 
-const weighed = (member: Member): Member => ({ ...member, weight: member.weight || 1 });
+const withPositiveWeight = (member: Member): Member => ({ ...member, weight: member.weight || 1 });
 
 /** The first sets of all columns, then the second ones, and so on. */
 function zip(columns: readonly (readonly RecordSet[])[]): readonly RecordSet[][] {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Converts the routing policies of one zone to tiers. An alias within the zone stands for the tiers of
- * its target, so a tree of aliases becomes routes within routes.
+ * Converts the routing policies of a Route 53 zone to tiers, the steps of failover of
+ * src/steering/translate/form.ts. An alias within the zone is replaced by the tiers of its target,
+ * so a tree of aliases becomes nested routes.
  */
 
 import { continentOf, continents } from "../../../base/common/countries.ts";
@@ -27,16 +28,19 @@ export interface RoutingContext extends CheckContext {
   /** The sets of a name and type in this zone. */
   readonly find: (name: string, type: string) => readonly Route53Set[] | undefined;
   readonly collectionOf: (id: string) => Collection | undefined;
-  /** Gets the networks that rows name. */
+  /** Collects the networks that rows refer to, by id. */
   readonly networks: Map<string, readonly string[]>;
-  /** Sets that may still be visited for this name: a few aliases can unfold to millions. */
+  /**
+   * The number of sets that may still be visited for this name, since a few aliases can expand to
+   * millions.
+   */
   readonly budget: { left: number };
 }
 
 /** The name cannot be served; the message says why. */
 export class Unservable extends Error {}
 
-/** Policies may lead through eight others. */
+/** A chain may pass through eight other policies. */
 const DEPTH_MAX = 8;
 
 type Sets = readonly Route53Set[];
@@ -47,31 +51,35 @@ export function tiersOf(context: RoutingContext, sets: Sets, depth = 0): readonl
   if (sets.some(({ routing }) => routing?.kind !== kind)) {
     throw new Unservable("its records have different routing policies");
   }
-  const all = sets.map((set) => {
+
+  const branches = sets.map((set) => {
     const label = set.id?.toLowerCase();
-    const tiers = tiersOfSet(context, set, depth, sets.length > 1);
+    const tiers = convertSet(context, set, depth, sets.length > 1);
     return { routing: set.routing!, tiers, ...(label !== undefined && { label }) };
   });
+
   switch (kind) {
     case undefined:
-      return all.flatMap(({ tiers }) => tiers);
+      return branches.flatMap(({ tiers }) => tiers);
     case "failover": {
-      const isPrimary = ({ routing }: Branch): number =>
+      const rankPrimary = ({ routing }: Branch): number =>
         Number("isPrimary" in routing && routing.isPrimary);
-      return all.toSorted((a, b) => isPrimary(b) - isPrimary(a)).flatMap(({ tiers }) => tiers);
+      return branches
+        .toSorted((a, b) => rankPrimary(b) - rankPrimary(a))
+        .flatMap(({ tiers }) => tiers);
     }
     case "weighted": {
       const weightOf = ({ routing }: Branch): number => ("weight" in routing ? routing.weight : 0);
       return [
         weightedOf(
-          all.map((one) => ({ ...one, weight: weightOf(one) })),
+          branches.map((branch) => ({ ...branch, weight: weightOf(branch) })),
           "random",
         ),
       ];
     }
     case "multivalue": {
       const tier = weightedOf(
-        all.map((one) => ({ ...one, weight: 1 })),
+        branches.map((branch) => ({ ...branch, weight: 1 })),
         "random",
       );
       if (!("members" in tier))
@@ -80,9 +88,9 @@ export function tiersOf(context: RoutingContext, sets: Sets, depth = 0): readonl
     }
     case "latency":
     case "geoproximity":
-      return nearestTiers(all as NearBranch[], context.differs);
+      return nearestTiers(branches as NearBranch[], context.differs);
     default:
-      return [routeOf(context, all)];
+      return [buildLocationRoute(context, branches)];
   }
 }
 
@@ -91,22 +99,26 @@ interface Branch {
   readonly tiers: readonly Tier[];
 }
 
-/** When the records of a place fail, those of the next larger one serve. */
-function routeOf(context: RoutingContext, branches: readonly Branch[]): Tier {
-  const own = new Map(
+/**
+ * Builds the rows for geolocation or CIDR routing. When the records of a place fail, those of the
+ * next larger place serve.
+ */
+function buildLocationRoute(context: RoutingContext, branches: readonly Branch[]): Tier {
+  const tiersByLocation = new Map(
     branches.flatMap(({ routing, tiers }) => {
-      const location = locationOf(context, routing);
+      const location = convertLocation(context, routing);
       return location === null ? [] : [[location, tiers] as const];
     }),
   );
-  const rows = [...own.keys()].map((location) => {
+
+  const rows = [...tiersByLocation.keys()].map((location) => {
     const wider = new Set([...ancestors(location), "default"]);
-    return [location, [...wider].flatMap((one) => own.get(one) ?? [])] as const;
+    return [location, [...wider].flatMap((place) => tiersByLocation.get(place) ?? [])] as const;
   });
   return { rows: new Map(rows) };
 }
 
-function locationOf(context: RoutingContext, routing: Branch["routing"]): string | null {
+function convertLocation(context: RoutingContext, routing: Branch["routing"]): string | null {
   const { differs, networks } = context;
   if (routing.kind === "cidr") {
     const { collectionId, location } = routing;
@@ -116,11 +128,14 @@ function locationOf(context: RoutingContext, routing: Branch["routing"]): string
     if (prefixes === undefined)
       differs(`the location ${location} is left out: it needs \`${command}\``);
     if (prefixes === undefined) return null;
-    const plain = freeId(location, new Set());
-    const id = (networks.get(plain) ?? prefixes) === prefixes ? plain : freeId(plain, networks);
+
+    const plainId = freeId(location, new Set());
+    const id =
+      (networks.get(plainId) ?? prefixes) === prefixes ? plainId : freeId(plainId, networks);
     networks.set(id, prefixes);
     return `net/${id}`;
   }
+
   if (routing.kind !== "geolocation") return null;
   const { country, subdivision } = routing;
   if (country === "*") return "default";
@@ -131,42 +146,69 @@ function locationOf(context: RoutingContext, routing: Branch["routing"]): string
   return null;
 }
 
-/** `isChosen`: other sets can take its place, so its health matters. */
-function tiersOfSet(context: RoutingContext, set: Route53Set, depth: number, isChosen: boolean) {
+/**
+ * Converts one record set. `hasAlternatives` means that other sets can take its place, so its
+ * health matters.
+ */
+function convertSet(
+  context: RoutingContext,
+  set: Route53Set,
+  depth: number,
+  hasAlternatives: boolean,
+) {
   const { type, values, alias, healthCheckId: id, ttl } = set;
   context.budget.left -= 1;
   if (depth > DEPTH_MAX || context.budget.left < 0) {
     throw new Unservable("its aliases form a loop, or lead through too many records");
   }
+
   const withCheck = (member: Member): Member => (id ? checked(context, id, member) : member);
   const target = alias && context.find(alias.target, type);
   if (target !== undefined) {
-    const inner = tiersOf(context, target, depth + 1);
+    const targetTiers = tiersOf(context, target, depth + 1);
     // Without EvaluateTargetHealth a failed target keeps its clients, as if it were healthy.
-    const keeps = !alias!.evaluatesHealth && isChosen && inner.flatMap(setsIn).some(hasChecks);
-    const tiers = keeps ? [...inner, ...mapMembers(inner, unchecked, "unchecked")] : inner;
+    const keepsClientsWhenDown =
+      !alias!.evaluatesHealth && hasAlternatives && targetTiers.flatMap(setsIn).some(hasChecks);
+    const tiers = keepsClientsWhenDown
+      ? [...targetTiers, ...mapMembers(targetTiers, withoutChecks, "unchecked")]
+      : targetTiers;
     return id ? mapMembers(tiers, withCheck) : tiers;
   }
+
   if (alias === undefined && values.length === 0)
     throw new Unservable(
       "it is answered by a traffic policy of Route 53, which is not in the export",
     );
-  const plain = alias ? hostSet(context, set, isChosen || depth > 0) : setOf(type, values);
+
+  const plain = alias
+    ? convertExternalAlias(context, set, hasAlternatives || depth > 0)
+    : setOf(type, values);
   const label = set.id === undefined ? {} : { label: set.id.toLowerCase() };
   return [{ ...plain, ...label, members: plain.members.map(withCheck), ttlSecs: ttl }];
 }
 
-function hostSet({ differs, find }: RoutingContext, set: Route53Set, isChosen: boolean): RecordSet {
+/**
+ * Converts an alias whose target is not a set of this zone to a member that is looked up by its
+ * host name.
+ */
+function convertExternalAlias(
+  { differs, find }: RoutingContext,
+  set: Route53Set,
+  hasAlternatives: boolean,
+): RecordSet {
   const { target, evaluatesHealth } = set.alias!;
   if (set.type !== "A" && set.type !== "AAAA") {
     throw new Unservable(`its alias ${target} is not in the zone, and is not for addresses`);
   }
+
   if (familiesAt(target, find)?.includes(set.type) === false)
     differs(`the zone lacks ${target} ${set.type}, so that alias gives no address`);
   if (isCloudFront(target)) differs(CLOUDFRONT);
-  const isJudged = isChosen && evaluatesHealth && set.healthCheckId === undefined;
-  if (isJudged) differs(`only AWS knows the health of ${target}: add a probe; ${PUSH_ADVICE}`);
-  const member = { host: target.slice(0, -1), ...(isJudged && { checks: [PUSHED] }) };
+
+  const needsPushProbe = hasAlternatives && evaluatesHealth && set.healthCheckId === undefined;
+  if (needsPushProbe)
+    differs(`only AWS knows the health of ${target}: add a probe; ${PUSH_ADVICE}`);
+  const member = { host: target.slice(0, -1), ...(needsPushProbe && { checks: [PUSHED] }) };
   return { members: [member], choice: "all" };
 }
 
@@ -174,27 +216,34 @@ export const isCloudFront = (name: string): boolean => name.endsWith(".cloudfron
 export const CLOUDFRONT =
   "all clients get the addresses of CloudFront that are near this server; see `regions` of an ALIAS";
 
-function unchecked(member: Member): Member {
+function withoutChecks(member: Member): Member {
   const { checks: _checks, checksUpMin: _min, checkAddress: _address, ...plain } = member;
   return plain;
 }
 
-/** `word` is added to the names of the changed tiers. */
+/**
+ * Applies `change` to every member, recursively. `labelSuffix` is added to the label of each tier.
+ */
 function mapMembers(
   tiers: readonly Tier[],
-  change: (one: Member) => Member,
-  word?: string,
+  change: (member: Member) => Member,
+  labelSuffix?: string,
 ): Tier[] {
   return tiers.map((tier) => {
-    const named =
-      word === undefined ? tier : { ...tier, label: [tier.label ?? [], word].flat().join("-") };
-    const inner = (list: readonly Tier[]) => mapMembers(list, change, word);
-    if ("members" in named) return { ...named, members: named.members.map(change) };
-    if ("rows" in named)
-      return { ...named, rows: new Map([...named.rows].map(([at, list]) => [at, inner(list)])) };
+    const labelled =
+      labelSuffix === undefined
+        ? tier
+        : { ...tier, label: [tier.label ?? [], labelSuffix].flat().join("-") };
+    const mapNested = (list: readonly Tier[]) => mapMembers(list, change, labelSuffix);
+    if ("members" in labelled) return { ...labelled, members: labelled.members.map(change) };
+    if ("rows" in labelled)
+      return {
+        ...labelled,
+        rows: new Map([...labelled.rows].map(([location, list]) => [location, mapNested(list)])),
+      };
     return {
-      ...named,
-      branches: named.branches.map((one) => ({ ...one, tiers: inner(one.tiers) })),
+      ...labelled,
+      branches: labelled.branches.map((branch) => ({ ...branch, tiers: mapNested(branch.tiers) })),
     };
   });
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Aliases whose targets may have private addresses. Route 53 answers with these, whereas Azimuth
- * rejects them unless `allowAddresses` has their network. The import asks nobody, so only the name of
- * a target can show it.
+ * Notes the aliases whose targets may have private addresses. Route 53 answers with these, whereas
+ * Azimuth rejects them unless `allowAddresses` has their network. The import looks nothing up, so
+ * it can only judge by the name of a target.
  */
 import type { Route53Set } from "../../../dns/formats/route53.ts";
 import { familiesAt } from "../../../dns/formats/route53-plain.ts";

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The expected failover of an imported configuration, as expectations for `azimuth test`.
+ * Generates azimuth.tests.yaml: the expected failover of an imported configuration, as expectations
+ * for `azimuth test`.
  *
- * The expectations follow from the written lists alone, so they test the answers and do not repeat
- * them. The compiled maps are needed only to find a client for each row, because a row may name a
- * place that the database lacks.
+ * The expectations are derived from the lists in the configuration alone, so they really test the
+ * answers instead of copying them. The compiled maps are needed only to find a client for each row,
+ * because a row may name a place that the database lacks.
  */
 import { Document, isMap, isSeq } from "yaml";
 import { defaultCountryFile } from "../../../base/system/default-country.ts";
@@ -18,7 +19,7 @@ import { stepsOf } from "../../../steering/resource/shares.ts";
 import { namesIn } from "../../../steering/resource/steered-names.ts";
 import type { DesiredState, Policy, Pool } from "../../../steering/resource/types.ts";
 
-/** Each takes a moment to run, and more are not read by anybody. */
+/** Each expectation takes a moment to run, and an operator would not read more. */
 const EXPECTATIONS_MAX = 500;
 
 /** The text of azimuth.tests.yaml; null if there is nothing to expect. */
@@ -26,9 +27,11 @@ export async function failoverTests(config: string): Promise<string | null> {
   const { value: loaded } = loadConfig(config, { defaultCountryFile: defaultCountryFile() });
   const trial = loaded && trySteered(loaded.node, loaded.state, []).trial;
   if (loaded === null || trial === null) return null;
+
   try {
-    const expect = expectationsOf(trial, loaded.state).take(EXPECTATIONS_MAX).toArray();
+    const expect = generateExpectations(trial, loaded.state).take(EXPECTATIONS_MAX).toArray();
     if (expect.length === 0) return null;
+
     const document = new Document({ expect }, { aliasDuplicateObjects: false });
     const list = document.get("expect");
     for (const item of isSeq(list) ? list.items : []) if (isMap(item)) item.flow = true;
@@ -51,16 +54,21 @@ interface Question {
   readonly type: string;
 }
 
-/** For one name of each policy, and one client of each list of pools. */
-function* expectationsOf(trial: Trial, desired: DesiredState): Generator<object> {
+/**
+ * Yields the expectations for one name of each policy, and one client of each distinct order of
+ * pools.
+ */
+function* generateExpectations(trial: Trial, desired: DesiredState): Generator<object> {
   const { maps } = trial.compiled.core;
-  const policies = new Map(desired.policies.map((one) => [one.id, one]));
-  const rows = { policies, pools: new Map(desired.pools.map((one) => [one.id, one])) };
+  const policies = new Map(desired.policies.map((policy) => [policy.id, policy]));
+  const rows = { policies, pools: new Map(desired.pools.map((pool) => [pool.id, pool])) };
   const pops = new Set(desired.pops.map(({ id }) => id));
-  const words = (ids: readonly string[]) => {
-    const all = ids.map((id) => (pops.has(id) ? `pool:${id}` : id));
-    return all.length === 1 ? all[0] : all;
+  // A pool with the same id as a POP needs the prefix `pool:`.
+  const namePools = (ids: readonly string[]) => {
+    const names = ids.map((id) => (pops.has(id) ? `pool:${id}` : id));
+    return names.length === 1 ? names[0] : names;
   };
+
   const clients = new Map<string, readonly Region[]>();
   const steered = [...desired.zones].flatMap((zone) => [...namesIn(zone.steered)]);
   const owners = Map.groupBy(steered, ({ owner }) => owner);
@@ -68,102 +76,128 @@ function* expectationsOf(trial: Trial, desired: DesiredState): Generator<object>
     const { owner, types } = name!;
     const policy = policies.get(id)!;
     if (!clients.has(policy.map))
-      clients.set(policy.map, clientsOf(trial, id, maps.get(policy.map)!.regions));
+      clients.set(policy.map, listClientRegions(trial, id, maps.get(policy.map)!.regions));
+
     const type = types[0]!;
     const head = { name: owner.slice(0, -1), ...(owners.get(owner)!.length > 1 && { type }) };
     const seen = new Set<string>();
     for (const region of clients.get(policy.map)!) {
-      const steps = failoverOf(rows, policy, { region, type });
+      const steps = listFailoverSteps(rows, policy, { region, type });
       if (seen.has(JSON.stringify(steps))) continue;
       seen.add(JSON.stringify(steps));
+
       for (const [i, from] of steps.entries()) {
-        const down = i > 0 && {
-          down: words(
-            steps
-              .slice(0, i)
-              .flat()
-              .filter((one) => !from.includes(one)),
-          ),
-        };
-        yield { ...head, client: region.name, ...down, from: words(from) };
+        const findFailedPools = () =>
+          steps
+            .slice(0, i)
+            .flat()
+            .filter((pool) => !from.includes(pool));
+        const down = i > 0 && { down: namePools(findFailedPools()) };
+        yield { ...head, client: region.name, ...down, from: namePools(from) };
       }
-      const within =
-        steps[0]?.length === 1 && !policy.skip && failoverIn(rows.pools.get(steps[0][0]!)!);
-      if (within) yield { ...head, client: region.name, ...within };
+
+      const poolFailover =
+        steps[0]?.length === 1 &&
+        !policy.skip &&
+        expectFailoverInPool(rows.pools.get(steps[0][0]!)!);
+      if (poolFailover) yield { ...head, client: region.name, ...poolFailover };
     }
   }
 }
 
-/** The regions with IPv4 clients, the largest first, without those that have others in them. */
-function clientsOf(trial: Trial, policy: string, regions: readonly Region[]): readonly Region[] {
+/**
+ * Lists the regions with IPv4 clients, the largest first, without those that contain other regions.
+ */
+function listClientRegions(
+  trial: Trial,
+  policy: string,
+  regions: readonly Region[],
+): readonly Region[] {
   const { leaves, regions: names } = trial.networks(policy)!;
   const sizes = new Map<string, number>();
   for (const leaf of leaves) {
+    // A leaf packs its layer (8 bits), its prefix length (8 bits) and the index of its region (16
+    // bits).
     const name = names[leaf & 0xffff]!;
     const size = leaf >>> 24 === geoLayers.PRIVATE ? 0 : 2 ** (32 - ((leaf >>> 16) & 0xff));
     sizes.set(name, (sizes.get(name) ?? 0) + size);
   }
-  const outer = new Set(names.flatMap((name) => ancestors(name).slice(1)));
+
+  const enclosing = new Set(names.flatMap((name) => ancestors(name).slice(1)));
   return regions
-    .filter(({ name }) => sizes.has(name) && !outer.has(name))
+    .filter(({ name }) => sizes.has(name) && !enclosing.has(name))
     .sort((a, b) => sizes.get(b.name)! - sizes.get(a.name)!);
 }
 
-/** The pools that serve a client, then those that serve when all of these fail that can, and so on. */
-function failoverOf(rows: Rows, policy: Policy, question: Question): readonly string[][] {
+/**
+ * Lists the pools that serve a client, then those that serve once all of these that have probes are
+ * down, and so on.
+ */
+function listFailoverSteps(rows: Rows, policy: Policy, question: Question): readonly string[][] {
   const steps: string[][] = [];
   const down = new Set<string>();
   for (;;) {
-    const from = [...new Set(servingOf(rows, policy, question, down))];
+    const from = [...new Set(findServingPools(rows, policy, question, down))];
     const pools = from.map((id) => rows.pools.get(id)!);
-    // Without a server, nobody knows the addresses of a host.
+    // The addresses of a host name are unknown without a running server.
     const isHost = pools.some(({ endpoints }) => endpoints.some(({ host }) => host !== undefined));
     if (from.length === 0 || isHost) return steps;
+
     steps.push(from);
     const failing = pools.filter(({ probes, endpoints }) =>
-      endpoints.every((one) => (one.probes ?? probes).length > 0),
+      endpoints.every((endpoint) => (endpoint.probes ?? probes).length > 0),
     );
     if (failing.length === 0 || policy.skip) return steps;
     for (const { id } of failing) down.add(id);
   }
 }
 
-function servingOf(
+/** Returns the pools that serve a client while those in `down` have failed. */
+function findServingPools(
   rows: Rows,
   policy: Policy,
   question: Question,
   down: ReadonlySet<string>,
 ): readonly string[] {
-  const of = (entry: string): readonly string[] => {
+  const resolveEntry = (entry: string): readonly string[] => {
     const named = namedPolicy(entry);
-    if (named !== null) return servingOf(rows, rows.policies.get(named)!, question, down);
+    if (named !== null) return findServingPools(rows, rows.policies.get(named)!, question, down);
+
     const family = ({ A: "v4", AAAA: "v6" } as const)[question.type];
-    const isUp = rows.pools.get(entry)!.endpoints.some((one) => {
-      return !one.drain && (family === undefined || one[family] !== null || one.host !== undefined);
+    const isUp = rows.pools.get(entry)!.endpoints.some((endpoint) => {
+      return (
+        !endpoint.drain &&
+        (family === undefined || endpoint[family] !== null || endpoint.host !== undefined)
+      );
     });
     return isUp && !down.has(entry) ? [entry] : [];
   };
+
   for (const step of stepsOf(policy.match[matchLocation(question.region, policy.match)]!)) {
     const branches = typeof step === "string" ? [{ entry: step, weight: 1 }] : step;
     for (const isStandby of [false, true]) {
-      const own = branches.filter(({ weight }) => (weight === 0) === isStandby);
-      const pools = own.flatMap(({ entry }) => of(entry));
+      const candidates = branches.filter(({ weight }) => (weight === 0) === isStandby);
+      const pools = candidates.flatMap(({ entry }) => resolveEntry(entry));
       if (pools.length > 0) return pools;
     }
   }
   return [];
 }
 
-/** The others that an expectation may list. */
+/** The most remaining endpoints that an expectation may list. */
 const ENDPOINTS_MAX = 8;
 
-/** When one endpoint of a pool fails, the others serve. Null if the pool does not promise that. */
-function failoverIn({ id, endpoints, probes, minUpRatio }: Pool): object | null {
-  const first = endpoints.find((one) => (one.probes ?? probes).length > 0);
-  const others = endpoints.filter((one) => one !== first && !one.drain);
-  const isAlike =
+/**
+ * Builds the expectation that the other endpoints of a pool serve when one fails. Returns null if
+ * the pool does not guarantee that.
+ */
+function expectFailoverInPool({ id, endpoints, probes, minUpRatio }: Pool): object | null {
+  const first = endpoints.find((endpoint) => (endpoint.probes ?? probes).length > 0);
+  const others = endpoints.filter((endpoint) => endpoint !== first && !endpoint.drain);
+  const haveSameFamilies =
     new Set(endpoints.map(({ v4, v6 }) => `${v4 === null} ${v6 === null}`)).size === 1;
-  if (!first || minUpRatio || !isAlike || !others.length || others.length > ENDPOINTS_MAX)
+  if (!first || minUpRatio || !haveSameFamilies || !others.length || others.length > ENDPOINTS_MAX)
     return null;
-  return { down: `${id}/${first.id}`, from: others.map((one) => `${id}/${one.id}`) };
+
+  return { down: `${id}/${first.id}`, from: others.map((endpoint) => `${id}/${endpoint.id}`) };
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The one writer of steering: makes pools, probes, maps and policies of the form in `form.ts`. */
+/**
+ * Adds steered names to the draft, for all importers. It turns their common form
+ * (src/steering/translate/form.ts) into pools, probes, maps and policies.
+ */
 
 import {
   type RecordSet,
@@ -15,8 +18,9 @@ import { mapRows, withoutInherited } from "../../../steering/translate/rows.ts";
 import { type Draft, note, wireName } from "../draft.ts";
 
 /**
- * Writes the steered names of one zone into the draft, and returns `steer` for the row of that zone.
- * What cannot be written exactly gets a note. The zone file must not have these names and types.
+ * Writes the steered names of one zone into the draft, and returns the zone's option `steer`.
+ * Anything that cannot be written exactly gets a note. The zone file must not have these names and
+ * types.
  */
 export function writeSteering(
   draft: Draft,
@@ -24,75 +28,85 @@ export function writeSteering(
   names: readonly SteeredName[],
 ): Record<string, string | object> {
   const apex = wireName(zone);
-  const owners = [...Map.groupBy(names, ({ owner }) => owner)].map(([owner, own]) => {
-    const entries = own.map((name) => entryOf(name.types, writeName(draft, apex, name)));
-    return [ownerIn(apex, owner), entries.length === 1 ? shortEntry(entries[0]!) : entries];
+  const owners = [...Map.groupBy(names, ({ owner }) => owner)].map(([owner, ownerNames]) => {
+    const entries = ownerNames.map((name) => buildEntry(name.types, writeName(draft, apex, name)));
+    return [toSteerKey(apex, owner), entries.length === 1 ? abbreviateEntry(entries[0]!) : entries];
   });
   return Object.fromEntries(owners);
 }
 
-const entryOf = (types: readonly string[], policy: string) => ({
+const buildEntry = (types: readonly string[], policy: string) => ({
   types: types.length === 1 ? types[0]! : types,
   policy,
 });
 
-/** A and AAAA are the default. */
-const shortEntry = (entry: ReturnType<typeof entryOf>): string | object =>
+/** An entry for A and AAAA, the default types, is written as just its policy. */
+const abbreviateEntry = (entry: ReturnType<typeof buildEntry>): string | object =>
   String(entry.types) === "A,AAAA" ? entry.policy : entry;
 
-interface Written {
+interface WrittenRoute {
   readonly sections: Sections;
   readonly name: SteeredName;
   readonly policy: string;
   readonly differences: readonly string[];
 }
 
-/** Thousands of names may share a route of hundreds of rows. */
-const lastOfRoute = new WeakMap<Route, Written>();
+/**
+ * The last result for each route. Thousands of names may share a route of hundreds of rows, so it
+ * is written only once.
+ */
+const lastOfRoute = new WeakMap<Route, WrittenRoute>();
 
-/** The id of the policy. */
+/** Writes the policy of one name, and returns its id. */
 function writeName(draft: Draft, zone: string, name: SteeredName): string {
   const last = lastOfRoute.get(name.route);
   const keys = Object.keys({ ...last?.name, ...name }) as (keyof SteeredName)[];
-  const isSame =
+  const canReuse =
     last?.sections === draft.steering &&
     keys.every((key) => ["at", "owner", "types"].includes(key) || last.name[key] === name[key]);
-  const written = isSame ? last : writeRoute(draft.steering, zone, name);
+  const written = canReuse ? last : writeRoute(draft.steering, zone, name);
   lastOfRoute.set(name.route, written);
+
   const effect = { kind: "approximated", zone, name: wireName(name.owner) } as const;
   for (const text of written.differences) note(draft, name.at, `${effect.name}: ${text}`, effect);
   return written.policy;
 }
 
-function writeRoute(sections: Sections, zone: string, name: SteeredName): Written {
+function writeRoute(sections: Sections, zone: string, name: SteeredName): WrittenRoute {
   const { geography = {} } = name;
   const differences: string[] = [];
   const target = {
     put: rowWriter(sections),
-    stem: stemOf(sections, zone, name),
+    stem: chooseIdStem(sections, zone, name),
     differs: (text: string) => void differences.push(text),
   };
-  const lean = mapRows(name.route, withoutInherited);
+
+  const minimalRoute = mapRows(name.route, withoutInherited);
   const { map, route } =
     typeof geography === "string"
-      ? { map: geography, route: lean }
-      : writeMap(target, geography, lean);
+      ? { map: geography, route: minimalRoute }
+      : writeMap(target, geography, minimalRoute);
   const policy = writePolicy({ ...target, map }, { ...name, route });
+
   if (name.negativeTtlSecs === undefined && canBeEmpty({ ...name, route })) {
-    // Added afterwards, so that a policy is still written once if another one names it too.
+    // Added afterwards, so that a policy that another one also refers to is still written only
+    // once.
     const negativeTtlSecs = NEGATIVE_TTL_SECS;
     sections.policies.set(policy, { ...sections.policies.get(policy), negativeTtlSecs });
   }
   return { sections, name, policy, differences };
 }
 
-/** A limit so high that the SOA decides, as in other servers. With ours, resolvers would ask every 5 s. */
+/**
+ * A limit so high that the SOA decides the negative TTL, as in other servers. With our default,
+ * resolvers would ask every 5 s.
+ */
 const NEGATIVE_TTL_SECS = 86_400;
 
 /** Whether some client may get no data for a steered type. */
 function canBeEmpty({ route, types, allDown }: SteeredName): boolean {
   const lacks = ({ members }: RecordSet, family: "v4" | "v6"): boolean =>
-    members.every((one) => (one[family] ?? one.host) === undefined);
+    members.every((member) => (member[family] ?? member.host) === undefined);
   const isEmpty = (tier: Tier): boolean => {
     if ("members" in tier) return types.length > 1 && (lacks(tier, "v4") || lacks(tier, "v6"));
     if (!("rows" in tier)) return false;
@@ -101,24 +115,32 @@ function canBeEmpty({ route, types, allDown }: SteeredName): boolean {
   return allDown === "none" || [...tiersIn(route)].some(isEmpty);
 }
 
-/** By short stem: the zone that has it. */
+/** For each short stem, the zone that used it first. */
 const stems = new WeakMap<Sections, Map<string, string>>();
 
-/** `www`, `www-v6` or `www-txt`; with the zone if another zone has such a name too. */
-function stemOf(sections: Sections, zone: string, { owner, types }: SteeredName): string {
+/**
+ * Chooses the base for the ids of a name's policy and pools: `www`, `www-v6` or `www-txt`. It
+ * includes the zone if another zone has such a name too.
+ */
+function chooseIdStem(sections: Sections, zone: string, { owner, types }: SteeredName): string {
   const zones = stems.get(sections) ?? new Map<string, string>();
   stems.set(sections, zones);
-  const whole = wireName(owner).replace(/^\*/, "any");
-  const label = whole.endsWith(`.${zone}`) ? whole.slice(0, -zone.length - 1) : whole;
+
+  const fullName = wireName(owner).replace(/^\*/, "any");
+  const label = fullName.endsWith(`.${zone}`) ? fullName.slice(0, -zone.length - 1) : fullName;
   if (!zones.has(label)) zones.set(label, zone);
-  const stem = zones.get(label) === zone ? label : whole;
+  const stem = zones.get(label) === zone ? label : fullName;
+
   const type = types[0]!;
   if (type === "A" || type === "CNAME") return stem;
   return `${stem}-${type === "AAAA" ? "v6" : type.toLowerCase()}`;
 }
 
-/** Relative to the apex, unless it would then look like a whole name. */
-function ownerIn(apex: string, owner: string): string {
+/**
+ * Writes an owner as a key of `steer`: relative to the apex, unless it would then look like a full
+ * name.
+ */
+function toSteerKey(apex: string, owner: string): string {
   if (wireName(owner) === apex) return "@";
   const end = apex === "." ? "." : `.${apex}.`;
   const relative = owner.slice(0, -end.length);

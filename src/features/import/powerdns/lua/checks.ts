@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The health checks of `ifportup`, `ifurlup` and `ifurlextup` as probes. */
+/**
+ * Converts the health checks of the LUA functions `ifportup`, `ifurlup` and `ifurlextup` to probes.
+ */
 import { parseAddress } from "../../../../steering/geo/prefix.ts";
 import type { Member } from "../../../../steering/translate/form.ts";
 import { Unconvertible } from "../clients.ts";
@@ -9,7 +11,7 @@ export type Options = Readonly<Record<string, string>>;
 
 export type Checked = Pick<Member, "checks" | "checkAddress">;
 
-function timingOf({ timeout, interval, minimumFailures }: Options) {
+function readTiming({ timeout, interval, minimumFailures }: Options) {
   const intervalMs = (Number.parseInt(interval ?? "", 10) || 5) * 1000;
   const timeoutMs = (Number.parseInt(timeout ?? "", 10) || 2) * 1000;
   const fall = Number.parseInt(minimumFailures ?? "", 10) || 1;
@@ -18,7 +20,9 @@ function timingOf({ timeout, interval, minimumFailures }: Options) {
 }
 
 export function portCheck(port: number, options: Options): Checked {
-  return { checks: [{ name: `port-${port}`, probe: { kind: "tcp", port, ...timingOf(options) } }] };
+  return {
+    checks: [{ name: `port-${port}`, probe: { kind: "tcp", port, ...readTiming(options) } }],
+  };
 }
 
 /** `isExternal`: the request goes to the host of the URL, not to the address in the answer. */
@@ -28,11 +32,13 @@ export function urlCheck(text: string, options: Options, isExternal = false): Ch
     // The URL may have a password, so it is not quoted.
     throw new Unconvertible("a check has a password, or is neither http nor https");
   }
+
   const address = url.hostname.replace(/^\[|\]$/g, "");
   const isAddress = parseAddress(address) !== null;
   if (isExternal && !isAddress) {
     throw new Unconvertible(`ifurlextup checks ${url.hostname}, but a probe needs an address`);
   }
+
   const { stringmatch, httpcode, useragent } = options;
   const kind = url.protocol.slice(0, -1);
   const probe = {
@@ -41,12 +47,13 @@ export function urlCheck(text: string, options: Options, isExternal = false): Ch
     host: url.host,
     path: url.pathname + url.search,
     method: "GET",
-    // PowerDNS follows redirects and wants 200 at their end.
+    // PowerDNS follows redirects and requires 200 at their end, so a redirect counts as success
+    // here.
     statuses: httpcode === undefined ? [200, "301-308"] : [Number(httpcode)],
     expect: stringmatch,
     headers: useragent === undefined ? undefined : { "User-Agent": useragent },
     verify: kind === "https" ? false : undefined,
-    ...timingOf(options),
+    ...readTiming(options),
   };
   return { checks: [{ name: url.hostname, probe }], ...(isExternal && { checkAddress: address }) };
 }

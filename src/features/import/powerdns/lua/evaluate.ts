@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a LUA record answers to a client, as tiers of failover.
+ * Determines what a LUA record of PowerDNS answers to a client, as failover tiers: lists of
+ * addresses, of which the first with a healthy address is used.
  *
- * Real records are programs that also work on the results of their checks, so no pattern is matched.
- * The script runs with all addresses up; those in its answer are the first tier. Then these are
- * taken down, and so on. The tiers are then tried against the script in other states of health.
+ * Real scripts also compute with the results of their health checks, so they are run instead of
+ * being matched against patterns. The script first runs with all addresses up, and those in its
+ * answer are the first tier. Then these are marked as down to find the next tier, and so on.
+ * Finally the tiers are compared with the script in other states of health.
  *
  * Invariants
  *   E1  An address is in a tier only if the script answers with it while all earlier tiers are down.
@@ -21,7 +23,7 @@ export interface Item extends Checked {
   readonly weight: number;
 }
 
-/** `count` of the items, or all. */
+/** One tier: an answer has `count` of the items, or all of them. */
 export interface Selection {
   readonly kind: DrawKind | "all";
   readonly count: number;
@@ -29,14 +31,14 @@ export interface Selection {
 }
 
 export interface Answer {
-  /** The last one has no checks, and may be empty. */
+  /** The last tier has no checks, and may be empty. */
   readonly tiers: readonly Selection[];
   readonly differences: readonly string[];
 }
 
 export interface Script {
   readonly code: string;
-  /** The zone, and the scripts of a name in it. */
+  /** The zone's name. `include` returns the scripts of a name in that zone. */
   readonly zone: string;
   include(name: string): readonly string[];
 }
@@ -44,56 +46,66 @@ export interface Script {
 /** Throws Unconvertible. */
 export type Evaluate = (script: Script, client: Client) => Answer;
 
-/** Of one script, for all clients. One that uses regions and has ten tiers needs some thousands. */
+/**
+ * The most runs of one script, for all clients together. A script that uses regions and has ten
+ * tiers needs some thousands.
+ */
 const RUNS_MAX = 100_000;
-/** Addresses whose failure is tried one by one (E2). */
+/** The most addresses whose failure is tried one by one, to compare tiers and script (E2). */
 const TRIED_MAX = 16;
 
-interface Memory {
+/** The cached results of one script. */
+interface ScriptCache {
   runs: number;
   failure?: Unconvertible;
   readonly byClient: Map<string, { answer: Answer; questions: readonly Question[] }>;
+  /** Answers by the function calls of the first run, which many clients share. */
   readonly byCalls: Map<string, Answer>;
 }
 
-/** `library`: scripts that run before each one. Zones often repeat a script, so answers are kept. */
+/**
+ * `library` has the scripts that run before each record's script. Zones often repeat a script, so
+ * answers are cached.
+ */
 export async function openEvaluator(
   library: readonly string[],
   intervalSecs = "5",
 ): Promise<Evaluate> {
   const lua = await openSandbox(Object.keys(FUNCTIONS), library);
   const mayInclude = library.some((code) => code.includes("include"));
-  const memories = new Map<string, Memory>();
+  const caches = new Map<string, ScriptCache>();
   return (script, client) => {
     const key =
       mayInclude || script.code.includes("include") ? `${script.zone} ${script.code}` : script.code;
-    const memory = memories.get(key) ?? { runs: 0, byClient: new Map(), byCalls: new Map() };
-    memories.set(key, memory);
-    return remembered({ lua, script, intervalSecs, memory }, client);
+    const memory = caches.get(key) ?? { runs: 0, byClient: new Map(), byCalls: new Map() };
+    caches.set(key, memory);
+    return evaluateCached({ lua, script, intervalSecs, memory }, client);
   };
 }
 
-interface Subject {
+interface Evaluation {
   readonly lua: RunLua;
   readonly script: Script;
   readonly intervalSecs: string;
-  readonly memory: Memory;
+  readonly memory: ScriptCache;
 }
 
-function remembered(subject: Subject, client: Client): Answer {
-  const { memory } = subject;
+function evaluateCached(evaluation: Evaluation, client: Client): Answer {
+  const { memory } = evaluation;
   if (memory.failure !== undefined) throw memory.failure;
-  const known = memory.byClient.get(client.key);
-  // The caller learns from the questions which clients to try next.
-  for (const question of known?.questions ?? []) client.ask(question);
-  if (known !== undefined) return known.answer;
+  const cached = memory.byClient.get(client.key);
+  // Repeat the cached questions, because the caller learns from them which clients to try next.
+  for (const question of cached?.questions ?? []) client.ask(question);
+  if (cached !== undefined) return cached.answer;
+
   const questions = new Map<string, Question>();
   const ask = (question: Question) => {
     questions.set(JSON.stringify(question), question);
     return client.ask(question);
   };
+
   try {
-    const answer = answerOf(createTrial(subject, ask), memory);
+    const answer = computeAnswer(createTrial(evaluation, ask), memory);
     memory.byClient.set(client.key, { answer, questions: [...questions.values()] });
     return answer;
   } catch (error) {
@@ -102,71 +114,84 @@ function remembered(subject: Subject, client: Client): Answer {
   }
 }
 
-/** Runs of a script for one client. */
+/** The runs of a script for one client, in different states of health. */
 interface Trial {
   readonly checked: ReadonlyMap<string, Checked>;
   readonly differences: Set<string>;
   /** For each run so far, the functions that it called, with their arguments. */
   readonly calls: Set<string>;
+  /**
+   * Runs the script with every outcome of its random choice, and returns the possible answers as
+   * one tier.
+   */
   select(isUp: World["isUp"]): Selection;
 }
 
-function createTrial({ lua, script, intervalSecs, memory }: Subject, ask: World["ask"]): Trial {
-  const found = { checked: new Map<string, Checked>(), differences: new Set<string>() };
+function createTrial({ lua, script, intervalSecs, memory }: Evaluation, ask: World["ask"]): Trial {
+  const findings = { checked: new Map<string, Checked>(), differences: new Set<string>() };
   const calls = new Set<string>();
-  // An expression, unless it begins with a semicolon.
+  // The script is an expression, unless it begins with a semicolon.
   const code = script.code.startsWith(";") ? script.code : `return ${script.code}`;
+
   const run = (isUp: World["isUp"], outcome: number) => {
     memory.runs += 1;
     if (memory.runs > RUNS_MAX) throw new Unconvertible("it has too many cases");
+
     const { include } = script;
-    const world: World = { ...found, ask, isUp, outcome, include, intervalSecs, draw: null };
-    const own: unknown[] = [];
+    const world: World = { ...findings, ask, isUp, outcome, include, intervalSecs, draw: null };
+    const runCalls: unknown[] = [];
     const result = lua(code, (name, args) => {
-      own.push(name, args);
+      runCalls.push(name, args);
       return FUNCTIONS[name]!(world, args, name);
     });
-    calls.add(JSON.stringify(own));
+    calls.add(JSON.stringify(runCalls));
+
     const values = typeof result === "object" && result !== null ? Object.values(result) : [result];
-    if (!values.every((one) => typeof one === "string")) {
+    if (!values.every((value) => typeof value === "string")) {
       throw new Unconvertible("it returns neither a string nor a list of strings");
     }
     return { values: [...new Set(values.map(plainAddress))], draw: world.draw };
   };
+
   const select = (isUp: World["isUp"]): Selection => {
     const { values, draw } = run(isUp, 0);
     const weights = new Map<string, number>();
     for (const [i, weight] of (draw?.weights ?? [1]).entries()) {
-      const own = i === 0 ? values : run(isUp, i).values;
-      if (own.length !== values.length) throw new Unconvertible(SETS);
-      for (const value of own) weights.set(value, (weights.get(value) ?? 0) + weight);
+      const outcomeValues = i === 0 ? values : run(isUp, i).values;
+      if (outcomeValues.length !== values.length) throw new Unconvertible(PICKS_AMONG_SETS);
+      for (const value of outcomeValues) weights.set(value, (weights.get(value) ?? 0) + weight);
     }
+
     const items = [...weights].map(([value, weight]) => ({ value, weight }));
     if (items.length === values.length) return allOf(values);
-    // Only a sample has each value in as many outcomes as an answer has values.
+    // Several values can only be converted if they are an even sample, in which each value occurs
+    // in as many outcomes as an answer has values.
     const isSample = items.every(({ weight }) => weight === values.length);
-    if (values.length > 1 && !isSample) throw new Unconvertible(SETS);
+    if (values.length > 1 && !isSample) throw new Unconvertible(PICKS_AMONG_SETS);
     return { kind: draw!.kind, count: values.length, items };
   };
-  return { ...found, calls, select };
+  return { ...findings, calls, select };
 }
 
-const SETS = "it picks among whole sets of records";
+const PICKS_AMONG_SETS = "it picks among whole sets of records";
 
 export function allOf(values: readonly string[]): Selection {
   return { kind: "all", count: 1, items: values.map((value) => ({ value, weight: 1 })) };
 }
 
-function answerOf(trial: Trial, { byCalls }: Memory): Answer {
+function computeAnswer(trial: Trial, { byCalls }: ScriptCache): Answer {
   const first = trial.select(() => true);
   const key = JSON.stringify([[...trial.calls], first, [...trial.differences]]);
-  const known = byCalls.get(key);
-  if (known !== undefined) return known;
+  const cached = byCalls.get(key);
+  if (cached !== undefined) return cached;
+
   const callCount = trial.calls.size;
-  const { tiers, needs } = tiersOf(trial, first);
-  verify(trial, tiers, needs);
+  const { tiers, needs } = findTiers(trial, first);
+  verifyTiers(trial, tiers, needs);
   const answer = { tiers, differences: [...trial.differences] };
-  // Then the arguments of its checks decide, and other clients with the same need no more runs.
+
+  // If only the arguments of the checks decide the answer, other clients with the same calls need
+  // no more runs.
   const isPlain = tiers.every(({ items }) => items.every(({ value }) => trial.checked.has(value)));
   if (trial.checked.size === 0 || (isPlain && trial.calls.size === callCount)) {
     byCalls.set(key, answer);
@@ -174,37 +199,51 @@ function answerOf(trial: Trial, { byCalls }: Memory): Answer {
   return answer;
 }
 
-/** E1. `needs` has for each value the address that must be up for it. */
-function tiersOf({ checked, select }: Trial, first: Selection) {
+/**
+ * Finds the tiers by marking each answer's addresses as down in turn (E1). `needs` has for each
+ * item the address that must be up for it.
+ */
+function findTiers({ checked, select }: Trial, first: Selection) {
   const down = new Set<string>();
   const isUp = (address: string): boolean => !down.has(address);
   const needs = new Map<Item, string>();
-  const needOf = (value: string): string | undefined => {
+
+  const findNeededAddress = (value: string): string | undefined => {
     if (checked.has(value)) return isUp(value) ? value : undefined;
-    // Such as a CNAME that is answered while an address is up.
+    // The value may depend on another address, such as a CNAME that is answered while an address is
+    // up.
     return [...checked.keys()].filter(isUp).find((address) => {
-      const { items } = select((one) => one !== address && isUp(one));
+      const { items } = select((other) => other !== address && isUp(other));
       return !items.some((item) => item.value === value);
     });
   };
+
   const tiers: Selection[] = [];
   for (let tier = first; ; tier = select(isUp)) {
-    const before = down.size;
+    const downCountBefore = down.size;
     const items = tier.items.map((plain) => {
-      const address = needOf(plain.value);
+      const address = findNeededAddress(plain.value);
       if (address === undefined) return plain;
       const item = { ...plain, checkAddress: address, ...checked.get(address) };
       needs.set(item, address);
       return item;
     });
+
     for (const item of items) if (needs.has(item)) down.add(needs.get(item)!);
     tiers.push({ ...tier, items });
-    if (down.size === before) return { tiers, needs };
+    if (down.size === downCountBefore) return { tiers, needs };
   }
 }
 
-/** E2: with each address alone down, alone up, and with all down. */
-function verify(trial: Trial, tiers: readonly Selection[], needs: ReadonlyMap<Item, string>): void {
+/**
+ * Records a difference if tiers and script disagree with one address down, only one up, or all down
+ * (E2).
+ */
+function verifyTiers(
+  trial: Trial,
+  tiers: readonly Selection[],
+  needs: ReadonlyMap<Item, string>,
+): void {
   const agrees = (isUp: World["isUp"]): boolean => {
     const works = (item: Item): boolean => !needs.has(item) || isUp(needs.get(item)!);
     const tier = tiers.find(({ items }) => items.some(works)) ?? tiers.at(-1)!;
@@ -212,18 +251,22 @@ function verify(trial: Trial, tiers: readonly Selection[], needs: ReadonlyMap<It
       outlineOf({ ...tier, items: tier.items.filter(works) }) === outlineOf(trial.select(isUp))
     );
   };
+
   const addresses = [...trial.checked.keys()].slice(0, TRIED_MAX);
   const states = addresses.flatMap((address): [string, World["isUp"]][] => [
-    [`${address} is down`, (one) => one !== address],
-    [`only ${address} is up`, (one) => one === address],
+    [`${address} is down`, (other) => other !== address],
+    [`only ${address} is up`, (other) => other === address],
   ]);
   if (addresses.length > 0) states.push(["all addresses are down", () => false]);
+
   const [state] = states.find(([, isUp]) => !agrees(isUp)) ?? [];
   if (state !== undefined)
     trial.differences.add(`its answers differ from those of PowerDNS while ${state}`);
 }
 
-/** Equal for selections that give the same answers, whatever their checks. */
+/**
+ * Returns a text that is equal for selections that give the same answers, whatever their checks.
+ */
 export function outlineOf({ kind, count, items }: Selection): string {
   const isAll = kind === "all" || items.length <= count;
   const total = items.reduce((sum, { weight }) => sum + weight, 0);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The functions that PowerDNS gives to LUA records, for one run in a made-up world: a client, the
- * addresses that are down, and the outcome of the draw. The run records what the script used.
+ * Simulates the functions that PowerDNS offers to LUA records. One run of a script takes place in a
+ * `World`, which fixes the client, the addresses that are down, and the outcome of the random
+ * choice (the draw). The run records which checks and which draw the script used.
  */
 import * as z from "zod";
 import { addressText } from "../../../../base/common/address.ts";
@@ -22,10 +23,10 @@ export interface World {
   isUp(address: string): boolean;
   /** Index into the weights of the draw. */
   readonly outcome: number;
-  /** The scripts of a name in the zone. */
+  /** Returns the scripts of a name in the zone. */
   include(name: string): readonly string[];
   readonly intervalSecs: string;
-  /** What the run has found. */
+  /** This field and those below are filled by the run. */
   draw: Draw | null;
   readonly checked: Map<string, Checked>;
   readonly differences: Set<string>;
@@ -35,26 +36,29 @@ type Result = string | boolean | readonly string[];
 
 /** Lua has one kind of table, and an empty one arrives as a list. */
 const tableOf = <T>(value: z.ZodType<T>) =>
-  z.preprocess((one) => (String(one) === "" ? {} : one), z.record(z.string(), value));
+  z.preprocess((table) => (String(table) === "" ? {} : table), z.record(z.string(), value));
 const texts = z.array(z.string());
-const oneOrMore = z.union([z.string().transform((one) => [one]), texts]);
+const oneOrMore = z.union([z.string().transform((text) => [text]), texts]);
 const address = z.string().transform(plainAddress);
 const addresses = z.array(address);
-const sets = z.union([z.array(addresses), addresses.transform((one) => [one])]);
-const whole = z.coerce.number<string>().transform(Math.trunc).pipe(z.int().nonnegative());
-const weighted = z.array(z.tuple([whole, z.string()]));
+const sets = z.union([z.array(addresses), addresses.transform((list) => [list])]);
+const wholeNumber = z.coerce.number<string>().transform(Math.trunc).pipe(z.int().nonnegative());
+const weighted = z.array(z.tuple([wholeNumber, z.string()]));
 const options = tableOf(z.unknown())
   .transform((all) => Object.entries(all).map(([key, value]) => [key, String(value)] as const))
   .transform((entries): Options => Object.fromEntries(entries))
   .optional();
 
-/** Addresses are compared as text. Other text stays as it is. */
+/**
+ * Normalizes an address, since addresses are compared as text. Any other text is returned
+ * unchanged.
+ */
 export function plainAddress(text: string): string {
   const parsed = parseAddress(text);
   return parsed === null ? text : addressText(parsed.octets);
 }
 
-function define<T>(shape: z.ZodType<T>, run: (world: World, args: T) => Result) {
+function defineFunction<T>(shape: z.ZodType<T>, run: (world: World, args: T) => Result) {
   return (world: World, args: readonly unknown[], name: string): Result => {
     const { data, error } = shape.safeParse(args);
     if (error !== undefined) throw new Unconvertible(`${name} has wrong arguments`);
@@ -62,18 +66,18 @@ function define<T>(shape: z.ZodType<T>, run: (world: World, args: T) => Result) 
   };
 }
 
-const isAt = (place: 0 | 1 | 2) =>
-  define(z.tuple([oneOrMore]), ({ ask }, [codes]) => {
-    const own = ask({ place });
-    return codes.some((code) => code.toLowerCase() === own);
+const definePlaceTest = (place: 0 | 1 | 2) =>
+  defineFunction(z.tuple([oneOrMore]), ({ ask }, [codes]) => {
+    const clientCode = ask({ place });
+    return codes.some((code) => code.toLowerCase() === clientCode);
   });
-const codeOf = (place: 0 | 1 | 2) => (world: World) =>
+const definePlaceCode = (place: 0 | 1 | 2) => (world: World) =>
   String(world.ask({ place })).replace(/^unknown$/, "--");
-const picker = (kind: DrawKind) =>
-  define(z.tuple([texts]), (world, [values]) => pick(world, kind, values));
-const weightedPicker = (kind: DrawKind) =>
-  define(z.tuple([weighted]), (world, [pairs]) => {
-    // A weight of 0 is never drawn, whatever fails.
+const definePicker = (kind: DrawKind) =>
+  defineFunction(z.tuple([texts]), (world, [values]) => pick(world, kind, values));
+const defineWeightedPicker = (kind: DrawKind) =>
+  defineFunction(z.tuple([weighted]), (world, [pairs]) => {
+    // A value with weight 0 is never chosen, even if all others fail.
     const drawn = pairs.filter(([weight]) => weight > 0);
     const values = drawn.map(([, value]) => value);
     const weights = drawn.map(([weight]) => weight);
@@ -83,49 +87,74 @@ const weightedPicker = (kind: DrawKind) =>
 export const FUNCTIONS: Readonly<
   Record<string, (world: World, args: readonly unknown[], name: string) => Result>
 > = {
-  continent: isAt(0),
-  country: isAt(1),
-  region: isAt(2),
-  continentCode: codeOf(0),
-  countryCode: codeOf(1),
-  regionCode: codeOf(2),
-  asnum: define(z.tuple([oneOrMore]), ({ ask }, [numbers]) =>
-    ask({ asns: numbers.map(Number).filter((one) => one > 0) }),
+  continent: definePlaceTest(0),
+  country: definePlaceTest(1),
+  region: definePlaceTest(2),
+  continentCode: definePlaceCode(0),
+  countryCode: definePlaceCode(1),
+  regionCode: definePlaceCode(2),
+  asnum: defineFunction(z.tuple([oneOrMore]), ({ ask }, [numbers]) =>
+    ask({ asns: numbers.map(Number).filter((number) => number > 0) }),
   ),
-  netmask: define(z.tuple([texts]), ({ ask }, [list]) => ask({ networks: list.map(netmaskOf) })),
-  view: define(z.tuple([z.array(z.tuple([texts, texts]))]), (world, [rules]) => view(world, rules)),
-  all: define(z.tuple([texts.min(1)]), (_, [values]) => values),
-  pickrandom: picker("random"),
-  pickhashed: picker("sticky"),
-  pickclosest: picker("nearest"),
-  pickwrandom: weightedPicker("random"),
-  pickwhashed: weightedPicker("sticky"),
-  pickchashed: weightedPicker("sticky"),
-  picknamehashed: weightedPicker("name"),
-  pickrandomsample: define(z.tuple([whole, texts.min(1)]), (world, [count, values]) => {
-    if (count >= values.length) return values;
-    const first = pick(world, "random", [...values.keys()]);
-    return [...values, ...values].slice(first, first + count);
-  }),
-  ifportup: define(z.tuple([whole, sets, options]), (world, [port, lists, own]) => {
-    const check = portCheck(port, { interval: world.intervalSecs, ...own });
-    return ifUp(world, lists, () => check, own);
-  }),
-  ifurlup: define(z.tuple([z.string(), sets, options]), (world, [url, lists, own]) => {
-    const check = urlCheck(url, { interval: world.intervalSecs, ...own });
-    return ifUp(world, lists, () => check, own);
-  }),
-  ifurlextup: define(z.tuple([z.array(tableOf(z.string())), options]), (world, [tables, own]) => {
-    const urls = new Map(
-      tables.flatMap(Object.entries).map(([to, url]) => [plainAddress(to), url]),
-    );
-    const lists = tables.map((table) => Object.keys(table).map(plainAddress));
-    const all = { interval: world.intervalSecs, ...own };
-    return ifUp(world, lists, (to) => urlCheck(urls.get(to)!, all, true), own);
-  }),
-  include: define(z.tuple([z.string()]), (world, [name]) => world.include(name)),
+  netmask: defineFunction(z.tuple([texts]), ({ ask }, [list]) =>
+    ask({ networks: list.map(netmaskOf) }),
+  ),
+  view: defineFunction(z.tuple([z.array(z.tuple([texts, texts]))]), (world, [rules]) =>
+    chooseView(world, rules),
+  ),
+  all: defineFunction(z.tuple([texts.min(1)]), (_, [values]) => values),
+  pickrandom: definePicker("random"),
+  pickhashed: definePicker("sticky"),
+  pickclosest: definePicker("nearest"),
+  pickwrandom: defineWeightedPicker("random"),
+  pickwhashed: defineWeightedPicker("sticky"),
+  pickchashed: defineWeightedPicker("sticky"),
+  picknamehashed: defineWeightedPicker("name"),
+  pickrandomsample: defineFunction(
+    z.tuple([wholeNumber, texts.min(1)]),
+    (world, [count, values]) => {
+      if (count >= values.length) return values;
+      const first = pick(world, "random", [...values.keys()]);
+      return [...values, ...values].slice(first, first + count);
+    },
+  ),
+  ifportup: defineFunction(
+    z.tuple([wholeNumber, sets, options]),
+    (world, [port, lists, callOptions]) => {
+      const check = portCheck(port, { interval: world.intervalSecs, ...callOptions });
+      return selectHealthy(world, lists, () => check, callOptions);
+    },
+  ),
+  ifurlup: defineFunction(
+    z.tuple([z.string(), sets, options]),
+    (world, [url, lists, callOptions]) => {
+      const check = urlCheck(url, { interval: world.intervalSecs, ...callOptions });
+      return selectHealthy(world, lists, () => check, callOptions);
+    },
+  ),
+  ifurlextup: defineFunction(
+    z.tuple([z.array(tableOf(z.string())), options]),
+    (world, [tables, callOptions]) => {
+      const urls = new Map(
+        tables.flatMap(Object.entries).map(([target, url]) => [plainAddress(target), url]),
+      );
+      const lists = tables.map((table) => Object.keys(table).map(plainAddress));
+      const checkOptions = { interval: world.intervalSecs, ...callOptions };
+      return selectHealthy(
+        world,
+        lists,
+        (target) => urlCheck(urls.get(target)!, checkOptions, true),
+        callOptions,
+      );
+    },
+  ),
+  include: defineFunction(z.tuple([z.string()]), (world, [name]) => world.include(name)),
 };
 
+/**
+ * Records the draw in the world, and returns the value for the world's outcome. A run may draw only
+ * once.
+ */
 function pick<T>(
   world: World,
   kind: DrawKind,
@@ -135,18 +164,21 @@ function pick<T>(
   if (values.length === 0) throw new Unconvertible("it picks from an empty list");
   if (new Set(values).size === 1) return values[0]!;
   if (world.draw !== null) throw new Unconvertible("it picks more than once for one answer");
+
   world.draw = { kind, weights };
   return values[world.outcome]!;
 }
 
-function view(world: World, rules: readonly (readonly [string[], string[]])[]): Result {
-  const own = rules.find(([list]) => world.ask({ networks: list.map(netmaskOf) }));
-  if (own !== undefined) return pick(world, "random", own[1]);
-  // Resolvers try again after SERVFAIL, perhaps over IPv4, but would keep an empty answer.
-  const other = rules.find(([list]) => list.some((one) => netmaskOf(one).length === 0));
-  const now = other === undefined ? "no data" : `the answer for ${other[0].join(", ")}`;
-  world.differences.add(`clients that match no view got SERVFAIL, and now get ${now}`);
-  return other === undefined ? [] : pick(world, "random", other[1]);
+function chooseView(world: World, rules: readonly (readonly [string[], string[]])[]): Result {
+  const matching = rules.find(([list]) => world.ask({ networks: list.map(netmaskOf) }));
+  if (matching !== undefined) return pick(world, "random", matching[1]);
+
+  // A resolver retries after SERVFAIL, perhaps over IPv4, but would cache an empty answer. So the
+  // view for a whole address family is used, if there is one.
+  const fallback = rules.find(([list]) => list.some((netmask) => netmaskOf(netmask).length === 0));
+  const newAnswer = fallback === undefined ? "no data" : `the answer for ${fallback[0].join(", ")}`;
+  world.differences.add(`clients that match no view got SERVFAIL, and now get ${newAnswer}`);
+  return fallback === undefined ? [] : pick(world, "random", fallback[1]);
 }
 
 const SELECTORS: ReadonlyMap<string, DrawKind> = new Map([
@@ -155,29 +187,35 @@ const SELECTORS: ReadonlyMap<string, DrawKind> = new Map([
 ]);
 const IGNORED_OPTIONS = ["source", "headers"];
 
-function ifUp(
+/**
+ * The common part of the `if…up` functions: records the checks, and selects from the first list
+ * that has an address up.
+ */
+function selectHealthy(
   world: World,
   lists: readonly (readonly string[])[],
   checkOf: (address: string) => Checked,
-  own: Options = {},
+  callOptions: Options = {},
 ): Result {
-  for (const one of lists.flat()) {
-    const [check, before] = [checkOf(one), world.checked.get(one)];
-    if (parseAddress(one) === null) throw new Unconvertible(`${one} is not a plain address`);
+  for (const target of lists.flat()) {
+    const [check, earlierCheck] = [checkOf(target), world.checked.get(target)];
+    if (parseAddress(target) === null) throw new Unconvertible(`${target} is not a plain address`);
     if (
-      before !== undefined &&
-      before !== check &&
-      JSON.stringify(before) !== JSON.stringify(check)
+      earlierCheck !== undefined &&
+      earlierCheck !== check &&
+      JSON.stringify(earlierCheck) !== JSON.stringify(check)
     ) {
-      throw new Unconvertible(`it has several checks for ${one}`);
+      throw new Unconvertible(`it has several checks for ${target}`);
     }
-    world.checked.set(one, check);
+    world.checked.set(target, check);
   }
-  for (const name of IGNORED_OPTIONS.filter((one) => one in own)) {
+
+  for (const name of IGNORED_OPTIONS.filter((option) => option in callOptions)) {
     world.differences.add(`the option ${name} of its health check is ignored`);
   }
+
   const up = lists.map((list) => list.filter(world.isUp)).find(({ length }) => length > 0);
-  const selector = own[up === undefined ? "backupSelector" : "selector"] ?? "random";
+  const selector = callOptions[up === undefined ? "backupSelector" : "selector"] ?? "random";
   if (selector === "empty") return [];
   const candidates = up ?? lists.flat();
   if (selector === "all") return candidates;

@@ -16,8 +16,9 @@ export interface ZoneRecord {
 }
 
 /**
- * `lines` and `steer` take the place of the records that `replaces` is true of: those of type LUA,
- * and those that are answered together with one. `contentOf` has whole names.
+ * Returns zone file `lines` and `steer`, which replace the records for which `replaces` is true:
+ * the LUA records, and the records of the same name and answer type. `contentOf` must return a
+ * record's content with absolute names.
  */
 export async function convertLuaNames<T extends ZoneRecord>(
   converter: Converter,
@@ -26,33 +27,41 @@ export async function convertLuaNames<T extends ZoneRecord>(
   contentOf = ({ content }: T): string => content,
 ) {
   const scripts = records.filter(({ type }) => type === "LUA");
-  const sets = new Set(
+  const luaSets = new Set(
     scripts.map(({ owner, content }) => `${owner} ${luaRecord(content, 0).type}`),
   );
   const replaces = ({ owner, type }: Pick<T, "owner" | "type">): boolean =>
-    type === "LUA" || sets.has(`${owner} ${type}`);
-  const sourceOf = (record: T): SourceRecord => {
+    type === "LUA" || luaSets.has(`${owner} ${type}`);
+
+  const toSourceRecord = (record: T): SourceRecord => {
     const { type, ttl, content } = record;
     return type === "LUA" ? luaRecord(content, ttl) : { type, ttl, content: contentOf(record) };
   };
+
   const byOwner = Map.groupBy(records.filter(replaces), ({ owner }) => owner);
   const soa = records.find(({ type }) => type === "SOA");
   const zone = {
     name: source.name,
     hasLua: runsLua(source),
-    negativeTtlSecs: negativeTtlOf(soa && sourceOf(soa)),
+    negativeTtlSecs: negativeTtlOf(soa && toSourceRecord(soa)),
     luaRecordsOf: (owner: string) =>
-      (byOwner.get(owner) ?? []).map(sourceOf).filter(({ kind }) => kind === "lua"),
+      (byOwner.get(owner) ?? []).map(toSourceRecord).filter(({ kind }) => kind === "lua"),
   };
+
   const names = [];
   for (const [owner, written] of byOwner) {
-    const own = written.map(sourceOf);
+    const sourceRecords = written.map(toSourceRecord);
     names.push(
-      await convertName(converter, zone, { at: written[0]!.at, owner, recordsFor: () => own }),
+      await convertName(converter, zone, {
+        at: written[0]!.at,
+        owner,
+        recordsFor: () => sourceRecords,
+      }),
     );
   }
-  const steered = names.flatMap((one) => one.steered);
-  const lines = names.flatMap((one) => one.lines);
+
+  const steered = names.flatMap((name) => name.steered);
+  const lines = names.flatMap((name) => name.lines);
   const steer = writeSteering(converter.draft, source.name, steered);
   const owners = new Set(steered.map(({ owner }) => owner));
   return { lines, steer, replaces, steers: (owner: string) => owners.has(owner) };

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs Lua, compiled to WebAssembly by `wasmoon`, whose allocator can be limited.
+ * Runs the scripts of PowerDNS's LUA records in a sandbox. It uses `wasmoon`, a Lua compiled to
+ * WebAssembly, whose allocator can be limited.
  *
  * Invariants
  *   S1  A script reaches nothing but pure functions and those of its host, and leaves nothing behind.
@@ -10,17 +11,24 @@
  */
 import { Unconvertible } from "../clients.ts";
 
-/** Arguments are as in JSON. `include` returns scripts, which are then run. Throws Unconvertible. */
+/**
+ * Handles a script's call of a PowerDNS function. The arguments are JSON values. For `include` it
+ * returns scripts, which are then run. Throws Unconvertible.
+ */
 export type Host = (name: string, args: readonly unknown[]) => string | boolean | readonly string[];
 
-/** The value that the script returns. Throws Unconvertible. */
+/** Runs a script, and returns its result. Throws Unconvertible. */
 export type RunLua = (code: string, host: Host) => unknown;
 
 /** PowerDNS allows 1,000 by default. */
 const STEPS_MAX = 200_000;
 const MEMORY_MAX = 16 * 1024 * 1024;
 
-/** Values cross as JSON that Lua writes itself, so that S2 also holds for a table of any shape. */
+/**
+ * The Lua side of the sandbox. Values cross as JSON that Lua writes itself, so that the limits on
+ * steps and memory (S2) also hold for a table of any shape. Its `run` returns JSON, or `!` and an
+ * error message.
+ */
 const PRELUDE = String.raw`
 local host, names, library, gsub = host, names, library, string.gsub
 local function escape(char) return ("\\u%04x"):format(char:byte()) end
@@ -117,7 +125,7 @@ function run(code)
 end
 `;
 
-/** `names` are the functions of hosts. `library` runs before each script. */
+/** `names` are the functions that a `Host` provides. `library` runs before each script. */
 export async function openSandbox(
   names: readonly string[],
   library: readonly string[],
@@ -127,27 +135,31 @@ export async function openSandbox(
     enableProxy: false,
     traceAllocations: true,
   });
-  let current: Host;
-  let failure: unknown;
+
+  let currentHost: Host;
+  let hostError: unknown;
   engine.global.set("names", names);
   engine.global.set("library", library);
   engine.global.set("host", (name: string, args: string) => {
     try {
-      return current(name, Object.values(JSON.parse(args)));
+      return currentHost(name, Object.values(JSON.parse(args)));
     } catch (error) {
-      failure = error;
+      hostError = error;
       return undefined;
     }
   });
+
   engine.doStringSync(PRELUDE);
   engine.global.setMemoryMax(MEMORY_MAX);
   const run: (code: string) => string = engine.global.get("run");
+
   return (code, host) => {
     if (code.length > MEMORY_MAX / 16) throw new Unconvertible("it is too long");
-    current = host;
-    failure = undefined;
+
+    currentHost = host;
+    hostError = undefined;
     const result = run(code);
-    if (result.startsWith("!")) throw failure ?? new Unconvertible(result.slice(1));
+    if (result.startsWith("!")) throw hostError ?? new Unconvertible(result.slice(1));
     return JSON.parse(result);
   };
 }
