@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth compare`. */
+/**
+ * The command `azimuth compare`: its options, progress display and exit code. `compare.ts` does the
+ * comparison.
+ */
 
 import { must, percentCheck } from "../../runtime/terminal/checks.ts";
 import {
@@ -18,8 +21,8 @@ import { color, exitCodes, json } from "../../runtime/terminal/verb-rows.ts";
 import { parseServer, type ServerAddress } from "../../steering/resource/server-address.ts";
 import { compareText } from "./text.ts";
 
-/** Imported on first use. */
-const own = { compare: lazy(async () => (await import("./compare.ts")).compare) };
+/** The action of the command. Its module is loaded on first use. */
+const compareActions = { compare: lazy(async () => (await import("./compare.ts")).compare) };
 
 interface Options {
   readonly queries?: string;
@@ -33,7 +36,7 @@ const check = must(
   "It must be an IP address, with or without a port.",
 );
 
-const verbs: readonly Verb<typeof own>[] = [
+const verbs: readonly Verb<typeof compareActions>[] = [
   {
     name: "compare",
     summary: "ask two name servers the same questions, and show what differs",
@@ -86,12 +89,16 @@ const verbs: readonly Verb<typeof own>[] = [
   },
 ];
 
-export const commands: Commands = { heading: "Configuration", verbs: withActions(own, verbs) };
+export const commands: Commands = {
+  heading: "Configuration",
+  verbs: withActions(compareActions, verbs),
+};
 
-async function runCompare(call: Call<Options, typeof own>): Promise<Outcome> {
+async function runCompare(call: Call<Options, typeof compareActions>): Promise<Outcome> {
   const { terminal, args, options } = call;
   const config = chooseConfig(terminal, undefined, options.config);
   if ("error" in config && options.queries === undefined) return { misuse: config.error };
+
   const path = (file: string | undefined) => (file === undefined ? null : pathOf(call, file));
   const progress = createProgress(terminal);
   const report = await call.actions.compare({
@@ -105,25 +112,30 @@ async function runCompare(call: Call<Options, typeof own>): Promise<Outcome> {
     onProgress: progress.show,
   });
   progress.end();
+
   if ("error" in report) {
     refuse(call, report);
     return exitCodes.USAGE;
   }
+
   printDocument(call, report, compareText);
-  const partOf = (verdict: string) =>
-    report.findings.find((one) => !one.isAccepted && one.verdict === verdict)?.part;
-  const hasMoved = 100 * (partOf("moved") ?? 0) > Number(options.maxMoved);
-  if (hasMoved || partOf("different") !== undefined) return exitCodes.NEGATIVE;
-  return partOf("not compared") === undefined ? exitCodes.GOOD : exitCodes.USAGE;
+  const findPart = (verdict: string) =>
+    report.findings.find((finding) => !finding.isAccepted && finding.verdict === verdict)?.part;
+  const hasMoved = 100 * (findPart("moved") ?? 0) > Number(options.maxMoved);
+  if (hasMoved || findPart("different") !== undefined) return exitCodes.NEGATIVE;
+  return findPart("not compared") === undefined ? exitCodes.GOOD : exitCodes.USAGE;
 }
 
-/** One line that is rewritten on a terminal, and a new one every ten seconds elsewhere. */
+/**
+ * Creates the progress display: one rewritten line on a terminal, and a new line every ten seconds
+ * elsewhere.
+ */
 function createProgress({ err, errIsTerminal }: Terminal) {
   const everyMs = errIsTerminal ? 500 : 10_000;
   let dueAt = performance.now() + everyMs;
   const end = (): void => void (errIsTerminal && err("\r\x1b[K"));
   return {
-    /** A line that stays. */
+    /** Prints a line that is not overwritten. */
     print(text: string): void {
       end();
       err(`azimuth: ${text}\n`);

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth compare`: finds the questions, has each one judged, and reports. */
+/**
+ * Runs `azimuth compare`. It collects the questions from the configuration or a file, sends each to
+ * the old and the new server (`judge.ts`), and builds the report. A draw is one question to both
+ * servers for one client.
+ */
 import { hasError } from "../../base/common/faults.ts";
 import { typeText } from "../../dns/protocol/iana.ts";
 import { compileAll } from "../../reconciler/offline/compiled.ts";
@@ -25,7 +29,7 @@ export interface CompareRequest {
   readonly queries: string | null;
   readonly accept: string | null;
   readonly perSecond: number;
-  /** Once, before the questions are asked. */
+  /** Called once with the expected duration, before the questions are asked. */
   onEstimate(text: string): void;
   onProgress(text: string): void;
 }
@@ -46,9 +50,10 @@ export interface CompareReport {
   readonly old: string;
   readonly new: string;
   readonly questions: number;
-  /** Sent to both servers together. */
+  /** The number of queries sent to both servers together. */
   readonly queries: number;
   readonly zones: CoveredZones;
+  /** The share of all questions, from 0 to 1, that has each verdict. */
   readonly parts: Readonly<Record<Verdict, number>>;
   readonly findings: readonly Finding<ShownExample>[];
   /** What the result does not cover. */
@@ -74,45 +79,55 @@ export async function compare(request: CompareRequest): Promise<CompareReport | 
   const world = createWorld(plans?.maps ?? []);
   if (world === null) return { error: "cannot read the built-in database: install Azimuth again" };
 
-  const [old, next] = [createSide(request.old, perSecond), createSide(request.new, perSecond)];
-  const listed = file === null ? await listZoneQuestions(compiled!, old, onProgress) : [];
+  const [oldSide, newSide] = [
+    createSide(request.old, perSecond),
+    createSide(request.new, perSecond),
+  ];
+  const listed = file === null ? await listZoneQuestions(compiled!, oldSide, onProgress) : [];
   const questions = file?.questions ?? listed.flatMap((zone) => zone.questions);
   if (questions.length === 0) return { error: `${config} has no zone` };
 
   // The number of queries depends on whether the old server accepts subnets.
   const { name, type } = questions[0]!;
-  await Promise.allSettled([old.prepare(name, type)(world.continents[0]!.subnet(0))]);
+  await Promise.allSettled([oldSide.prepare(name, type)(world.continents[0]!.subnet(0))]);
 
-  const sides = { old, new: next };
+  const sides = { old: oldSide, new: newSide };
   const judge = createJudge({ ...sides, plans, world, isOwn: file === null });
   const totals = createTotals(accepts);
   const tally = createZoneTally(compiled?.loaded.state.zones.map(({ apex }) => apex) ?? []);
-  const onEstimate = old.counts.answers > 0 ? request.onEstimate : () => {};
+  const onEstimate = oldSide.counts.answers > 0 ? request.onEstimate : () => {};
   await judgeAll(judge, questions, { ...request, onEstimate }, (question, outcomes) => {
     totals.add(question.count, outcomes);
     tally.add(question, outcomes);
   });
 
-  const mute = [old, next].find(({ counts }) => counts.answers === 0);
-  if (mute !== undefined) return { error: `${printServer(mute.address)} does not answer` };
-  // The names of a file may be foreign ones, so a single refusal by both counts as an equal answer.
-  const isAllRefused = [old, next].every(({ counts }) => counts.refused === counts.answers);
+  const silentSide = [oldSide, newSide].find(({ counts }) => counts.answers === 0);
+  if (silentSide !== undefined)
+    return { error: `${printServer(silentSide.address)} does not answer` };
+
+  // A file may have names of other servers, so a single refusal by both counts as an equal answer.
+  // But if all are refused, the comparison is meaningless.
+  const isAllRefused = [oldSide, newSide].every(({ counts }) => counts.refused === counts.answers);
   const mayBeOwn = ({ name }: Question): boolean =>
     compiled === null || zoneAbove(compiled.loaded.state, name) !== undefined;
   if (file !== null && isAllRefused && questions.some(mayBeOwn))
     return {
       error: "both servers refuse every query: ask from an address that may query the zones",
     };
+
   if (file?.rare) totals.add(file.rare, [RARE]);
 
-  const show = ({ name, type, subnet, ...answers }: Example, part: number): ShownExample => ({
+  const toShownExample = (
+    { name, type, subnet, ...answers }: Example,
+    part: number,
+  ): ShownExample => ({
     name,
     type: typeText(type),
     subnet,
     part,
     old: answers.old,
     new: answers.new,
-    dig: digLine(request.new, name, type, subnet),
+    dig: buildDigCommand(request.new, name, type, subnet),
     ...(plans && { explanation: plans.explain(name, type, subnet) }),
   });
   const zones = tally.result(listed.flatMap((zone) => (zone.isTransferred ? [] : zone.apex)));
@@ -120,13 +135,14 @@ export async function compare(request: CompareRequest): Promise<CompareReport | 
     old: printServer(request.old),
     new: printServer(request.new),
     questions: questions.length,
-    queries: old.counts.queries + next.counts.queries,
+    queries: oldSide.counts.queries + newSide.counts.queries,
     zones,
-    ...totals.result(show, isFromHere(sides)),
+    ...totals.result(toShownExample, isFromHere(sides)),
     limits: listLimits(sides, zones, file),
   };
 }
 
+/** The outcome for the queries of a file that were too rare to be kept. */
 const RARE: Outcome = { part: 1, cause: "rare", name: ".", type: 0, subnet: "", old: "", new: "" };
 
 async function judgeAll(
@@ -146,14 +162,14 @@ async function judgeAll(
   const runTask = async (task: Task): Promise<void> => {
     // Draws beyond the plan take time but make no progress, which corrects the estimate.
     // The last tenth of a task counts only at its end, so that 100 % means done.
-    let left = task.draws;
+    let drawsLeft = task.draws;
     const advance = (draws: number): void => {
-      left -= draws;
+      drawsLeft -= draws;
       done.draws += draws;
     };
-    const onDraw = (): void => advance(left > task.draws / 10 ? 1 : 0);
+    const onDraw = (): void => advance(drawsLeft > task.draws / 10 ? 1 : 0);
     onJudged(task.question, await judge.run(task, onDraw));
-    advance(left);
+    advance(drawsLeft);
     done.questions += 1;
   };
 
@@ -172,8 +188,11 @@ async function judgeAll(
   );
 }
 
-/** Names come from anybody's queries, and the line is pasted into a shell. */
-function digLine(
+/**
+ * Builds a `dig` command. The name is quoted, because it may come from any client's query and the
+ * line is pasted into a shell.
+ */
+function buildDigCommand(
   { host, port }: ServerAddress,
   name: string,
   type: number,

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What a comparison has covered, and what it could not see. */
+/**
+ * Tracks which zones a comparison has covered, and writes the sentences of the report on what it
+ * could not see.
+ */
 import { listText } from "../../base/common/list-text.ts";
 import { printServer } from "../../steering/resource/server-address.ts";
 import type { QueryFile } from "./query-file.ts";
@@ -16,7 +19,7 @@ export interface CoveredZones {
   readonly notTransferred: readonly string[];
 }
 
-/** Zones that a sentence names. */
+/** The most zones that a sentence lists. */
 const NAMED_MAX = 5;
 
 export function createZoneTally(apexes: readonly string[]) {
@@ -39,17 +42,18 @@ export function createZoneTally(apexes: readonly string[]) {
 }
 
 /**
- * Whether the answers may hold only for this machine. BIND repeats the subnet with scope 0, and chooses a view by
- * the source address, so only a scope above 0 shows that the old server uses subnets.
+ * Whether the answers may hold only for this machine's address. BIND echoes the subnet with scope
+ * 0, and chooses a view by the source address, so only a scope above 0 shows that the old server
+ * uses subnets.
  */
 export function isFromHere(sides: Sides): boolean {
   return sides.old.counts.withScope === 0 || sides.new.counts.withSubnet === 0;
 }
 
 export function listLimits(sides: Sides, zones: CoveredZones, file: QueryFile | null): string[] {
-  const lost = [sides.old, sides.new].find((side) => side.isGivenUp());
-  if (lost !== undefined) {
-    const stopped = `${printServer(lost.address)} stopped answering, so the remaining questions were not compared.`;
+  const silentSide = [sides.old, sides.new].find((side) => side.isGivenUp());
+  if (silentSide !== undefined) {
+    const stopped = `${printServer(silentSide.address)} stopped answering, so the remaining questions were not compared.`;
     return [stopped, ...describeZones(zones, file)];
   }
 

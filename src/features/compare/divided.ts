@@ -2,19 +2,30 @@
 /**
  * Finds places that the old server treats differently, although the shares of both servers agree in total.
  *
- * For example, the old server sends Europe to one endpoint and Asia to another, and the new one draws either for
- * everybody. Or both draw, but the old one has a rule for one country. A sample of all regions hides both cases.
+ * For example, the old server sends Europe to one endpoint and Asia to another, and the new one
+ * chooses either at random for all clients. Or both choose at random, but the old one has a rule
+ * for one country. A sample of all regions hides both cases. Such a place is detected by a run: the
+ * same answer too many times in a row to be chance.
  */
 import type { Sampler } from "./sampler.ts";
 import { type Draw, differenceOf, factsOf, isSame } from "./statistics.ts";
 import { clientsOf, type Usual } from "./steered.ts";
 import type { Clients } from "./types.ts";
 
-/** For each place on average, if two endpoints have equal shares. */
+/**
+ * The average number of draws (queries to both servers) for each place, if two endpoints have equal
+ * shares.
+ */
 export const RUN_DRAWS = 2;
-/** Of a run of equal answers. A sweep has a thousand clients, and each suspect is measured again. */
+/**
+ * The probability below which a run is not taken for chance. It is low because a sweep has a
+ * thousand clients, and each suspect is measured again.
+ */
 const CHANCE_MAX = 1e-5;
-/** Enough to find a place that gets only an endpoint whose usual share is 85 %. */
+/**
+ * The longest run that is tried. It is enough to find a place that gets only an endpoint whose
+ * usual share is 85 %.
+ */
 const RUN_MAX = 72;
 
 /** Draws for one place, from different subnets, in which the old server has always given the same answer. */
@@ -23,14 +34,17 @@ interface Run {
   /** The length at which chance no longer explains the run. */
   readonly needed: number;
   readonly subnets: Set<string>;
-  /** A server that hashes large networks also has runs. They show nothing if the new server does the same. */
+  /**
+   * A server that hashes large networks also has runs. They prove nothing if the new server does
+   * the same.
+   */
   hasNewVaried: boolean;
 }
 
 /**
  * Returns groups of clients that need a sample of their own.
  *
- * `sweep`: one draw from every place. `usual`: what the samples of their regions have shown.
+ * `sweep` has one draw from every place, and `usual` the results of the samples of their regions.
  */
 export async function findDivided(
   sampler: Sampler,
@@ -53,18 +67,18 @@ export async function findDivided(
   return [...byAnswer.values(), ...skewed].map(clientsOf);
 }
 
-/** None if the answer is so common that a run of it would take too long to show anything. */
+/** Returns no run if the answer is so common that a run would have to be longer than RUN_MAX. */
 function beginRun(first: Draw, usual: Usual): Run[] {
   const share = Math.min(...factsOf(first.old).map((fact) => usual.new.get(fact) ?? 0));
   const needed = Math.log(CHANCE_MAX) / Math.log(share);
-  const isTelling = needed > 0 && needed <= RUN_MAX;
-  return isTelling ? [{ first, needed, subnets: new Set(), hasNewVaried: false }] : [];
+  const isFeasible = needed > 0 && needed <= RUN_MAX;
+  return isFeasible ? [{ first, needed, subnets: new Set(), hasNewVaried: false }] : [];
 }
 
-/** Asks again until each run ends. Returns the long ones. */
-async function extendRuns(sampler: Sampler, all: readonly Run[]): Promise<Draw[]> {
+/** Draws again until each run is broken or long enough. Returns the first draw of each long run. */
+async function extendRuns(sampler: Sampler, initialRuns: readonly Run[]): Promise<Draw[]> {
   const pinned: Draw[] = [];
-  let runs = all;
+  let runs = initialRuns;
   while (runs.length > 0) {
     const places = runs.map(({ first }) => first.clients);
     const draws = await sampler.draw(places, places.length);
@@ -72,7 +86,8 @@ async function extendRuns(sampler: Sampler, all: readonly Run[]): Promise<Draw[]
     const continued: Run[] = [];
     for (const [i, run] of runs.entries()) {
       const { subnet, old, new: next } = draws[i]!;
-      // A server that hashes its clients gives a subnet the same answer, so a repeated one shows nothing.
+      // A server that hashes its clients always gives a subnet the same answer, so a repeated
+      // subnet proves nothing.
       if (old.text !== run.first.old.text || run.subnets.has(subnet)) continue;
 
       run.subnets.add(subnet);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The queries in a file of dnstap: a Frame Stream of protocol buffers (https://dnstap.info). */
+/**
+ * Reads the queries in a dnstap file, which is a Frame Stream of protocol buffers
+ * (https://dnstap.info).
+ */
 import protobuf from "protobufjs/light.js";
 import { type OctetReader, PIECE_SIZE_MAX } from "../../base/system/octet-reader.ts";
 import { type CapturedQuery, queryOf } from "../../dns/formats/capture.ts";
@@ -19,7 +22,9 @@ interface Frame {
   readonly message: { type: number; address: Uint8Array; query: Uint8Array } | null;
 }
 
-/** AUTH_QUERY and CLIENT_QUERY. The others repeat them, or are the server's own. */
+/**
+ * AUTH_QUERY and CLIENT_QUERY. The other types are responses to them, or the server's own queries.
+ */
 const RECEIVED = [1, 5];
 
 export function isDnstap(start: Uint8Array): boolean {
@@ -33,15 +38,16 @@ export function* tappedQueries(reader: OctetReader): Generator<CapturedQuery> {
   for (let head = reader.take(4); head.length === 4; head = reader.take(4)) {
     const size = get32(head, 0) >>> 0;
     if (size > PIECE_SIZE_MAX) return;
+
     const frame = reader.take(size);
-    const query = isControl || size === 0 ? null : queryIn(frame);
+    const query = isControl || size === 0 ? null : decodeQuery(frame);
     if (query !== null) yield query;
     // A length of zero announces a control frame.
     isControl = size === 0;
   }
 }
 
-function queryIn(frame: Uint8Array): CapturedQuery | null {
+function decodeQuery(frame: Uint8Array): CapturedQuery | null {
   try {
     const { message } = dnstap.decode(frame) as unknown as Frame;
     const isQuery =

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Compares the answers to one question.
+ * Compares the answers of the old and the new server to one question. A draw sends the question to
+ * both for one client, and a sweep has one draw from every region.
  *
- * The configuration says what the new server steers, and nothing about the old one. Nor does a scope of 0 show that
- * a name is static: Knot gives it to every client that has no view. So a name counts as static only after clients
- * from around the world have got the same answers. All others go on to sweep.ts.
+ * The configuration shows which names the new server steers, but nothing about the old one. Nor
+ * does an ECS scope of 0 prove that a name is static: Knot returns it to every client that has no
+ * view. So a name counts as static only after clients from around the world have got the same
+ * answers. All other names go on to sweep.ts.
  */
 import { append } from "../../base/common/append.ts";
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
@@ -24,9 +26,15 @@ export interface Judging extends Sides {
   /** Null without a configuration. */
   readonly plans: Plans | null;
   readonly world: World;
-  /** The questions come from the configuration, so both servers should answer each. */
+  /**
+   * Whether the questions come from the configuration, in which case both servers should answer
+   * each.
+   */
   readonly isOwn: boolean;
-  /** Further static questions are spot-checked. */
+  /**
+   * The number of static questions that are asked from many places. Further ones are only
+   * spot-checked.
+   */
   readonly thoroughMax?: number;
 }
 
@@ -34,7 +42,7 @@ export interface Task {
   readonly question: Question;
   readonly policy: Policy | null;
   readonly isThorough: boolean;
-  /** Queries to each server, if they show nothing unexpected. */
+  /** The expected number of queries to each server, if the answers show nothing unexpected. */
   readonly draws: number;
 }
 
@@ -50,11 +58,17 @@ interface State extends Judging {
   staticQuestions: number;
 }
 
-/** They take some minutes at the highest rate. A zone of a million records would take a day. */
+/**
+ * This many questions take some minutes at the highest rate. A zone of a million records would take
+ * a day.
+ */
 const THOROUGH_MAX = 10_000;
 const ALIASES_MAX = 8;
-/** The weight of the world beside the clients of a capture, since percentages refer to its traffic. */
-const FAINT = 1e-6;
+/**
+ * The weight of the synthetic clients when there are captured ones too. It is tiny, since
+ * percentages refer to the captured traffic.
+ */
+const SYNTHETIC_WEIGHT = 1e-6;
 
 const APEX_TYPES: readonly number[] = [
   Type.SOA,
@@ -68,38 +82,42 @@ const APEX_TYPES: readonly number[] = [
 const EQUAL: readonly Outcome[] = [{ part: 1, cause: null, verdict: "equal" }];
 
 export function createJudge(judging: Judging): Judge {
-  const s: State = { ...judging, histories: new Map(), staticQuestions: 0 };
+  const state: State = { ...judging, histories: new Map(), staticQuestions: 0 };
   return {
-    plan: (question) => planTask(s, question),
-    run: (task, onDraw) => judge(s, task, onDraw, 0),
+    plan: (question) => planTask(state, question),
+    run: (task, onDraw) => judgeTask(state, task, onDraw, 0),
   };
 }
 
-function planTask(s: State, question: Question): Task {
+function planTask(state: State, question: Question): Task {
   const { name, type } = question;
-  const captured = question.clients().length;
-  const steering = s.plans?.findSteering(name, type) ?? null;
+  const capturedCount = question.clients().length;
+  const steering = state.plans?.findSteering(name, type) ?? null;
+
   if (steering === null) {
-    s.staticQuestions += 1;
-    const isThorough = s.staticQuestions <= (s.thoroughMax ?? THOROUGH_MAX);
+    state.staticQuestions += 1;
+    const isThorough = state.staticQuestions <= (state.thoroughMax ?? THOROUGH_MAX);
     const hasFurther = isThorough && !APEX_TYPES.includes(type);
-    const further = hasFurther ? listFurther(s, captured > 0).length : 0;
-    const draws = captured + s.world.continents.length + further;
+    const further = hasFurther ? listFurtherClients(state, capturedCount > 0).length : 0;
+    const draws = capturedCount + state.world.continents.length + further;
     return { question, policy: null, isThorough, draws };
   }
 
-  const history = getOrCompute(s.histories, `${steering.id} ${type}`, () => {
+  const history = getOrCompute(state.histories, `${steering.id} ${type}`, () => {
     return { questions: 0, usual: new Map(), firsts: [] };
   });
   history.questions += 1;
   const policy = { steering, history, turn: history.questions };
 
-  const sweep = captured + s.world.listSweep(steering.map).length;
-  const measured = isAmongFirst(policy) ? estimateMeasurement(steering, captured, sweep) : 0;
+  const sweep = capturedCount + state.world.listSweep(steering.map).length;
+  const measured = isAmongFirst(policy) ? estimateMeasurement(steering, capturedCount, sweep) : 0;
   return { question, policy, isThorough: true, draws: sweep + measured };
 }
 
-/** In draws. The largest region stands for all in whether the new server has a choice of endpoints. */
+/**
+ * Estimates the draws needed to measure a policy. The largest region is taken as typical of whether
+ * the new server has a choice of endpoints.
+ */
 function estimateMeasurement(steering: SteeredQuestion, captured: number, sweep: number): number {
   const { regions } = steering.map;
   const first = FIRST_DRAWS * (captured + regions.length);
@@ -108,41 +126,52 @@ function estimateMeasurement(steering: SteeredQuestion, captured: number, sweep:
 }
 
 /**
- * More places show nothing if the old server ignores subnets, and a capture has its own. The continents are then
- * asked again, since a server may draw its answers without a sign of it.
+ * Lists the clients for a second round. More places are of no use if the old server ignores
+ * subnets, or if a capture provides the clients. The continents are then asked again, since a
+ * server may choose its answers at random without any sign of it.
  */
-function listFurther({ old, world }: State, isCaptured: boolean): readonly Clients[] {
+function listFurtherClients({ old, world }: State, isCaptured: boolean): readonly Clients[] {
   return isCaptured || old.counts.withSubnet === 0 ? world.continents : world.further;
 }
 
-async function judge(
-  s: State,
+async function judgeTask(
+  state: State,
   task: Task,
   onDraw: () => void,
   depth: number,
 ): Promise<readonly Outcome[]> {
   const { question, policy } = task;
   const { name, type } = question;
-  const sampler = createSampler(s, question, onDraw);
+  const sampler = createSampler(state, question, onDraw);
   try {
     const compared =
-      policy === null ? compareStatic(s, task, sampler) : sweepRegions(s, task, sampler, []);
+      policy === null
+        ? compareStatic(state, task, sampler)
+        : sweepRegions(state, task, sampler, []);
     if (policy !== null && isAmongFirst(policy))
       policy.history.firsts.push(Promise.allSettled([compared]));
     const outcomes = await compared;
 
-    // Resolvers take the target from the same reply, so a capture has no query for it.
-    const [target, other] = sampler.targets;
-    if (s.isOwn || target === undefined || other !== undefined || depth === ALIASES_MAX)
+    // Follow a CNAME, because resolvers take its target from the same reply, so a capture has no
+    // query for it.
+    const [target, secondTarget] = sampler.targets;
+    if (state.isOwn || target === undefined || secondTarget !== undefined || depth === ALIASES_MAX)
       return outcomes;
     if (type === Type.CNAME || outcomes.some(isFinding)) return outcomes;
 
-    const next = await judge(s, planTask(s, { ...question, name: target }), onDraw, depth + 1);
+    const targetOutcomes = await judgeTask(
+      state,
+      planTask(state, { ...question, name: target }),
+      onDraw,
+      depth + 1,
+    );
     const isSpotCheck = outcomes.some(({ cause }) => cause !== null);
-    return isSpotCheck && !next.some(isFinding) ? outcomes : next;
+    return isSpotCheck && !targetOutcomes.some(isFinding) ? outcomes : targetOutcomes;
   } catch (error) {
     if (!(error instanceof Silent)) throw error;
-    const [old, next] = [s.old, s.new].map((side) => (side === error.side ? error.message : "…"));
+    const [old, next] = [state.old, state.new].map((side) =>
+      side === error.side ? error.message : "…",
+    );
     return [{ part: 1, cause: "silent", name, type, subnet: error.subnet, old: old!, new: next! }];
   }
 }
@@ -150,20 +179,31 @@ async function judge(
 const isFinding = ({ cause }: Outcome): boolean =>
   cause !== null && CAUSES[cause][0] !== "spot-checked";
 
-const makeFaint = remembered((clients: Clients) => ({ ...clients, part: clients.part * FAINT }));
+const reduceWeight = remembered((clients: Clients) => ({
+  ...clients,
+  part: clients.part * SYNTHETIC_WEIGHT,
+}));
 
-function weigh(world: readonly Clients[], captured: readonly Clients[]): readonly Clients[] {
-  return captured.length > 0 ? world.map(makeFaint) : world;
+function weighSyntheticClients(
+  world: readonly Clients[],
+  captured: readonly Clients[],
+): readonly Clients[] {
+  return captured.length > 0 ? world.map(reduceWeight) : world;
 }
 
 /** For a name that the configuration does not steer. */
-async function compareStatic(s: State, task: Task, sampler: Sampler): Promise<readonly Outcome[]> {
+async function compareStatic(
+  state: State,
+  task: Task,
+  sampler: Sampler,
+): Promise<readonly Outcome[]> {
   const { question, isThorough } = task;
   const captured = question.clients();
-  const continents = weigh(s.world.continents, captured);
+  const continents = weighSyntheticClients(state.world.continents, captured);
   const draws = await sampler.sweep([...captured, ...continents]);
 
-  // Other records of these types do no harm, wherever they are seen. A serial may even change meanwhile.
+  // Different data of these types is harmless in any region, so one round is enough. A serial may
+  // even change between queries.
   const hasRecords = (draw: Draw) => draw.old.status === "NOERROR" && draw.new.status === "NOERROR";
   if (APEX_TYPES.includes(question.type) && draws.every(hasRecords)) {
     const differing = draws.find((draw) => !isSame(draw));
@@ -173,15 +213,16 @@ async function compareStatic(s: State, task: Task, sampler: Sampler): Promise<re
   }
 
   const first = draws[0]!;
-  const further = listFurther(s, captured.length > 0);
-  if (isThorough && isStatic(draws)) append(draws, await sampler.sweep(weigh(further, captured)));
+  const further = listFurtherClients(state, captured.length > 0);
+  if (isThorough && isStatic(draws))
+    append(draws, await sampler.sweep(weighSyntheticClients(further, captured)));
   if (!isSame(first) && isStatic(draws)) append(draws, await sampler.sweep(continents));
-  if (!isStatic(draws)) return sweepRegions(s, task, sampler, draws);
+  if (!isStatic(draws)) return sweepRegions(state, task, sampler, draws);
 
   if (!isSame(first)) return [describeDraw(question, differenceOf([first])!.cause, first)];
-  if (first.old.status === "SERVFAIL" || (s.isOwn && first.old.status === "REFUSED"))
+  if (first.old.status === "SERVFAIL" || (state.isOwn && first.old.status === "REFUSED"))
     return [describeDraw(question, "unserved", first)];
-  return !isThorough && further === s.world.further
+  return !isThorough && further === state.world.further
     ? [describeDraw(question, "places", first)]
     : EQUAL;
 }
@@ -193,29 +234,40 @@ function isStatic(draws: readonly Draw[]): boolean {
   return !varies(draws, "old") && !varies(draws, "new") && !hasScope(draws);
 }
 
-/** `earlier`: draws that have shown that a server steers the name. */
+/**
+ * Compares a steered name in every region. `earlier` are the draws that have shown that a server
+ * steers it.
+ */
 async function sweepRegions(
-  s: State,
+  state: State,
   { question, policy }: Task,
   sampler: Sampler,
   earlier: readonly Draw[],
 ): Promise<readonly Outcome[]> {
-  const map = policy?.steering.map ?? s.world.map;
+  const map = policy?.steering.map ?? state.world.map;
   const locate = (clients: Clients) => ({ ...clients, region: map.findRegion(clients.subnet(0)) });
   const captured = policy === null ? question.clients() : question.clients().map(locate);
 
   const asked = new Set(earlier.map(({ subnet }) => subnet));
-  const all = [...captured, ...weigh(s.world.listSweep(map), captured)];
-  const unasked = all.filter((clients) => !asked.has(clients.subnet(0)));
+  const allClients = [...captured, ...weighSyntheticClients(state.world.listSweep(map), captured)];
+  const unasked = allClients.filter((clients) => !asked.has(clients.subnet(0)));
   const swept = earlier.concat(await sampler.sweep(unasked));
   const draws = captured.length > 0 ? swept : await followScopes(sampler, swept, map);
 
-  // A region of an unknown map may lie across several plans, and would join their samples.
-  const isMapKnown = s.plans !== null;
-  const ofMap = isMapKnown || captured.length === 0 ? weigh(map.regions, captured) : [];
-  const outcomes = await compareSweep({ sampler, draws, regions: [...captured, ...ofMap], policy });
+  // Without the map, a region may span several plans (sets of endpoints), and would mix their
+  // samples.
+  const isMapKnown = state.plans !== null;
+  const mapRegions =
+    isMapKnown || captured.length === 0 ? weighSyntheticClients(map.regions, captured) : [];
+  const outcomes = await compareSweep({
+    sampler,
+    draws,
+    regions: [...captured, ...mapRegions],
+    policy,
+  });
 
-  // Clients from elsewhere can show a difference, but not that the regions of the new server have none.
+  // Clients from the built-in map can reveal a difference, but cannot prove that there is none in
+  // the regions of the new server.
   const lacksClients = !isMapKnown && captured.length === 0 && hasScope(draws);
   return lacksClients && !outcomes.some(isFinding)
     ? [describeDraw(question, "clients", draws[0]!)]

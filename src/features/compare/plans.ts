@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the new configuration says: which names are steered, which clients it treats alike, and why. */
+/**
+ * Asks the compiled configuration of the new server which names are steered, which clients get the
+ * same endpoints, and why. A plan is the set of endpoints and shares that a region gets.
+ */
 import { policyText } from "../../base/common/alias-id.ts";
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { typeText } from "../../dns/protocol/iana.ts";
@@ -13,6 +16,7 @@ export interface SteeredQuestion {
   readonly id: string;
   readonly ignoresSubnets: boolean;
   readonly map: RegionMap;
+  /** Returns the clients, each with the plan of its region and the number of endpoints in it. */
   withPlans(clients: readonly Clients[]): readonly Clients[];
 }
 
@@ -20,11 +24,11 @@ export interface Plans {
   readonly maps: readonly RegionMap[];
   /** Null if it is not steered by a map. */
   findSteering(name: string, type: number): SteeredQuestion | null;
-  /** One line. */
+  /** Explains the new server's answer in one line. */
   explain(name: string, type: number, subnet: string): string;
 }
 
-/** Endpoints that an explanation lists. */
+/** The most endpoints that an explanation lists. */
 const SHOWN_MAX = 6;
 /** Any client shows whether a name is steered. */
 const ANY_SUBNET = "192.0.3.0/24";
@@ -34,9 +38,10 @@ export function createPlans({ memory, core, loaded, publisher }: Compiled): Plan
   const maps = new Map(
     publisher.image.maps.map(({ id, ref }) => [id, readRegionMap(memory.table, ref)]),
   );
-  const ask = (name: string, type: number, subnet: string) => {
+
+  const explainQuery = (name: string, type: number, subnet: string) => {
     const client = subnet.split("/")[0]!;
-    const found = explainer.explain(
+    const explanation = explainer.explain(
       {
         name,
         type: typeText(type),
@@ -46,29 +51,42 @@ export function createPlans({ memory, core, loaded, publisher }: Compiled): Plan
       },
       { ignoresAccess: true },
     );
-    if ("error" in found) return { zone: null, steering: null };
-    return { zone: found.zone, steering: found.steering ?? found.hints[0]?.steering ?? null };
+    if ("error" in explanation) return { zone: null, steering: null };
+    return {
+      zone: explanation.zone,
+      steering: explanation.steering ?? explanation.hints[0]?.steering ?? null,
+    };
   };
+
   const findPlan = (name: string, type: number, subnet: string) => {
-    const { candidates = [], shares, region, policy = "" } = ask(name, type, subnet).steering ?? {};
+    const {
+      candidates = [],
+      shares,
+      region,
+      policy = "",
+    } = explainQuery(name, type, subnet).steering ?? {};
     if (shares === undefined) {
       const endpoints = candidates.flatMap(({ endpoint, kept }) => (kept ? endpoint : []));
       return { plan: String(endpoints.sort()), choices: endpoints.length };
     }
 
-    // The candidates are only those of the branch that this subnet has drawn.
+    // With shares, the candidates are only those of the branch that this subnet got, so the whole
+    // plan is read from the policy.
     const record = core.policies.get(policy);
-    const plan = record?.plans[record.structure.regions.findIndex((one) => one.name === region)];
-    const ways = plan?.branches?.map(({ id, share }) => `${id} ${share}`);
+    const plan =
+      record?.plans[record.structure.regions.findIndex((candidate) => candidate.name === region)];
+    const branches = plan?.branches?.map(({ id, share }) => `${id} ${share}`);
     const groups = plan?.entries.map(({ group }) => group).sort();
-    return { plan: `${ways} ${groups}`, choices: Number.POSITIVE_INFINITY };
+    return { plan: `${branches} ${groups}`, choices: Number.POSITIVE_INFINITY };
   };
+
   const ignoresSubnets = (policy: string): boolean =>
     (resourceOf(core.desired.policies, policy)?.client ?? "ecs") !== "ecs";
+
   return {
     maps: [...maps.values()],
     findSteering(name, type) {
-      const { steering } = ask(name, type, ANY_SUBNET);
+      const { steering } = explainQuery(name, type, ANY_SUBNET);
       const map = steering && maps.get(steering.map);
       if (steering === null || !map) return null;
 
@@ -77,9 +95,9 @@ export function createPlans({ memory, core, loaded, publisher }: Compiled): Plan
         id,
         ignoresSubnets: ignoresSubnets(id),
         map,
-        withPlans(all) {
+        withPlans(allClients) {
           const byRegion = new Map<string, ReturnType<typeof findPlan>>();
-          return all.map((clients) => ({
+          return allClients.map((clients) => ({
             ...clients,
             ...getOrCompute(byRegion, clients.region, () =>
               findPlan(name, type, clients.subnet(0)),
@@ -89,15 +107,17 @@ export function createPlans({ memory, core, loaded, publisher }: Compiled): Plan
       };
     },
     explain(name, type, subnet) {
-      const { zone, steering } = ask(name, type, subnet);
+      const { zone, steering } = explainQuery(name, type, subnet);
       if (steering === null)
         return zone === null ? "no zone has this name" : `not steered, zone ${zone}`;
+
       const { policy, map, region, picker, candidates } = steering;
-      // The region of the subnet would contradict the answer, which was chosen for this machine.
+      // The region of the subnet would contradict the answer, which was chosen by this machine's
+      // address.
       if (ignoresSubnets(policy))
         return `the policy ${policyText(policy)} ignores client subnets; see its option \`client\``;
 
-      const kept = candidates.filter((one) => one.kept).map(({ endpoint }) => endpoint);
+      const kept = candidates.filter((candidate) => candidate.kept).map(({ endpoint }) => endpoint);
       const among = kept.slice(0, SHOWN_MAX).join(", ") + (kept.length > SHOWN_MAX ? ", …" : "");
       return `${policyText(policy)}, region ${region} of the map ${map}; with all endpoints up, ${picker} among ${among || "none"}`;
     },

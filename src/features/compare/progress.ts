@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** How long a comparison will take: first by the rate, then by its progress. */
+/** Estimates how long a comparison will take: first from the query rate, then from its progress. */
 
-/** `draws`: queries to each server. */
+/** `draws` is the number of queries to each server. */
 export function estimateDuration(questions: number, draws: number, perSecond: number): string {
   const secs = draws / perSecond;
   const advice = secs > 600 ? " Raise --rate if both servers are your own." : "";
@@ -11,7 +11,7 @@ export function estimateDuration(questions: number, draws: number, perSecond: nu
   );
 }
 
-/** `part`: of the planned queries. */
+/** `part` is the share of the planned queries that is done, from 0 to 1. */
 export function describeProgress(part: number, elapsedMs: number): string {
   const done = `${Math.floor(100 * part)} %`;
   if (part === 0) return done;

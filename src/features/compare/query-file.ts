@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Questions from a packet capture, dnstap or a file of dnsperf, the most frequent first.
+ * Reads the questions for `azimuth compare --queries` from a packet capture, a dnstap file or a
+ * list for dnsperf. They are counted, and returned with the most frequent first.
  *
  * Invariant
  *   bounded  Memory does not grow with the file. Of each question a fair sample of its clients is kept, and if
@@ -21,13 +22,16 @@ import { UNASKED_TYPES } from "./zone-questions.ts";
 
 export interface QueryFile {
   readonly questions: readonly Question[];
-  /** Queries for the questions that were left out. */
+  /** The number of queries whose questions were left out as too rare. */
   readonly rare: number;
-  /** Lines without a question, and queries whose answers may rightly differ, such as ANY. */
+  /**
+   * The number of lines without a question, and of queries whose answers may rightly differ, such
+   * as ANY.
+   */
   readonly skipped: number;
 }
 
-/** At the usual rate they take more than an hour. */
+/** At the default rate, this many questions take more than an hour. */
 const QUESTIONS_MAX = 200_000;
 const CLIENTS_MAX = { ofQuestion: 500, ofAll: 1_000_000 } as const;
 
@@ -40,21 +44,27 @@ interface Tally {
 
 type Query = Omit<CapturedQuery, "client"> & { readonly client: Uint8Array | null };
 
-/** `onRead` gets the part of the file that has been read. A text is the error. */
+/**
+ * `onRead` is called with the share of the file that has been read. A returned string is an error
+ * message.
+ */
 export function readQueryFile(file: string, onRead: (part: number) => void): QueryFile | string {
   let [fd, size] = [-1, 0];
   try {
-    fd = openRegular(file, (found) => void (size = Number(found.size)));
+    fd = openRegular(file, (stats) => void (size = Number(stats.size)));
     const reader = readerOfFile(fd, (done) => onRead(done / size));
+
     const start = reader.peek(64);
     const isBinary = isCapture(start) || isDnstap(start);
-    const read = isCapture(start) ? capturedQueries : isBinary ? tappedQueries : listedQueries;
-    const found = countQueries(read(reader));
-    const count = found.questions.reduce((sum, one) => sum + one.count, found.rare);
-    if (isBinary) return count > 0 ? found : `${file} has no DNS query that can be compared`;
-    const isList = count > 0 && count >= found.skipped / 2;
+    const readOther = isBinary ? tappedQueries : readListedQueries;
+    const read = isCapture(start) ? capturedQueries : readOther;
+    const counted = countQueries(read(reader));
+
+    const count = counted.questions.reduce((sum, question) => sum + question.count, counted.rare);
+    if (isBinary) return count > 0 ? counted : `${file} has no DNS query that can be compared`;
+    const isList = count > 0 && count >= counted.skipped / 2;
     return isList
-      ? found
+      ? counted
       : `${file} is not a packet capture, a dnstap file, or a list of names and types`;
   } catch (error) {
     return `${file}: ${reasonOf(error)}`;
@@ -63,8 +73,8 @@ export function readQueryFile(file: string, onRead: (part: number) => void): Que
   }
 }
 
-/** Null for a line that is no question. */
-function* listedQueries(reader: OctetReader): Generator<Query | null> {
+/** Reads lines with a name and a type. Yields null for a line that is not a question. */
+function* readListedQueries(reader: OctetReader): Generator<Query | null> {
   const decoder = new TextDecoder(encodingOf(reader.peek(4)));
   let rest = "";
   for (let isLast = false; !isLast && rest.length <= PIECE_SIZE_MAX; ) {
@@ -91,40 +101,45 @@ export function countQueries(
   let tallies = new Map<string, Tally>();
   const counts = { rare: 0, skipped: 0, subnets: 0 };
   const byCount = (): Tally[] => [...tallies.values()].sort((a, b) => b.count - a.count);
+
   for (const query of queries) {
     const { type = 0, class: kind } = query?.question ?? {};
     if (query === null || kind !== Class.IN || isMetaType(type) || UNASKED_TYPES.includes(type)) {
       counts.skipped += 1;
       continue;
     }
+
     const name = nameToText(lowerName(query.question.name));
     const key = `${type} ${name}`;
     let tally = tallies.get(key);
     if (tally === undefined) {
+      // When the table is full, its rarer half is dropped and only counted.
       if (tallies.size === questionsMax) {
-        const all = byCount();
-        for (const { count, subnets } of all.splice(questionsMax >> 1)) {
+        const sorted = byCount();
+        for (const { count, subnets } of sorted.splice(questionsMax >> 1)) {
           counts.rare += count;
           counts.subnets -= subnets.length;
         }
-        tallies = new Map(all.map((one) => [`${one.type} ${one.name}`, one]));
+        tallies = new Map(sorted.map((kept) => [`${kept.type} ${kept.name}`, kept]));
       }
       tally = { name, type, count: 0, subnets: [] };
       tallies.set(key, tally);
     }
+
     tally.count += 1;
     if (query.client === null) continue;
     const { subnets } = tally;
     const hasRoom =
       subnets.length < (counts.subnets < CLIENTS_MAX.ofAll ? CLIENTS_MAX.ofQuestion : 1);
     // Reservoir sampling.
-    const at = hasRoom ? subnets.length : Math.floor(Math.random() * tally.count);
+    const index = hasRoom ? subnets.length : Math.floor(Math.random() * tally.count);
     if (hasRoom) counts.subnets += 1;
-    if (hasRoom || at < subnets.length) subnets[at] = subnetText(query.client, query.bits);
+    if (hasRoom || index < subnets.length) subnets[index] = subnetText(query.client, query.bits);
   }
-  const questions = byCount().map(({ subnets, ...one }) => ({
-    ...one,
-    clients: () => clientsOf(subnets),
+
+  const questions = byCount().map(({ subnets, ...tally }) => ({
+    ...tally,
+    clients: () => subnetsToClients(subnets),
   }));
   return { questions, rare: counts.rare, skipped: counts.skipped };
 }
@@ -132,8 +147,8 @@ export function countQueries(
 const subnetText = (octets: Uint8Array, bits: number): string =>
   printPrefix(cut({ family: octets.length === 4 ? 4 : 6, octets }, bits));
 
-function clientsOf(subnets: readonly string[]): readonly Clients[] {
-  return [...Map.groupBy(subnets, (one) => one)].map(([subnet, { length }]) => {
+function subnetsToClients(subnets: readonly string[]): readonly Clients[] {
+  return [...Map.groupBy(subnets, (subnet) => subnet)].map(([subnet, { length }]) => {
     return { part: length / subnets.length, region: subnet, subnet: () => subnet };
   });
 }

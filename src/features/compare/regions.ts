@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Clients in every region of a map, in both address families. */
+/**
+ * Generates client subnets in every region of a map, in both address families, so that `azimuth
+ * compare` can query from each region. A map is stored as sorted networks. Each has a leaf, which
+ * packs its layer (8 bits), its prefix length (8 bits) and its region's number (16 bits).
+ */
 import { getOrCompute } from "../../base/common/remembered.ts";
 import { networksOf, v6NetworksOf } from "../../serving/table/map-networks.ts";
 import type { TableViews } from "../../serving/table/reader.ts";
@@ -16,25 +20,31 @@ import type { FoldedMap } from "../../steering/geo/types.ts";
 import type { Clients } from "./types.ts";
 
 export interface RegionMap {
-  /** Those of IPv4 first, and the largest first. The first subnet of each is in its largest network. */
+  /**
+   * The IPv4 regions come first, and within a family the largest. The first subnet of each is in
+   * its largest network.
+   */
   readonly regions: readonly Clients[];
   findRegion(subnet: string): string;
 }
 
 type Columns = Omit<FoldedMap, "regions">;
 
-/** Of one region. A server that hashes its clients needs many for a fair sample. */
+/**
+ * The most networks sampled in one region. A server that hashes its clients needs many for a fair
+ * sample.
+ */
 const NETWORKS_MAX = 512;
 /** Resolvers send no longer subnets (RFC 7871 §11.1). */
 const SUBNET_BITS = { 4: 24, 6: 56 } as const;
-/** A small region counts as a network of so many subnets, and so does each region of IPv6. */
+/** The least weight of a region, in /24 subnets. Small regions and all IPv6 regions get it. */
 const SIZE_MIN = 256;
 
 /** No client has such an address. */
 const isReserved = (v4: number): boolean => v4 < 2 ** 24 || v4 >>> 24 === 127 || v4 >>> 24 >= 224;
 const readLength = (leaf: number): number => (leaf >>> 16) & 0xff;
 
-/** `map`: where its segment stands. */
+/** Reads a map from the answer table. `map` is the reference to its segment. */
 export function readRegionMap(table: TableViews, map: number): RegionMap {
   const [v4, v6] = [networksOf(table, map), v6NetworksOf(table, map)];
   return createRegionMap(v4.regions, {
@@ -46,7 +56,7 @@ export function readRegionMap(table: TableViews, map: number): RegionMap {
   });
 }
 
-/** `names`: of the regions, by their numbers in the leaves. */
+/** `names` has the name of each region, by its number in the leaves. */
 export function createRegionMap(names: readonly string[], columns: Columns): RegionMap {
   const { v4Starts, v4Leaves, v6High, v6Low, v6Leaves } = columns;
   const v4At = (row: number): Prefix => ({
@@ -75,13 +85,15 @@ export function createRegionMap(names: readonly string[], columns: Columns): Reg
     subnet: sampleNetworks(rows, v6Leaves, v6At),
   }));
 
-  // The size of an IPv6 network shows little about its clients.
+  // Sort IPv6 regions by their IPv4 size, because the size of an IPv6 network says little about its
+  // clients.
   const sizes = new Map(v4.map(({ region, size }) => [region, size]));
   const largestFirst = (a: { region: string }, b: { region: string }): number =>
     (sizes.get(b.region) ?? 0) - (sizes.get(a.region) ?? 0);
   const regions = [...v4.sort(largestFirst), ...v6.sort(largestFirst)];
 
-  // A map without networks has one for everybody, which begins with reserved addresses.
+  // A map without networks has a single one for all addresses, which begins with reserved ones. Use
+  // 8.0.0.0/5 instead.
   if (regions.length === 0) {
     const network: Prefix = { family: 4, octets: v4Octets(2 ** 27), length: 5 };
     regions.push({ region: names[0]!, size: 0, subnet: (i) => subnetIn(network, i) });
@@ -97,7 +109,10 @@ export function createRegionMap(names: readonly string[], columns: Columns): Reg
   };
 }
 
-/** The rows of the networks of each region. A private subnet is ignored, so it shows nothing. */
+/**
+ * Groups the row numbers of the networks by region. Private networks are skipped, because servers
+ * ignore a private client subnet.
+ */
 function groupByRegion(leaves: Uint32Array, isUsable: (row: number) => boolean): number[][] {
   const groups = new Map<number, number[]>();
   const createGroup = (): number[] => [];
@@ -109,7 +124,10 @@ function groupByRegion(leaves: Uint32Array, isUsable: (row: number) => boolean):
   return [...groups.values()];
 }
 
-/** The largest network comes first, since other databases are most likely to agree on its place. */
+/**
+ * Returns a function that gives the i-th subnet of a region. The largest network comes first, since
+ * other databases are most likely to agree on its place.
+ */
 function sampleNetworks(
   rows: readonly number[],
   leaves: Uint32Array,
@@ -138,13 +156,16 @@ function findLeaf(columns: Columns, { family, octets }: Prefix): number {
   return leaves[first]!;
 }
 
-/** The subnet of that number in a network; a single address where the network is a subnet itself. */
+/**
+ * Returns the subnet with this number in a network, or a single address if the network is smaller
+ * than a client subnet.
+ */
 function subnetIn({ family, octets, length }: Prefix, number: number): string {
   const bits = length <= SUBNET_BITS[family] ? SUBNET_BITS[family] : 8 * octets.length;
-  const own = octets.slice();
-  // From the highest bit down, so that few subnets lie far apart.
+  const subnetOctets = octets.slice();
+  // Fill in the bits from the highest down, so that the first few subnets are far apart.
   for (let [bit, rest] = [length, number]; bit < bits && rest > 0; bit += 1, rest >>= 1) {
-    if (rest & 1) own[bit >> 3]! |= 0x80 >> (bit & 7);
+    if (rest & 1) subnetOctets[bit >> 3]! |= 0x80 >> (bit & 7);
   }
-  return printPrefix({ family, octets: own, length: bits });
+  return printPrefix({ family, octets: subnetOctets, length: bits });
 }

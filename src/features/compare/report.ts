@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Adds up the outcomes by verdict and cause, and keeps the largest examples of each. */
+/**
+ * Adds up the outcomes of a comparison by verdict and cause, and keeps the examples of each that
+ * affect the most queries. It also reads the `--accept` file of intended differences.
+ */
 import { textOf } from "../../base/common/text.ts";
 import { readRegular } from "../../base/system/file.ts";
 import { typeNumber, typeText } from "../../dns/protocol/iana.ts";
@@ -19,7 +22,7 @@ export interface Finding<Shown> {
   readonly verdict: Verdict;
   readonly text: string;
   readonly isAccepted: boolean;
-  /** Of all queries. */
+  /** The share of all queries, from 0 to 1. */
   readonly part: number;
   readonly questions: number;
   readonly examples: readonly Shown[];
@@ -35,8 +38,9 @@ export function createTotals(accepts: Accepts) {
   const groups = new Map<string, Group & { examples: (Example & { count: number })[] }>();
   const matched = { equal: 0, equivalent: 0 };
   let total = 0;
+
   return {
-    /** `queries`: how often the question was asked. */
+    /** `queries` is how often the question was asked. */
     add(queries: number, outcomes: readonly Outcome[]): void {
       total += queries;
       const counted = new Set<Group>();
@@ -50,6 +54,7 @@ export function createTotals(accepts: Accepts) {
         const { cause } = outcome;
         const [verdict] = CAUSES[cause];
         verdicts.set(verdict, (verdicts.get(verdict) ?? 0) + count);
+
         const isAccepted = accepts(cause, outcome);
         const key = `${cause} ${isAccepted}`;
         const group = groups.get(key) ?? {
@@ -62,21 +67,26 @@ export function createTotals(accepts: Accepts) {
         groups.set(key, group);
         group.count += count;
         counted.add(group);
+
         if (cause === "rare" || count <= (group.examples[EXAMPLES_MAX - 1]?.count ?? -1)) continue;
         group.examples.push({ ...outcome, count });
         group.examples.sort((a, b) => b.count - a.count).splice(EXAMPLES_MAX);
       }
       for (const group of counted) group.questions += 1;
     },
-    /** `isFromHere`: nothing has shown that the subnets reached the steering of both servers. */
+    /**
+     * `isFromHere` means that nothing has shown that both servers steer by the client subnet. Equal
+     * answers then count only as "same from here".
+     */
     result<Shown>(show: (example: Example, part: number) => Shown, isFromHere: boolean) {
       const findings = [...groups.values()].map(
         ({ cause, count, examples, ...rest }): Finding<Shown> => {
           const [verdict, text] = CAUSES[cause];
-          const shown = examples.map((one) => show(one, one.count / total));
+          const shown = examples.map((example) => show(example, example.count / total));
           return { cause, verdict, text, ...rest, part: count / total, examples: shown };
         },
       );
+
       const matches: Partial<Record<Verdict, number>> = isFromHere
         ? { "same from here": matched.equal + matched.equivalent }
         : matched;
@@ -84,6 +94,7 @@ export function createTotals(accepts: Accepts) {
         const count = (verdicts.get(verdict) ?? 0) + (matches[verdict] ?? 0);
         return [verdict, count / total];
       });
+
       const rank = (finding: Finding<Shown>) => Number(isHarmless(finding));
       return {
         parts: Object.fromEntries(parts) as Record<Verdict, number>,
@@ -93,33 +104,52 @@ export function createTotals(accepts: Accepts) {
   };
 }
 
-/** Each line has a cause or `*`, and optionally a name and a type. A text is the error. */
+/**
+ * Reads the `--accept` file. Each line has a cause or `*`, and optionally a name and a type. A
+ * returned string is an error message.
+ */
 export function readAccepted(file: string): Accepts | string {
   const octets = readRegular(file, 16 * 1024 * 1024);
   if (typeof octets === "string") return `${file}: ${octets}`;
+
   const rules = new Set<string>();
   for (const [i, line] of textOf(octets).split("\n").entries()) {
-    const [cause, owner = "*", type = "*", more] =
+    const [cause, owner = "*", type = "*", extra] =
       line.replace(/#.*/, "").toLowerCase().match(/\S+/g) ?? [];
     if (cause === undefined) continue;
+
     const name = nameFromText(owner);
-    const wrong =
-      (cause !== "*" &&
-        !Object.hasOwn(CAUSES, cause) &&
-        `${cause} is not a cause: use one of ${Object.keys(CAUSES).join(", ")}`) ||
-      (name === null && `${owner} is not a domain name`) ||
-      (type !== "*" && typeNumber(type) < 0 && `${type} is not a record type`) ||
-      (more !== undefined && "the line has more than a cause, a name and a type");
-    if (wrong) return `${file}:${i + 1}: ${wrong}`;
+    const fault = findRuleFault(cause, owner, name, type, extra);
+    if (fault !== null) return `${file}:${i + 1}: ${fault}`;
+
     rules.add(
       `${cause} ${nameToText(lowerName(name!))} ${type === "*" ? type : typeText(typeNumber(type))}`,
     );
   }
+
   return (cause, { name, type }) => {
     const labels = name.split(".");
     const names = [name, ...labels.map((_, i) => `*.${labels.slice(i + 1).join(".")}`)];
-    const has = (first: string, last: string) =>
-      names.some((one) => rules.has(`${first} ${one} ${last}`));
-    return [cause, "*"].some((first) => has(first, "*") || has(first, typeText(type)));
+    const hasRule = (ruleCause: string, ruleType: string) =>
+      names.some((ruleName) => rules.has(`${ruleCause} ${ruleName} ${ruleType}`));
+    return [cause, "*"].some(
+      (ruleCause) => hasRule(ruleCause, "*") || hasRule(ruleCause, typeText(type)),
+    );
   };
+}
+
+/** Returns the first fault of a line, or null. `name` is the parsed `owner`, and `extra` a fourth word. */
+function findRuleFault(
+  cause: string,
+  owner: string,
+  name: Uint8Array | null,
+  type: string,
+  extra: string | undefined,
+): string | null {
+  if (cause !== "*" && !Object.hasOwn(CAUSES, cause))
+    return `${cause} is not a cause: use one of ${Object.keys(CAUSES).join(", ")}`;
+  if (name === null) return `${owner} is not a domain name`;
+  if (type !== "*" && typeNumber(type) < 0) return `${type} is not a record type`;
+  if (extra !== undefined) return "the line has more than a cause, a name and a type";
+  return null;
 }

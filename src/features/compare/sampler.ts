@@ -1,20 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Asks both servers one question, for one client after the other. */
+/**
+ * Sends one question to both servers for many clients. The pair of answers for one client subnet is
+ * a draw.
+ */
 import { append } from "../../base/common/append.ts";
 import { type Sides, Silent } from "./side.ts";
 import type { Draw } from "./statistics.ts";
 import type { Cause, Clients, Outcome, Question } from "./types.ts";
 
-/** All its promises reject with Silent. */
+/** Its promises reject with `Silent` if a server does not answer. */
 export interface Sampler {
   readonly question: Question;
-  /** Of the CNAME records that a server has followed. */
+  /** The targets of the CNAME records that a server has followed. */
   readonly targets: ReadonlySet<string>;
-  /** Once from the first network of each of the clients. */
+  /** Draws once from the first subnet of each of the clients. */
   sweep(clients: readonly Clients[]): Promise<Draw[]>;
-  /** From the clients in turn, each time for another of their networks. */
+  /** Draws `count` times from the clients in turn, each time from their next subnet. */
   draw(clients: readonly Clients[], count: number): Promise<Draw[]>;
-  /** From the same subnets once more. */
+  /** Draws from the same subnets once more. */
   repeat(draws: readonly Draw[]): Promise<Draw[]>;
 }
 
@@ -25,15 +28,16 @@ export function createSampler(sides: Sides, question: Question, onDraw: () => vo
   const [askOld, askNew] = [sides.old.prepare(name, type), sides.new.prepare(name, type)];
   const targets = new Set<string>();
   const drawOne = async (clients: Clients, subnet: string): Promise<Draw> => {
-    // Nobody would wait for the other server, so its queries would pile up and outlast the report.
+    // Check before sending: the other server's queries would not be awaited, so they would pile up
+    // and outlast the report.
     if (sides.old.isGivenUp()) throw new Silent(sides.old, subnet);
     if (sides.new.isGivenUp()) throw new Silent(sides.new, subnet);
 
-    const [old, next] = await Promise.all([askOld(subnet), askNew(subnet)]);
-    if (old.next !== null) targets.add(old.next);
-    if (next.next !== null) targets.add(next.next);
+    const [oldAnswer, newAnswer] = await Promise.all([askOld(subnet), askNew(subnet)]);
+    if (oldAnswer.next !== null) targets.add(oldAnswer.next);
+    if (newAnswer.next !== null) targets.add(newAnswer.next);
     onDraw();
-    return { clients, subnet, old, new: next };
+    return { clients, subnet, old: oldAnswer, new: newAnswer };
   };
 
   const turns = new Map<Clients, number>();
@@ -63,7 +67,7 @@ async function drawInBatches(count: number, drawAt: (i: number) => Promise<Draw>
   return draws;
 }
 
-/** An outcome with one draw as its example. */
+/** Creates an outcome with one draw as its example. */
 export function describeDraw(
   { name, type }: Question,
   cause: Cause,

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Asks one of the two servers, no faster than is allowed.
+ * Sends the queries of a comparison to one of the two servers (a side), within the allowed rate,
+ * with retries and a fallback to TCP.
  *
- * A run has millions of queries, and those for one question differ only in their client subnet. So a query is
- * joined from two prepared parts, and a reply is parsed only if the rest of it is new.
+ * A run has millions of queries, and those for one question differ only in their client subnet. So
+ * a query is joined from two prepared parts, and a reply is parsed only if it differs from earlier
+ * ones in more than its id and subnet.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { getOrCompute } from "../../base/common/remembered.ts";
@@ -20,13 +22,16 @@ import { createUdpChannel } from "./udp-channel.ts";
 
 export interface Side {
   readonly address: ServerAddress;
-  /** `withSubnet`: answers that repeat the client subnet. `withScope`: those whose scope is above 0. */
+  /**
+   * `withSubnet` counts the answers that echo the client subnet, and `withScope` those whose scope
+   * is above 0.
+   */
   readonly counts: Record<"queries" | "answers" | "refused" | "withSubnet" | "withScope", number>;
-  /** It has failed too often, and is not asked any more. */
+  /** Whether the server has failed too often, and is not asked any more. */
   isGivenUp(): boolean;
-  /** The function asks this question for a client, and rejects with Silent. */
+  /** Returns a function that asks this question for a client subnet. It rejects with `Silent`. */
   prepare(name: string, type: number): (subnet: string) => Promise<Answer>;
-  /** False if the server does not give the whole zone. */
+  /** Returns false if the server does not transfer the whole zone. */
   transfer(apex: string, onRecord: (record: TransferRecord) => void): Promise<boolean>;
 }
 
@@ -35,6 +40,7 @@ export interface Sides {
   readonly new: Side;
 }
 
+/** Thrown when a server does not answer, even after retries. */
 export class Silent extends Error {
   readonly side: Side;
   readonly subnet: string;
@@ -47,19 +53,26 @@ export class Silent extends Error {
 
 const WAIT_MS = 2000;
 const DEADLINES = { connectMs: WAIT_MS, idleMs: WAIT_MS, wholeMs: WAIT_MS };
-/** After so many failures in a row the server is not asked any more, or for no more zones. */
+/**
+ * After this many failed queries in a row, the server is not asked any more. Transfers are counted
+ * separately.
+ */
 const FAILURES_MAX = 20;
-/** Before each new try. A question takes thousands of queries, and a run must outlast a restart of the server. */
+/**
+ * The pauses before each retry. A question takes thousands of queries, and a run must outlast a
+ * restart of the server.
+ */
 const PAUSES_MS = [500, 2000, 5000];
 
-/** Null for an invalid reply. */
-type Read = (reply: Buffer) => Answer | null;
+/** Parses a reply. Returns null if it is invalid. */
+type ReadReply = (reply: Buffer) => Answer | null;
 
 export function createSide(address: ServerAddress, perSecond: number): Side {
   const server = { remote: remoteAt(printServer(address))!, key: null };
   const askByUdp = createUdpChannel(address, WAIT_MS);
   const counts = { queries: 0, answers: 0, refused: 0, withSubnet: 0, withScope: 0 };
   const failures = { queries: 0, transfers: 0 };
+
   let dueAt = 0;
   const awaitTurn = async (): Promise<void> => {
     const now = performance.now();
@@ -67,12 +80,14 @@ export function createSide(address: ServerAddress, perSecond: number): Side {
     if (dueAt - now >= 1) await pause(dueAt - now);
     counts.queries += 1;
   };
-  const sendOnce = async (query: Uint8Array, read: Read): Promise<Answer | null> => {
+
+  const sendOnce = async (query: Uint8Array, read: ReadReply): Promise<Answer | null> => {
     await awaitTurn();
     const reply = await askByUdp(query);
-    if (reply !== null && (reply[2]! & 0x02) === 0) return read(reply);
+    const isComplete = reply !== null && (reply[2]! & 0x02) === 0;
+    if (isComplete) return read(reply);
 
-    // A rate limit drops or truncates, and spares TCP.
+    // The reply is missing or has the TC bit. A rate limit does that to UDP, but spares TCP.
     let answer: Answer | null = null;
     await awaitTurn();
     await exchange(server, query, DEADLINES, (octets) => {
@@ -81,28 +96,32 @@ export function createSide(address: ServerAddress, perSecond: number): Side {
     });
     return answer;
   };
-  const send = async (query: Uint8Array, read: Read): Promise<Answer | null> => {
+
+  const send = async (query: Uint8Array, read: ReadReply): Promise<Answer | null> => {
     if (side.isGivenUp()) return null;
+
     let answer = await sendOnce(query, read);
     for (const pauseMs of PAUSES_MS) {
       if (answer !== null || counts.answers === 0) break;
       await pause(pauseMs);
       answer = await sendOnce(query, read);
     }
+
     failures.queries = answer === null ? failures.queries + 1 : 0;
     return answer;
   };
+
   const side: Side = {
     address,
     counts,
     isGivenUp: () => failures.queries >= FAILURES_MAX,
     prepare(name, type) {
       const head = composeQuery({ name, type, edns: { dnssecOk: true } }).slice(0, -LENGTH_SIZE);
-      const known = new Map<string, Answer | null>();
+      const answerCache = new Map<string, Answer | null>();
       return async (subnet) => {
         const tail = encodeSubnet(subnet);
         let answer = await send(Buffer.concat([head, tail]), (reply) =>
-          recallAnswer(reply, tail, known),
+          recallAnswer(reply, tail, answerCache),
         );
         if (answer?.status === "FORMERR")
           answer = await send(composeQuery({ name, type }), parseAnswer);
@@ -126,17 +145,20 @@ export function createSide(address: ServerAddress, perSecond: number): Side {
   return side;
 }
 
-/** Of the length of the data of OPT, with which a query without options ends. */
+/** The size of OPT's RDLENGTH field, with which a query without options ends. */
 const LENGTH_SIZE = 2;
-/** Behind that length, the code and length of the option, the family and the source length (RFC 7871 §6). */
+/**
+ * The offset of the scope: after RDLENGTH, the option's code and length, the family and the source
+ * length (RFC 7871 §6).
+ */
 const SCOPE_AT = LENGTH_SIZE + 7;
 const ROOT_HEAD_SIZE = composeQuery({ name: ".", type: 1, edns: {} }).length - LENGTH_SIZE;
 
-/** A few megabytes. */
+/** The most cached query endings. They take a few megabytes. */
 const TAILS_MAX = 50_000;
 const tails = new Map<string, Uint8Array>();
 
-/** The end of a query: the length of the data of OPT, and the option. */
+/** Returns the end of a query: the RDLENGTH of OPT, and the client subnet option. */
 function encodeSubnet(subnet: string): Uint8Array {
   if (tails.size === TAILS_MAX) tails.clear();
   return getOrCompute(tails, subnet, (ecs) =>
@@ -144,20 +166,23 @@ function encodeSubnet(subnet: string): Uint8Array {
   );
 }
 
-/** `known`: earlier answers to the question, by their octets between the id and the repeated subnet. */
+/**
+ * Parses a reply, or takes its answer from `answerCache`. That has the earlier answers to the
+ * question, keyed by their octets between the id and the echoed subnet.
+ */
 function recallAnswer(
   reply: Buffer,
   tail: Uint8Array,
-  known: Map<string, Answer | null>,
+  answerCache: Map<string, Answer | null>,
 ): Answer | null {
   const tailAt = reply.length - tail.length;
-  let isRepeated = tailAt > 0;
-  for (let i = LENGTH_SIZE; isRepeated && i < tail.length; i += 1)
-    isRepeated = i === SCOPE_AT || reply[tailAt + i] === tail[i];
+  let echoesSubnet = tailAt > 0;
+  for (let i = LENGTH_SIZE; echoesSubnet && i < tail.length; i += 1)
+    echoesSubnet = i === SCOPE_AT || reply[tailAt + i] === tail[i];
 
-  const key = reply.toString("latin1", 2, isRepeated ? tailAt + LENGTH_SIZE : reply.length);
-  const answer = getOrCompute(known, key, () => parseAnswer(reply));
-  if (!isRepeated || answer === null || answer.scope === null) return answer;
+  const key = reply.toString("latin1", 2, echoesSubnet ? tailAt + LENGTH_SIZE : reply.length);
+  const answer = getOrCompute(answerCache, key, () => parseAnswer(reply));
+  if (!echoesSubnet || answer === null || answer.scope === null) return answer;
 
   const scope = reply[tailAt + SCOPE_AT]!;
   return scope === answer.scope ? answer : { ...answer, scope };

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Whether two servers draw their answers alike, by samples of both. */
+/**
+ * Decides from samples whether two servers give their answers in the same proportions. Each answer
+ * is split into facts, such as its status, its TTL and each of its records, and the shares of each
+ * fact are compared.
+ */
 import type { Answer } from "./answer.ts";
 import type { Cause, Clients } from "./types.ts";
 
-/** Both servers were asked for the same client. */
+/** The answers of both servers for the same client. */
 export interface Draw {
   readonly clients: Clients;
   readonly subnet: string;
@@ -23,25 +27,32 @@ export interface Difference {
   readonly only: Readonly<Record<Which, readonly string[]>>;
 }
 
-/** Standard deviations. Chance alone gives so many once in 2,000 times, and each difference is confirmed. */
+/**
+ * The least difference that counts, in standard deviations. Chance alone gives that once in 2,000
+ * times, and each difference is confirmed by a second sample.
+ */
 const DEVIATIONS_MIN = 3.5;
-/** What one server gives as often as this, and the other never, is no chance. */
+/** A fact that one server gives this often, and the other never, is not due to chance. */
 const FOREIGN_SHARE_MIN = 0.05;
 
-/** The gravest first. A fact begins with its cause. */
-const ORDER = ["status", "records", "signatures", "ttl"] as const;
+/** The kinds of fact, the most serious first. The text of a fact begins with its kind. */
+const FACT_KINDS = ["status", "records", "signatures", "ttl"] as const;
 
-/** Records count singly, since two out of eight make 28 answers. */
+/**
+ * Splits an answer into facts. Each record is a fact of its own, since choosing two out of eight
+ * would make 28 different answers.
+ */
 export function factsOf({ status, records, ttl, isSigned }: Answer): readonly string[] {
   return [
     `status ${status}`,
-    ...records.map((one) => `records ${one}`),
+    ...records.map((record) => `records ${record}`),
     `records (${records.length})`,
     `signatures ${isSigned}`,
     `ttl ${ttl}`,
   ];
 }
 
+/** Returns, for each fact, the share of the draws in which this server gave it. */
 export function sharesOf(draws: readonly Draw[], which: Which): ReadonlyMap<string, number> {
   const shares = new Map<string, number>();
   for (const draw of draws) {
@@ -56,53 +67,83 @@ export function varies(draws: readonly Draw[], which: Which): boolean {
   return draws.some((draw) => draw[which].text !== draws[0]![which].text);
 }
 
-/** A server that keeps a network at one endpoint has drawn once for each network. */
-function independentCount(draws: readonly Draw[], which: Which): number {
+/**
+ * Counts the independent draws. If a server always gives a network the same records, each network
+ * counts only once.
+ */
+function countIndependentDraws(draws: readonly Draw[], which: Which): number {
   const networkOf = ({ subnet }: Draw): string => subnet.replace(/\.\d+\/\d+$/, "");
   const networks = new Set(draws.map(networkOf));
-  const pairs = new Set(draws.map((one) => `${networkOf(one)} ${one[which].records}`));
+  const pairs = new Set(draws.map((draw) => `${networkOf(draw)} ${draw[which].records}`));
   return pairs.size === networks.size ? networks.size : draws.length;
 }
 
-/** Null if chance explains all. A sample too small to meet each answer needs a `foreignShareMin` above 1. */
+/**
+ * Returns the most serious difference, or null if chance explains everything. A sample that is too
+ * small to contain each answer needs a `foreignShareMin` above 1.
+ */
 export function differenceOf(
   draws: readonly Draw[],
   foreignShareMin = FOREIGN_SHARE_MIN,
 ): Difference | null {
   if (draws.every(isSame)) return null;
-  const [old, next] = [sharesOf(draws, "old"), sharesOf(draws, "new")];
-  const [m, n] = [independentCount(draws, "old"), independentCount(draws, "new")];
-  const found = [...new Set([...old.keys(), ...next.keys()])].flatMap((fact) => {
-    const [p, q] = [old.get(fact) ?? 0, next.get(fact) ?? 0];
-    const [size, mean] = [Math.abs(p - q), (p + q) / 2];
-    const deviation = Math.sqrt(Math.max(0, mean * (1 - mean)) * (1 / m + 1 / n));
-    const isForeign = p * q === 0 && size >= foreignShareMin;
-    const isReal = isForeign || (size > 1e-6 && size > DEVIATIONS_MIN * deviation);
-    return isReal ? { fact, size, only: q === 0 ? "old" : p === 0 ? "new" : null } : [];
-  });
-  const kind = ORDER.find((one) => found.some(({ fact }) => fact.startsWith(one)));
+
+  const [oldShares, newShares] = [sharesOf(draws, "old"), sharesOf(draws, "new")];
+  const [oldCount, newCount] = [
+    countIndependentDraws(draws, "old"),
+    countIndependentDraws(draws, "new"),
+  ];
+  const differingFacts = [...new Set([...oldShares.keys(), ...newShares.keys()])].flatMap(
+    (fact) => {
+      const [oldShare, newShare] = [oldShares.get(fact) ?? 0, newShares.get(fact) ?? 0];
+      const [size, mean] = [Math.abs(oldShare - newShare), (oldShare + newShare) / 2];
+      // The standard deviation of the difference of two proportions.
+      const deviation = Math.sqrt(Math.max(0, mean * (1 - mean)) * (1 / oldCount + 1 / newCount));
+      const isForeign = oldShare * newShare === 0 && size >= foreignShareMin;
+      const isReal = isForeign || (size > 1e-6 && size > DEVIATIONS_MIN * deviation);
+      if (!isReal) return [];
+
+      if (newShare === 0) return { fact, size, only: "old" };
+      return { fact, size, only: oldShare === 0 ? "new" : null };
+    },
+  );
+
+  const kind = FACT_KINDS.find((candidate) =>
+    differingFacts.some(({ fact }) => fact.startsWith(candidate)),
+  );
   if (kind === undefined) return null;
-  const own = found.filter(({ fact }) => fact.startsWith(kind));
-  const onlyOf = (which: Which) => own.flatMap(({ fact, only }) => (only === which ? fact : []));
+
+  const factsOfKind = differingFacts.filter(({ fact }) => fact.startsWith(kind));
+  const onlyOf = (which: Which) =>
+    factsOfKind.flatMap(({ fact, only }) => (only === which ? fact : []));
   const only = { old: onlyOf("old"), new: onlyOf("new") };
   const cause = kind === "records" && only.old.length + only.new.length === 0 ? "shares" : kind;
-  return { cause, size: Math.min(1, Math.max(...own.map(({ size }) => size))), only };
+  return { cause, size: Math.min(1, Math.max(...factsOfKind.map(({ size }) => size))), only };
 }
 
-/** Answers that are shown of a sample. */
+/** The most answers that are shown of a sample. */
 const SHOWN_MAX = 4;
 
-/** Of the old and the new server: `80 % A 192.0.2.1, TTL 60; 20 % …`. Of many answers those that differ most. */
+/**
+ * Describes the answers of the old and the new server, as in `80 % A 192.0.2.1, TTL 60; 20 % …`. If
+ * there are many, those that differ most are shown.
+ */
 export function sampleTexts(old: readonly string[], next: readonly string[]): [string, string] {
-  const [a, b] = [Map.groupBy(old, (one) => one), Map.groupBy(next, (one) => one)];
-  const gap = (text: string) => Math.abs((a.get(text)?.length ?? 0) - (b.get(text)?.length ?? 0));
-  const textOf = (groups: typeof a): string => {
-    const all = [...groups.keys()].sort((x, y) => gap(y) - gap(x) || x.localeCompare(y));
-    if (all.length === 1) return all[0]!;
-    const shown = all
+  const [oldGroups, newGroups] = [
+    Map.groupBy(old, (text) => text),
+    Map.groupBy(next, (text) => text),
+  ];
+  const gap = (text: string) =>
+    Math.abs((oldGroups.get(text)?.length ?? 0) - (newGroups.get(text)?.length ?? 0));
+
+  const describeGroups = (groups: typeof oldGroups): string => {
+    const texts = [...groups.keys()].sort((x, y) => gap(y) - gap(x) || x.localeCompare(y));
+    if (texts.length === 1) return texts[0]!;
+    const shown = texts
       .slice(0, SHOWN_MAX)
       .map((text) => `${Math.round((100 * groups.get(text)!.length) / old.length)} % ${text}`);
-    return [...shown, ...(all.length > SHOWN_MAX ? ["…"] : [])].join("; ");
+    return [...shown, ...(texts.length > SHOWN_MAX ? ["…"] : [])].join("; ");
   };
-  return [textOf(a), textOf(b)];
+
+  return [describeGroups(oldGroups), describeGroups(newGroups)];
 }

@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Compares the possible answers to one question and their shares, for all its clients.
+ * Compares the possible answers to one steered question and their shares, for all its clients. A
+ * draw is the pair of answers for one client, and a fact is one part of an answer, such as a record
+ * or its TTL.
  *
- * Hundreds of draws for each region would take hours. So regions that the new server treats alike are sampled
- * together, and those for which one server has given something that the other never has get a sample of their own.
+ * Hundreds of draws for each region would take hours. So regions that the new server treats alike
+ * are sampled together. Strays get a sample of their own: these are regions for which one server
+ * has given a fact that the other never has.
  *
  * Invariant
- *   confirmed  A difference is reported only if a second sample has it too. The first may have met chance, a
- *       failover, or a server whose checks begin with the first query.
+ *   confirmed  A difference is reported only if a second sample has it too. The first may differ by chance,
+ *       because of a failover, or because a server begins its checks only with the first query.
  */
 import { append } from "../../base/common/append.ts";
 import type { Sampler } from "./sampler.ts";
@@ -27,13 +30,13 @@ import type { Clients, Outcome, Question } from "./types.ts";
 /** The facts that each server has given, with their shares. */
 export type Given = Readonly<Record<Which, ReadonlyMap<string, number>>>;
 
-/** What the sample of a region has shown. */
+/** The result of sampling a region: the answers that are usual there. */
 export interface Usual extends Given {
-  /** It has shown no difference. */
+  /** Whether the sample has shown no difference between the servers. */
   readonly isAlike: boolean;
-  /** The new server has given every endpoint that it has for the region. */
+  /** Whether the new server has given every endpoint that it has for the region. */
   readonly isComplete: boolean;
-  /** The new server may give these clients different answers. */
+  /** Whether the new server may give these clients varying answers. */
   readonly isDrawn: boolean;
 }
 
@@ -41,23 +44,28 @@ export interface Measured {
   readonly outcomes: readonly Outcome[];
   /** By region. */
   readonly usual: ReadonlyMap<string, Usual>;
-  /** Draws that chance cannot explain, but too few for the statistics of their sample. */
+  /**
+   * Draws that chance cannot explain, but that are too few to show in the statistics of their
+   * sample.
+   */
   readonly rare: readonly Draw[];
 }
 
-/** For each region, before any is grouped. */
+/** The draws for each region, before regions are grouped. */
 export const FIRST_DRAWS = 3;
-/** They meet an answer with a share of 1 % in 19 of 20 runs. */
+/**
+ * The draws for a group of regions. They contain an answer with a share of 1 % in 19 of 20 runs.
+ */
 export const DRAWS = 300;
-/** Where there are several answers. They tell 80 % from 70 % in 99 of 100 runs. */
+/** The draws if there are several answers. They distinguish 80 % from 70 % in 99 of 100 runs. */
 export const SHARE_DRAWS = 1500;
-/** For a few regions that have given the same answer each time. */
+/** The draws for stray regions that have given the same answer each time. */
 const STRAY_DRAWS = 40;
-/** Of one sample. A failover during the first sample leaves hundreds. */
+/** The most rare draws kept from one sample. A failover during the first sample leaves hundreds. */
 const RARE_MAX = 32;
 
 export const clientsOf = (draws: readonly Draw[]): Clients[] => [
-  ...new Set(draws.map((one) => one.clients)),
+  ...new Set(draws.map((draw) => draw.clients)),
 ];
 export const partOf = (draws: readonly Draw[]): number =>
   clientsOf(draws).reduce((sum, { part }) => sum + part, 0);
@@ -69,7 +77,10 @@ export const listGiven = (draws: readonly Draw[]): Given => ({
 export const firstDraws = (sampler: Sampler, clients: readonly Clients[]): Promise<Draw[]> =>
   sampler.draw(clients, FIRST_DRAWS * clients.length);
 
-/** `others`: earlier draws, which show what other clients get. */
+/**
+ * Extends the `first` draws to full samples, and judges each. `others` are earlier draws, which
+ * show what other clients get.
+ */
 export async function compareSteered(
   sampler: Sampler,
   first: readonly Draw[],
@@ -77,36 +88,38 @@ export async function compareSteered(
 ): Promise<Measured> {
   const samples: (readonly Draw[])[] = [];
   for (const group of groupsOf(first)) {
-    const { rest, strays } = withoutStrays(await fill(sampler, group, DRAWS));
-    if (rest.length > 0) samples.push(await fill(sampler, rest, DRAWS));
-    for (const stray of strays) samples.push(await fill(sampler, stray, STRAY_DRAWS));
+    const { rest, strays } = splitOffStrays(await extendSample(sampler, group, DRAWS));
+    if (rest.length > 0) samples.push(await extendSample(sampler, rest, DRAWS));
+    for (const stray of strays) samples.push(await extendSample(sampler, stray, STRAY_DRAWS));
   }
 
-  const given = listGiven([...samples, others].flat());
+  const allShares = listGiven([...samples, others].flat());
   const outcomes: Outcome[] = [];
   const usual = new Map<string, Usual>();
   const rare: Draw[] = [];
   for (const sample of samples) {
-    const again = differenceOf(sample) && (await sampler.draw(clientsOf(sample), sample.length));
-    const [draws, part] = [again ?? sample, partOf(sample)];
-    const difference = again && differenceOf(again);
-    const both = [...(again ?? []), ...sample];
-    const seen = describeSample(difference === null ? draws : both);
-    const odd = difference === null ? both.filter((draw) => isImpossible(draw, seen)) : [];
+    const secondSample =
+      differenceOf(sample) && (await sampler.draw(clientsOf(sample), sample.length));
+    const [draws, part] = [secondSample ?? sample, partOf(sample)];
+    const difference = secondSample && differenceOf(secondSample);
+    const bothSamples = [...(secondSample ?? []), ...sample];
+    const summary = describeSample(difference === null ? draws : bothSamples);
+    const unexplained =
+      difference === null ? bothSamples.filter((draw) => isImpossible(draw, summary)) : [];
 
-    const shown = { ...seen, isAlike: difference === null && odd.length === 0 };
-    for (const { region } of clientsOf(sample)) usual.set(region, shown);
-    const alone = (draw: Draw) => ({
+    const regionSample = { ...summary, isAlike: difference === null && unexplained.length === 0 };
+    for (const { region } of clientsOf(sample)) usual.set(region, regionSample);
+    const withOwnPart = (draw: Draw) => ({
       ...draw,
-      clients: { ...draw.clients, part: part / both.length },
+      clients: { ...draw.clients, part: part / bothSamples.length },
     });
-    append(rare, odd.slice(0, RARE_MAX).map(alone));
+    append(rare, unexplained.slice(0, RARE_MAX).map(withOwnPart));
 
     if (difference === null) {
       outcomes.push({ part, cause: null, verdict: draws.every(isSame) ? "equal" : "equivalent" });
       continue;
     }
-    outcomes.push(describeDifference(sampler.question, draws, difference, given), {
+    outcomes.push(describeDifference(sampler.question, draws, difference, allShares), {
       part: part * (1 - difference.size),
       cause: null,
       verdict: "equivalent",
@@ -115,23 +128,27 @@ export async function compareSteered(
   return { outcomes, usual, rare };
 }
 
-/** Whether the answers differ in a way that no draw of the new server explains. */
+/** Whether the answers differ in a way that no random choice of the new server explains. */
 export function isImpossible(draw: Draw, usual: Omit<Usual, "isAlike">): boolean {
   if (isSame(draw)) return false;
   if (!usual.isDrawn) return true;
   return usual.isComplete && factsOf(draw.old).some((fact) => !usual.new.has(fact));
 }
 
+/**
+ * Turns a difference into an outcome. It counts as "moved" if each server gives the other's records
+ * to some other clients.
+ */
 export function describeDifference(
   { name, type }: Pick<Question, "name" | "type">,
   draws: readonly Draw[],
   { cause, size, only }: Difference,
-  given: Given,
+  allShares: Given,
 ): Outcome {
   const isMove =
     cause === "records" &&
-    only.old.every((fact) => given.new.has(fact)) &&
-    only.new.every((fact) => given.old.has(fact));
+    only.old.every((fact) => allShares.new.has(fact)) &&
+    only.new.every((fact) => allShares.old.has(fact));
   const { subnet } = draws.find((draw) => !isSame(draw))!;
   const [old, next] = sampleTexts(
     draws.map((draw) => draw.old.text),
@@ -146,60 +163,69 @@ function describeSample(draws: readonly Draw[]): Omit<Usual, "isAlike"> {
   const choices = draws.reduce((most, { clients }) => Math.max(most, clients.choices ?? 0), 0);
   const records = new Set(draws.flatMap((draw) => draw.new.records));
   const isVaried = varies(draws, "new");
-  // Without a configuration, nothing says how many endpoints there are.
+  // Without a configuration, the number of endpoints is unknown.
   const isComplete = choices === 0 ? !isVaried : records.size >= choices;
   return { ...listGiven(draws), isComplete, isDrawn: isVaried || !isComplete };
 }
 
-/** Regions with one plan, as far as the new server's answers connect them: it may know of failures. */
+/**
+ * Groups the draws of regions that have the same plan and are connected by common answers of the
+ * new server. The plan alone is not enough, because the server may know of failures. This is a
+ * union-find.
+ */
 export function groupsOf(draws: readonly Draw[]): Draw[][] {
   const parents = new Map<string, string>();
-  const rootOf = (key: string): string => {
+  const findRoot = (key: string): string => {
     let root = key;
     while (parents.has(root)) root = parents.get(root)!;
     if (root !== key) parents.set(key, root);
     return root;
   };
+
   for (const { clients, new: answer } of draws) {
     for (const record of answer.records.length > 0 ? answer.records : [answer.status]) {
-      const [a, b] = [rootOf(clients.region), rootOf(`${clients.plan}\n${record}`)];
+      const [a, b] = [findRoot(clients.region), findRoot(`${clients.plan}\n${record}`)];
       if (a !== b) parents.set(a, b);
     }
   }
-  return [...Map.groupBy(draws, ({ clients }) => rootOf(clients.region)).values()];
+
+  return [...Map.groupBy(draws, ({ clients }) => findRoot(clients.region)).values()];
 }
 
 /** Draws until there are `count`, or enough for shares if the answers vary. */
-async function fill(
+async function extendSample(
   sampler: Sampler,
   draws: readonly Draw[],
   count: number,
 ): Promise<readonly Draw[]> {
-  const more = async (known: readonly Draw[], wanted: number) => {
+  const drawUpTo = async (known: readonly Draw[], wanted: number) => {
     const clients = clientsOf(known);
     const rounds = Math.ceil(Math.max(0, wanted - known.length) / clients.length);
     return [...known, ...(await sampler.draw(clients, rounds * clients.length))];
   };
-  const some = await more(draws, count);
-  const hasChoice = (which: Which) => new Set(some.map((one) => `${one[which].records}`)).size > 1;
-  // Strays are no reason for a large sample: they get their own.
+
+  const sample = await drawUpTo(draws, count);
+  const hasChoice = (which: Which) =>
+    new Set(sample.map((draw) => `${draw[which].records}`)).size > 1;
+  // Variation that comes from strays is no reason for a large sample, because they get their own.
   const isMixed =
-    hasChoice("new") || (hasChoice("old") && withoutStrays(some).rest.length === some.length);
-  return isMixed || (hasChoice("old") && count < DRAWS) ? more(some, SHARE_DRAWS) : some;
+    hasChoice("new") || (hasChoice("old") && splitOffStrays(sample).rest.length === sample.length);
+  return isMixed || (hasChoice("old") && count < DRAWS) ? drawUpTo(sample, SHARE_DRAWS) : sample;
 }
 
-/** Strays are grouped by what only one server has given them. */
-function withoutStrays(draws: readonly Draw[]): { rest: readonly Draw[]; strays: Draw[][] } {
+/** Separates the strays, and groups them by the facts that only one server has given them. */
+function splitOffStrays(draws: readonly Draw[]): { rest: readonly Draw[]; strays: Draw[][] } {
   const [old, next] = [sharesOf(draws, "old"), sharesOf(draws, "new")];
-  const foreign = (draw: Draw): string[] => [
+  const listForeignFacts = (draw: Draw): string[] => [
     ...factsOf(draw.old).filter((fact) => !next.has(fact)),
     ...factsOf(draw.new).filter((fact) => !old.has(fact)),
   ];
+
   const byClients = [...Map.groupBy(draws, ({ clients }) => clients).values()];
-  const byFacts = Map.groupBy(byClients, (own) =>
-    [...new Set(own.flatMap(foreign))].sort().join("\n"),
+  const byFacts = Map.groupBy(byClients, (clientDraws) =>
+    [...new Set(clientDraws.flatMap(listForeignFacts))].sort().join("\n"),
   );
   const rest = byFacts.get("")?.flat() ?? [];
   byFacts.delete("");
-  return { rest, strays: [...byFacts.values()].map((one) => one.flat()) };
+  return { rest, strays: [...byFacts.values()].map((group) => group.flat()) };
 }

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Compares a question that either server steers, beginning with a sweep: one draw from every region.
+ * Compares a question that either server steers. It begins with a sweep: one draw (a pair of
+ * answers) from every region.
  *
- * The first names of a policy are then measured (steered.ts). That shows in which regions the new server draws its
- * answers, and from which endpoints. For its other names the sweep is enough, unless a draw does not fit.
+ * The first names of a policy are then measured with large samples (steered.ts). That shows in
+ * which regions the new server varies its answers, and among which endpoints. For the policy's
+ * other names the sweep is enough, unless a draw does not fit those samples.
  *
  * Invariant
  *   no draw is dropped  If the servers have given a client different answers, a sample of its region shows that
@@ -28,7 +30,7 @@ import {
 } from "./steered.ts";
 import type { Clients, Outcome } from "./types.ts";
 
-/** Of the questions with one policy and type. */
+/** The results so far for the questions with the same policy and type. */
 export interface History {
   questions: number;
   /** By region. */
@@ -49,11 +51,14 @@ export interface Sweep {
 export interface Policy {
   readonly steering: SteeredQuestion;
   readonly history: History;
-  /** Among the questions of the history, from 1. */
+  /** The position of this question among those of the history, from 1. */
   readonly turn: number;
 }
 
-/** Names of one policy that are measured: in any case, and if the new server draws its answers. */
+/**
+ * How many names of one policy are measured: `first` in any case, and `drawn` if the new server
+ * varies its answers.
+ */
 const MEASURED = { first: 3, drawn: 20 } as const;
 
 export const isAmongFirst = ({ turn }: Policy): boolean => turn <= MEASURED.first;
@@ -61,43 +66,52 @@ export const isAmongFirst = ({ turn }: Policy): boolean => turn <= MEASURED.firs
 export async function compareSweep(sweep: Sweep): Promise<readonly Outcome[]> {
   const { sampler, draws, regions, policy } = sweep;
   const lacksSubnets = (which: Which) => draws.every((draw) => draw[which].scope === null);
-  const isBlind = policy?.steering.ignoresSubnets || lacksSubnets("old") || lacksSubnets("new");
-  if (!isBlind && (policy === null || !isAmongFirst(policy))) {
+  const ignoresSubnets =
+    policy?.steering.ignoresSubnets || lacksSubnets("old") || lacksSubnets("new");
+  if (!ignoresSubnets && (policy === null || !isAmongFirst(policy))) {
     await Promise.all(policy?.history.firsts ?? []);
     const outcomes = await judgeBySweep(sweep);
     if (outcomes !== null) return outcomes;
   }
 
   const clients = policy?.steering.withPlans(regions) ?? regions;
-  const unseen = [describeDraw(sampler.question, "subnets", draws[0]!)];
-  if (isBlind && new Set(clients.map(({ plan }) => plan)).size > 1) return unseen;
+  const notCompared = [describeDraw(sampler.question, "subnets", draws[0]!)];
+  if (ignoresSubnets && new Set(clients.map(({ plan }) => plan)).size > 1) return notCompared;
 
   const first = await firstDraws(sampler, clients);
-  return isBlind && dependsOnClient(first) ? unseen : measure(sweep, first);
+  return ignoresSubnets && dependsOnClient(first) ? notCompared : measureQuestion(sweep, first);
 }
 
+/**
+ * Whether the answers of either server fall into several groups of regions, with an ECS scope above
+ * 0.
+ */
 function dependsOnClient(draws: readonly Draw[]): boolean {
   const swapped = draws.map((draw) => ({ ...draw, new: draw.old }));
-  const isDivided = (all: readonly Draw[]) =>
-    all.some((draw) => draw.new.scope) && groupsOf(all).length > 1;
+  const isDivided = (sample: readonly Draw[]) =>
+    sample.some((draw) => draw.new.scope) && groupsOf(sample).length > 1;
   return isDivided(draws) || isDivided(swapped);
 }
 
-/** Null if the question must be measured. */
+/**
+ * Judges a question by its sweep and the history of its policy. Returns null if it must be
+ * measured.
+ */
 async function judgeBySweep({ sampler, draws, policy }: Sweep): Promise<readonly Outcome[] | null> {
   if (policy?.history.usual.size === 0) return null;
   const findUsual = ({ clients }: Draw) => policy?.history.usual.get(clients.region);
   const isVaried = varies(draws, "new");
   const isDrawn = (draw: Draw): boolean => findUsual(draw)?.isDrawn ?? isVaried;
 
-  const odd = draws.filter((draw) => {
+  const unexplained = draws.filter((draw) => {
     if (isSame(draw)) return false;
     const usual = findUsual(draw);
     return !(usual?.isAlike && isUsual(draw, usual));
   });
-  if (odd.some(isDrawn)) return null;
+  if (unexplained.some(isDrawn)) return null;
 
-  // Servers that give hundreds of clients the same endpoint have the same hash, and so the same shares.
+  // Servers that give hundreds of clients the same endpoints have the same hash function, and so
+  // the same shares.
   const drawn = draws.filter(isDrawn);
   const needsShares = drawn.length > 0 && (drawn.length < DRAWS || !drawn.every(isSame));
   if (needsShares) {
@@ -106,58 +120,65 @@ async function judgeBySweep({ sampler, draws, policy }: Sweep): Promise<readonly
     if (groups.some((group) => differenceOf(group, Number.POSITIVE_INFINITY) !== null)) return null;
   }
 
-  const { outcomes, loose } = await confirmOdd(sampler, odd, draws);
+  const { outcomes, loose } = await confirmDifferences(sampler, unexplained, draws);
   if (loose.length > 0) return null;
   if (needsShares)
     outcomes.push(describeDraw(sampler.question, "weights", drawn[0]!, partOf(drawn)));
 
-  // A sum of many parts would leave a rest of 1e-16 where nothing is equal.
-  const isCounted = new Set(needsShares ? [...odd, ...drawn] : odd);
-  const rest = partOf(draws.filter((draw) => !isCounted.has(draw)));
-  return normalize([...outcomes, { part: rest, cause: null, verdict: "equal" }]);
+  // Add up the equal draws instead of subtracting from 1, which would leave 1e-16 where nothing is
+  // equal.
+  const isCounted = new Set(needsShares ? [...unexplained, ...drawn] : unexplained);
+  const equalPart = partOf(draws.filter((draw) => !isCounted.has(draw)));
+  return normalize([...outcomes, { part: equalPart, cause: null, verdict: "equal" }]);
 }
 
-async function measure(sweep: Sweep, first: readonly Draw[]): Promise<readonly Outcome[]> {
+/**
+ * Samples the regions, then follows up on the draws of the sweep that the samples do not explain.
+ */
+async function measureQuestion(sweep: Sweep, first: readonly Draw[]): Promise<readonly Outcome[]> {
   const { sampler, draws, policy } = sweep;
   const { outcomes, usual, rare } = await compareSteered(sampler, first, draws);
   if (policy !== null) rememberUsual(policy.history, usual);
 
-  // The sweep has clients that the sample of their region has not met.
+  // The sweep has clients that the sample of their region did not include.
   const isVaried = varies(draws, "new");
   const impossible = [...rare];
   const doubtful: Draw[] = [];
   for (const draw of draws) {
-    const seen = usual.get(draw.clients.region);
-    if (isSame(draw) || (seen !== undefined && isUsual(draw, seen))) continue;
-    const isCertain = seen === undefined ? !isVaried : isImpossible(draw, seen);
+    const sample = usual.get(draw.clients.region);
+    if (isSame(draw) || (sample !== undefined && isUsual(draw, sample))) continue;
+    const isCertain = sample === undefined ? !isVaried : isImpossible(draw, sample);
     (isCertain ? impossible : doubtful).push(draw);
   }
 
-  const { outcomes: more, loose } = await confirmOdd(sampler, impossible, draws);
-  const left = clientsOf([...doubtful, ...loose]);
-  if (left.length > 0) {
-    const again = await firstDraws(sampler, policy?.steering.withPlans(left) ?? left);
-    append(more, (await compareSteered(sampler, again, draws)).outcomes);
+  const { outcomes: extraOutcomes, loose } = await confirmDifferences(sampler, impossible, draws);
+  const unresolved = clientsOf([...doubtful, ...loose]);
+  if (unresolved.length > 0) {
+    const again = await firstDraws(sampler, policy?.steering.withPlans(unresolved) ?? unresolved);
+    append(extraOutcomes, (await compareSteered(sampler, again, draws)).outcomes);
   }
 
-  // These clients take their part from that of their regions.
-  let rest = 1;
+  // Divided places are measured separately, so their part is taken from that of their regions.
+  let remainingPart = 1;
   for (const clients of await findDivided(sampler, draws, usual)) {
-    const own = await firstDraws(sampler, clients);
-    append(more, (await compareSteered(sampler, own, draws)).outcomes);
-    rest -= partOf(own);
+    const placeDraws = await firstDraws(sampler, clients);
+    append(extraOutcomes, (await compareSteered(sampler, placeDraws, draws)).outcomes);
+    remainingPart -= partOf(placeDraws);
   }
 
   const shrink = (outcome: Outcome): Outcome =>
-    outcome.cause === null ? { ...outcome, part: outcome.part * Math.max(0, rest) } : outcome;
-  return normalize([...outcomes.map(shrink), ...more]);
+    outcome.cause === null
+      ? { ...outcome, part: outcome.part * Math.max(0, remainingPart) }
+      : outcome;
+  return normalize([...outcomes.map(shrink), ...extraOutcomes]);
 }
 
 function rememberUsual(history: History, usual: ReadonlyMap<string, Usual>): void {
-  // A configuration may have thousands of policies with one name each.
+  // Keep the samples only if more names need them: a configuration may have thousands of policies
+  // with one name each.
   if (history.questions <= MEASURED.first) return;
-  for (const [region, seen] of usual) {
-    if (seen.isAlike || !history.usual.has(region)) history.usual.set(region, seen);
+  for (const [region, sample] of usual) {
+    if (sample.isAlike || !history.usual.has(region)) history.usual.set(region, sample);
   }
 }
 
@@ -166,24 +187,31 @@ function isUsual(draw: Draw, usual: Usual): boolean {
   return fits("old") && fits("new");
 }
 
-/** Asks these subnets twice more. A draw is `loose` if the difference goes, or the old server changes its answer. */
-async function confirmOdd(sampler: Sampler, odd: readonly Draw[], all: readonly Draw[]) {
-  const repeats = [await sampler.repeat(odd), await sampler.repeat(odd)];
-  const { fixed = [], loose = [] } = Object.groupBy(odd, ({ old }, i) =>
+/**
+ * Asks the subnets of unexplained draws twice more, and reports the differences that persist. A
+ * draw is `loose` if the difference disappears, or if the old server changes its answer.
+ */
+async function confirmDifferences(
+  sampler: Sampler,
+  unexplained: readonly Draw[],
+  allDraws: readonly Draw[],
+) {
+  const repeats = [await sampler.repeat(unexplained), await sampler.repeat(unexplained)];
+  const { fixed = [], loose = [] } = Object.groupBy(unexplained, ({ old }, i) =>
     repeats.every((again) => again[i]!.old.text === old.text && !isSame(again[i]!))
       ? "fixed"
       : "loose",
   );
 
-  const given = listGiven(fixed.length > 0 ? all : []);
+  const allShares = listGiven(fixed.length > 0 ? allDraws : []);
   const byAnswers = Map.groupBy(fixed, (draw) => `${draw.old.text}\n${draw.new.text}`);
   const outcomes = [...byAnswers.values()].map((draws) =>
-    describeDifference(sampler.question, draws, differenceOf(draws)!, given),
+    describeDifference(sampler.question, draws, differenceOf(draws)!, allShares),
   );
   return { outcomes, loose };
 }
 
-/** Clients that were found on the way add to the parts. */
+/** Scales the parts to a sum of 1, since clients that were found on the way add to them. */
 function normalize(outcomes: readonly Outcome[]): Outcome[] {
   const total = outcomes.reduce((sum, { part }) => sum + part, 0);
   return outcomes.map((outcome) => ({ ...outcome, part: outcome.part / total }));

@@ -1,17 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What is asked, and what comes of it. */
+/**
+ * The types of `azimuth compare`: the questions and their clients, and the verdicts, causes and
+ * outcomes of comparing the answers.
+ */
 
 /** Clients that the configuration treats alike, or one client of a capture. */
 export interface Clients {
-  /** Their part of the queries for a question. */
+  /** Their share of the queries for a question, from 0 to 1. */
   readonly part: number;
-  /** In the map of the question. Without a map, each client of a capture is a region. */
+  /**
+   * Their region in the map of the question. Without a map, each client of a capture is a region.
+   */
   readonly region: string;
-  /** Equal for clients to whom the configuration gives the same choice. */
+  /** Equal for clients to which the configuration gives the same choice of endpoints. */
   readonly plan?: string;
   /** The number of endpoints in that choice; Infinity if they were not counted. */
   readonly choices?: number;
-  /** One of their networks, as a client subnet. Each number gives another, as far as there are any. */
+  /**
+   * Returns one of their networks, as a client subnet. Each `i` gives a different one, until they
+   * run out.
+   */
   subnet(i: number): string;
 }
 
@@ -21,7 +29,7 @@ export interface Question {
   readonly type: number;
   /** How often it was asked. */
   readonly count: number;
-  /** Those who have asked it; empty if that is not known. */
+  /** The clients that have asked it; empty if they are not known. */
   clients(): readonly Clients[];
 }
 
@@ -42,6 +50,7 @@ export function isHarmless(finding: { isAccepted: boolean; verdict: Verdict }): 
   return isAccepted || verdict === "equivalent" || verdict === "spot-checked";
 }
 
+/** For each cause of a finding, its verdict and its text in the report. */
 export const CAUSES = {
   status: ["different", "the response code or the kind of answer differs"],
   records: ["different", "the records differ"],
@@ -72,7 +81,10 @@ export const CAUSES = {
 } as const satisfies Record<string, readonly [Verdict, string]>;
 export type Cause = keyof typeof CAUSES;
 
-/** Of a part of the queries for one question. */
+/**
+ * The result for a share (`part`) of the queries for one question. A null cause means that no
+ * difference was found.
+ */
 export type Outcome = { readonly part: number } & (
   | { readonly cause: null; readonly verdict: "equal" | "equivalent" }
   | ({ readonly cause: Cause } & Example)

@@ -6,17 +6,23 @@
  * Here thousands of queries share a socket and one timer.
  *
  * Invariant
- *   own id  No id is used twice on a socket, so a late reply cannot pass for that of another client.
+ *   own id  No id is used twice on a socket, so a late reply cannot be mistaken for that of another client.
  */
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import type { ServerAddress } from "../../steering/resource/server-address.ts";
 
-/** Of one socket. A balancer chooses its server by the port, so all of them get some queries. */
+/**
+ * The most queries of one socket. A load balancer chooses its server by the source port, so
+ * changing sockets reaches all of them.
+ */
 const QUERIES_MAX = 4096;
 /** Room for the largest replies to all queries that are under way. */
 const BUFFER_SIZE = 1024 * 1024;
-/** The wait for a reply is counted in ticks of the timer, so that a busy moment here is no timeout. */
+/**
+ * A query is repeated after `again` ticks of the timer, and given up after `end`. Counting ticks
+ * means that a busy moment in this process causes no timeout.
+ */
 const TICKS = { again: 4, end: 8 } as const;
 
 interface Waiting {
@@ -25,7 +31,10 @@ interface Waiting {
   ticks: number;
 }
 
-/** The function writes an id into the query. It gives null without a reply in time, and at once for a closed port. */
+/**
+ * Returns a function that sends a query, after writing an id into it. It resolves to null on a
+ * timeout, and at once for a closed port.
+ */
 export function createUdpChannel(
   address: ServerAddress,
   waitMs: number,
@@ -38,7 +47,7 @@ export function createUdpChannel(
     });
 }
 
-/** It closes when no query waits. */
+/** A socket for many queries. It closes at the first tick at which none is waiting. */
 class SharedSocket {
   readonly #socket;
   readonly #timer;
@@ -83,7 +92,7 @@ class SharedSocket {
     if (this.#unsent.push(query) === 1) setImmediate(() => this.#flush());
   }
 
-  /** A burst wakes the server less often than single queries do. */
+  /** Queries are sent in bursts, which wake the server less often than single ones do. */
   #flush(): void {
     for (const query of this.#unsent.splice(0)) {
       if (this.#state === "open") this.#socket.send(query, this.#onSent);

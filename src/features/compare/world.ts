@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Clients from around the world, whatever the configuration knows of it.
+ * Chooses the synthetic clients from around the world for which `azimuth compare` queries both
+ * servers.
  *
- * The maps of the new server do not show how the old one divides its clients: it may have rules for states where
- * they have countries, or for networks. So the clients come from the built-in database and from each /8 as well.
+ * The maps of the new server do not show how the old one divides its clients: it may have rules for
+ * states where the maps have countries, or for networks. So the clients also come from the built-in
+ * database and from each /8.
  */
 import { getOrCompute, remembered } from "../../base/common/remembered.ts";
 import { readFolded } from "../../reconciler/compile/folded-file.ts";
@@ -19,7 +21,7 @@ import { createRegionMap, type RegionMap } from "./regions.ts";
 import type { Clients } from "./types.ts";
 
 export interface World {
-  /** The built-in one, for names that the configuration does not steer. */
+  /** The built-in map, for names that the configuration does not steer. */
   readonly map: RegionMap;
   /** One client from each continent, and one with IPv6. */
   readonly continents: readonly Clients[];
@@ -29,9 +31,9 @@ export interface World {
   listSweep(map: RegionMap): readonly Clients[];
 }
 
-/** Parts of the name of a region, such as `NA/US/CA`. */
+/** The number of parts of a region's name, such as `NA/US/CA`, that identify an area. */
 const DEPTH = { world: 0, continent: 1, country: 2, region: Number.POSITIVE_INFINITY } as const;
-/** Those that a client from outside a map is chosen from, for a larger sample. */
+/** The most subnets of a client that are considered for a larger sample. */
 const SUBNETS_MAX = 256;
 
 let builtinMap: RegionMap | null = null;
@@ -42,20 +44,26 @@ export function createWorld(ownMaps: readonly RegionMap[]): World | null {
   const map = builtinMap;
   if (map === null) return null;
 
-  const own = ownMaps.flatMap((ownMap) => pickLargest(ownMap, DEPTH.country, DEPTH.continent));
+  const ofOwnMaps = ownMaps.flatMap((ownMap) =>
+    pickLargest(ownMap, DEPTH.country, DEPTH.continent),
+  );
   const blocks = listBlocks();
   const pickRegions = (from: RegionMap) => pickLargest(from, DEPTH.region, DEPTH.country);
-  const listSweep = remembered((home: RegionMap) => {
-    // For a private subnet that its map lacks, the new server goes by the address of this machine.
-    const ofOthers = own.filter((clients) => home === map || !isPrivate(clients));
-    return placeClients([...pickRegions(home), ...pickRegions(map), ...ofOthers, ...blocks], home);
+  const listSweep = remembered((sweptMap: RegionMap) => {
+    // For a private subnet that its map lacks, the new server uses the address of this machine
+    // instead.
+    const ofOthers = ofOwnMaps.filter((clients) => sweptMap === map || !isPrivate(clients));
+    return placeClients(
+      [...pickRegions(sweptMap), ...pickRegions(map), ...ofOthers, ...blocks],
+      sweptMap,
+    );
   });
   const selectFromSweep = (wanted: readonly Clients[]): Clients[] => {
     const subnets = new Set(wanted.map((clients) => clients.subnet(0)));
     return listSweep(map).filter((clients) => subnets.has(clients.subnet(0)));
   };
 
-  const places = [...pickLargest(map, DEPTH.region, DEPTH.continent), ...own];
+  const places = [...pickLargest(map, DEPTH.region, DEPTH.continent), ...ofOwnMaps];
   const readBlock = (clients: Clients): string => clients.subnet(0).split(".")[0]!;
   const reached = new Set(places.map(readBlock));
   const unreached = blocks.filter((block) => !reached.has(readBlock(block)));
@@ -72,20 +80,28 @@ function readBuiltinMap(): RegionMap | null {
   return folded && createRegionMap(names, folded);
 }
 
-/** The largest region of each area, and the largest that has IPv6 of each wider area. */
+/**
+ * Picks the largest region of each area at `depth`, and the largest with IPv6 of each area at
+ * `v6Depth`.
+ */
 function pickLargest({ regions }: RegionMap, depth: number, v6Depth: number): Clients[] {
-  const pick = (all: readonly Clients[], parts: number): Clients[] => {
-    const areas = Map.groupBy(all, ({ region }) => String(region.split("/").slice(0, parts)));
+  const pick = (candidates: readonly Clients[], parts: number): Clients[] => {
+    const areas = Map.groupBy(candidates, ({ region }) =>
+      String(region.split("/").slice(0, parts)),
+    );
     return [...areas.values()].map(([largest]) => largest!);
   };
   const v6 = regions.filter((clients) => clients.subnet(0).includes(":"));
   return [...pick(regions, depth), ...pick(v6, v6Depth)];
 }
 
-/** They meet rules for large networks, and give a large country many draws. */
+/**
+ * Lists a client for each public /8. These find rules for large networks, and give a large country
+ * many draws.
+ */
 function listBlocks(): Clients[] {
-  const firsts = Array.from({ length: 256 }, (_, first) => first);
-  const usable = firsts.filter((first) => isPublic((first << 16) | 0xffff));
+  const firstOctets = Array.from({ length: 256 }, (_, first) => first);
+  const usable = firstOctets.filter((first) => isPublic((first << 16) | 0xffff));
   return usable.map((first) => ({
     part: 1 / usable.length,
     region: "",
@@ -98,7 +114,10 @@ function listBlocks(): Clients[] {
   }));
 }
 
-/** Without repeated subnets. Those in one region of the map share its part. */
+/**
+ * Assigns the clients to the regions of the map, without repeated subnets. The clients in one
+ * region share its part.
+ */
 function placeClients(all: readonly Clients[], map: RegionMap): Clients[] {
   const bySubnet = new Map<string, Clients>();
   for (const clients of all) getOrCompute(bySubnet, clients.subnet(0), () => confine(clients, map));
@@ -148,7 +167,10 @@ export function isPrivate(clients: Clients): boolean {
   return PRIVATE.some((network) => contains(network, octets));
 }
 
-/** `number`: the first 24 bits of an IPv4 address. */
+/**
+ * Whether servers accept this /24 as a client subnet. `number` is the first 24 bits of an IPv4
+ * address.
+ */
 export function isPublic(number: number): boolean {
   const octets = v4Octets(number * 256);
   return !IGNORED.some((network) => contains(network, octets));

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Questions for all names of the configuration's zones, and for those that a transfer from the old server has: a
- * name that was lost is in no file of the new one.
+ * Lists the questions of a comparison: those for all names in the configuration's zones, and for
+ * the names in a zone transfer from the old server. The transfer matters because a name that was
+ * lost in the move is in no file of the new server.
  */
 import { Type, typeNumber } from "../../dns/protocol/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
@@ -28,7 +29,7 @@ const ASKED_INSTEAD = new Map<number, number>([
   [Type.REFLECT, Type.TXT],
 ]);
 
-/** No zone has this label. */
+/** A label that no zone has, for querying wildcards and names below delegations. */
 const UNUSED = "azimuth-compare";
 
 /** Servers allow few transfers at a time: BIND ten, for all its clients. */
@@ -51,7 +52,7 @@ export async function listZoneQuestions(
   const queue = zones.values();
   const work = async (): Promise<void> => {
     for (const zone of queue) {
-      listed.set(zone, await questionsOfZone(compiled, zone, old));
+      listed.set(zone, await listQuestionsOfZone(compiled, zone, old));
       onProgress(`listing names: ${listed.size} of ${zones.length} zones`);
     }
   };
@@ -62,35 +63,41 @@ export async function listZoneQuestions(
 
 const noClients = () => [];
 
-async function questionsOfZone(
+async function listQuestionsOfZone(
   { memory }: Compiled,
   zone: Zone,
   old: Side,
 ): Promise<ZoneQuestions> {
-  const types = new Map<string, Set<number>>();
+  const typesByName = new Map<string, Set<number>>();
   const add = (name: string, type: number): void => {
-    if (!UNASKED_TYPES.includes(type)) types.set(name, (types.get(name) ?? new Set()).add(type));
+    if (!UNASKED_TYPES.includes(type))
+      typesByName.set(name, (typesByName.get(name) ?? new Set()).add(type));
   };
   const addRecord = ({ owner, type }: Pick<TransferRecord, "owner" | "type">): void =>
     add(nameToText(lowerName(owner)), ASKED_INSTEAD.get(type) ?? type);
-  for (const { owner, types: own } of namesIn(zone.steered)) {
-    for (const type of own) add(owner.toLowerCase(), typeNumber(type));
+
+  for (const { owner, types: steeredTypes } of namesIn(zone.steered)) {
+    for (const type of steeredTypes) add(owner.toLowerCase(), typeNumber(type));
   }
+
   const served = sourceZone(memory.table, currentRoot(memory.control), nameFromText(zone.apex)!);
   for (const rrset of served ? zoneRRsets(memory.table, served) : []) addRecord(rrset);
   const isTransferred = await old.transfer(zone.apex, addRecord);
+
   const below = (name: string): string => `${UNUSED}.${name === "." ? "" : name}`;
-  // Without a transfer, this is the only way to find what the old server has beside them.
-  const usual = isTransferred ? [Type.A, Type.AAAA] : [Type.A, Type.AAAA, Type.MX, Type.TXT];
-  for (const [name, own] of [...types]) {
-    if (!own.has(Type.CNAME)) for (const type of usual) own.add(type);
-    if (own.has(Type.NS) || own.has(Type.DNAME)) add(below(name), Type.A);
+  // Without a transfer, asking for common types is the only way to find further records of the old
+  // server.
+  const commonTypes = isTransferred ? [Type.A, Type.AAAA] : [Type.A, Type.AAAA, Type.MX, Type.TXT];
+  for (const [name, nameTypes] of [...typesByName]) {
+    if (!nameTypes.has(Type.CNAME)) for (const type of commonTypes) nameTypes.add(type);
+    if (nameTypes.has(Type.NS) || nameTypes.has(Type.DNAME)) add(below(name), Type.A);
   }
   add(zone.apex, Type.SOA);
-  const questions = [...types].flatMap(([owner, own]) => {
+
+  const questions = [...typesByName].flatMap(([owner, nameTypes]) => {
     const name = owner.replace(/^\*\./, `${UNUSED}.`);
     if (nameFromText(name) === null) return [];
-    return [...own].map((type) => ({ name, type, count: 1, clients: noClients }));
+    return [...nameTypes].map((type) => ({ name, type, count: 1, clients: noClients }));
   });
   return { apex: zone.apex, questions, isTransferred };
 }
