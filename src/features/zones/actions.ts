@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Commands for a single zone: reload, refresh, retransfer, notify, flush. */
+/**
+ * Carries out the operator's commands for a single zone: reload, refresh, retransfer, notify and
+ * flush. A flush writes the zone, with its changes by API and UPDATE, back into its zone file.
+ */
 
 import { realpathSync } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
@@ -21,9 +24,12 @@ import { isPrimary } from "../../steering/resource/roles.ts";
 import type { DesiredState, Zone } from "../../steering/resource/types.ts";
 
 export interface ZoneActions {
-  /** See ZoneService.zoneAction. */
+  /** Runs a command and returns its outcome, or null if the zone does not exist. */
   order(apex: string, action: ZoneAction): Promise<Condition | null>;
-  /** The transfer thread has flushed a zone, or reports why not. */
+  /**
+   * Receives the result of a flush from the transfer thread. `reason` is null if the flush
+   * succeeded.
+   */
   flushed(apex: string, reason: string | null): void;
 }
 
@@ -38,8 +44,11 @@ export interface ZoneActionsOptions {
   readonly stateFolder: string;
 }
 
-/** The next revision would replace a flushed file, and the rows would be gone by then. */
-const SHARED =
+/**
+ * A cluster does not flush: its next revision would replace the file, after the changes had left
+ * the store.
+ */
+const NO_FLUSH_IN_CLUSTER =
   "The changes are in the store of the cluster, and the zone file is left as it is. `azimuth export` writes them as files.";
 const NOT_APPLIED = "has edits that a reload does not load in a cluster: run `azimuth apply`";
 const NO_FILE = "The zone has no file; all its records are in the store.";
@@ -51,25 +60,28 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
   /** The callbacks that wait for a flush, by apex. */
   const flushes = new Map<string, (reason: string | null) => void>();
 
-  const flush = (apex: string): Promise<string | null> =>
+  const awaitFlush = (apex: string): Promise<string | null> =>
     new Promise((resolve) => {
-      const timer = setTimeout(() => end("the transfer thread did not answer"), ORDER_WAIT_MS);
-      const end = (reason: string | null): void => {
+      const timer = setTimeout(() => finish("the transfer thread did not answer"), ORDER_WAIT_MS);
+      const finish = (reason: string | null): void => {
         clearTimeout(timer);
         flushes.delete(apex);
         resolve(reason);
       };
+
       flushes.get(apex)?.("a later flush of this zone has replaced this request");
-      flushes.set(apex, end);
+      flushes.set(apex, finish);
     });
 
   const reload = async (apex: string): Promise<Condition> => {
     const finishReport = options.review.beginReport();
     loop.feed({ kind: "files-changed", now: now(), zones: [apex], maps: [] });
     await waitUntil(() => loop.serving.ofZone(apex).kind !== "pending");
+
     const serving = loop.serving.ofZone(apex);
     if (serving.kind === "pending") return refuse(STILL_COMPILING);
     if (serving.kind === "failed") return { ok: false, reasons: serving.faults.map(faultLine) };
+
     const keyless = keylessLines(loop.signing.keys, apex);
     if (keyless.length > 0) return { ok: false, reasons: keyless };
     return loop.core.zones.has(apex)
@@ -82,17 +94,23 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
     async order(apex, action) {
       const zone = zoneAt(desired(), apex);
       if (zone === undefined) return null;
+
       if (action !== "flush" && action !== "notify") forgetSetbacks(apex);
+
       if (action === "reload") {
-        const edited = await editedCopy(options, zone);
+        const edited = await findUnappliedEdit(options, zone);
         return edited === null ? reload(apex) : refuse(`${edited} ${NOT_APPLIED}`);
       }
+
       if (action === "flush" && zone.isFromStore) return { ok: true, reasons: [NO_FILE] };
       if (action === "flush" && options.hasCluster && isPrimary(zone))
-        return { ok: true, reasons: [SHARED] };
-      const refusal = whyNot(zone, action) ?? (action === "flush" ? whyShared(loop, zone) : null);
+        return { ok: true, reasons: [NO_FLUSH_IN_CLUSTER] };
+
+      const refusal =
+        whyNotApplicable(zone, action) ?? (action === "flush" ? whyFileIsShared(loop, zone) : null);
       if (refusal !== null) return refuse(refusal);
-      const done = action === "flush" ? flush(apex) : Promise.resolve(null);
+
+      const done = action === "flush" ? awaitFlush(apex) : Promise.resolve(null);
       transfer.ask(apex, action);
       const reason = await done;
       return reason === null ? { ok: true, reasons: [] } : refuse(reason);
@@ -100,27 +118,31 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
   };
 }
 
-function whyNot({ transfer }: Zone, action: ZoneAction): string | null {
+function whyNotApplicable({ transfer }: Zone, action: ZoneAction): string | null {
   if (action === "notify" && transfer.notify.length === 0 && transfer.notifyNs === undefined)
     return "the zone has no servers in `notify`";
-  const asks = action === "refresh" || action === "retransfer";
-  return asks && transfer.primaries.length === 0 ? "the zone has no primaries" : null;
+
+  const needsPrimaries = action === "refresh" || action === "retransfer";
+  return needsPrimaries && transfer.primaries.length === 0 ? "the zone has no primaries" : null;
 }
 
-/** A flush writes absolute names, which no other zone could load or include. */
-function whyShared({ core, filesRead }: Loop, { apex, file }: Zone): string | null {
-  const own = realPath(file);
+/**
+ * Returns why the zone cannot be flushed if another zone loads or includes its file, or else null.
+ * A flush writes absolute names, which would not fit the other zone.
+ */
+function whyFileIsShared({ core, filesRead }: Loop, { apex, file }: Zone): string | null {
+  const realFile = realPath(file);
   for (const { zone } of core.zones.values()) {
     if (zone.apex === apex || zone.forward !== undefined) continue;
-    const read = filesRead.zones.get(zone.apex)?.map((one) => one.file) ?? [];
-    if ([...new Set([zone.file, ...read])].some((one) => realPath(one) === own)) {
+    const filesOfZone = filesRead.zones.get(zone.apex)?.map((source) => source.file) ?? [];
+    if ([...new Set([zone.file, ...filesOfZone])].some((path) => realPath(path) === realFile)) {
       return `${file} is also used by the zone ${zone.apex}; give ${apex} a file of its own`;
     }
   }
   return null;
 }
 
-/** Without symbolic links; a path that leads nowhere stays as it is. */
+/** Resolves symbolic links. A path that does not exist is returned unchanged. */
 function realPath(path: string): string {
   try {
     return realpathSync.native(path);
@@ -130,19 +152,22 @@ function realPath(path: string): string {
 }
 
 /**
- * The file beside the configuration of this machine, if it was edited after a revision brought the zone.
- * An older one is only left over: the revision may have been applied on another machine.
+ * In a cluster, a zone is loaded from a copy in the state folder, which comes with a revision.
+ * Returns the path of the original beside the configuration file if it is newer than the copy and
+ * differs from it, or else null. An older original is ignored, because the revision may have been
+ * applied on another machine.
  */
-async function editedCopy(
+async function findUnappliedEdit(
   { configFile, stateFolder }: ZoneActionsOptions,
   { file }: Zone,
 ): Promise<string | null> {
   const path = relative(join(stateFolder, SHARED_FOLDER), file);
   if (!isInside(path)) return null;
-  const own = join(dirname(configFile), path);
+
+  const original = join(dirname(configFile), path);
   try {
-    if ((await stat(own)).mtimeMs <= (await stat(file)).mtimeMs) return null;
-    return (await readFile(own)).equals(await readFile(file)) ? null : own;
+    if ((await stat(original)).mtimeMs <= (await stat(file)).mtimeMs) return null;
+    return (await readFile(original)).equals(await readFile(file)) ? null : original;
   } catch {
     return null;
   }

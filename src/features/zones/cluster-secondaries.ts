@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Keeps the secondary zones of a cluster in step: connects NOTIFY and the comparison of serials to the server. */
+/**
+ * Keeps the secondary zones equal on all servers of a cluster. It connects two parts to the running
+ * server: shared-notifies.ts passes each received NOTIFY on to the other servers, and
+ * serial-comparison.ts finds servers whose serial stays behind. Both use surveys: questions that
+ * every server of the cluster answers.
+ */
 
 import { reasonOf } from "../../base/common/reason.ts";
 import { type Cluster, getCluster } from "../../cluster/access.ts";
@@ -19,7 +24,9 @@ const REPORTED_MAX = 10;
 export interface ClusterSecondaries {
   tick(): void;
   onTransfer(report: TransferNotice): void;
+  /** Returns this server's answer to a survey, or null if the topic belongs to another service. */
   surveyPart(question: SurveyQuestion): SurveyPart | null;
+  /** Returns the fields that this feature adds to the server's report to the cluster. */
   reportPart(): Partial<ServerReport>;
   listSymptoms(): Symptom[];
 }
@@ -33,9 +40,9 @@ export function createClusterSecondaries(
   const { wake } = transfer;
   const notifies = new SharedNotifies({ name, secondaries, survey: cluster.survey, wake, now });
 
-  const own = new SerialDigests();
+  const localDigests = new SerialDigests();
   const comparison = new SerialComparison({
-    own,
+    own: localDigests,
     now,
     listDigests: () => listDigests(cluster),
     survey: (question) => cluster.survey(question)!,
@@ -44,13 +51,14 @@ export function createClusterSecondaries(
       notifies.passOn(zones);
     },
   });
-  // A cluster may have hundreds of followers, and each comparison asks all of them.
-  const compares = !("follow" in data.node.cluster!);
+  // A follower does not compare: a cluster may have hundreds of followers, and each comparison asks
+  // all of them.
+  const comparesSerials = !("follow" in data.node.cluster!);
 
   return {
     tick() {
       notifies.tick();
-      if (!compares) return;
+      if (!comparesSerials) return;
       comparison.tick().catch((error: unknown) => {
         log.warn({ reason: reasonOf(error) }, "the serials of the servers could not be compared");
       });
@@ -58,17 +66,17 @@ export function createClusterSecondaries(
     onTransfer(report) {
       if (report.kind === "notified") notifies.passOn(report.zones);
       if (report.kind !== "secondaries") return;
-      for (const apex of report.removed) own.set({ apex, serial: null });
-      for (const status of report.list) own.set(status);
+      for (const apex of report.removed) localDigests.set({ apex, serial: null });
+      for (const status of report.list) localDigests.set(status);
     },
     surveyPart(question) {
-      if (question.topic === "serials") return own.answer(question);
+      if (question.topic === "serials") return localDigests.answer(question);
       if (question.topic !== "notified") return null;
       notifies.take(question);
       return { sums: new Map() };
     },
     reportPart() {
-      const serialsDigest = own.digestAll();
+      const serialsDigest = localDigests.digestAll();
       const serialDifferences = comparison.lasting.slice(0, REPORTED_MAX);
       return {
         ...(serialsDigest !== undefined && { serialsDigest }),

@@ -91,7 +91,7 @@ const actionTexts: Readonly<Record<ZoneAction, Pick<Verb, "summary" | "doc" | "e
   },
 };
 
-const actionRow = (action: ZoneAction): Verb => ({
+const makeActionVerb = (action: ZoneAction): Verb => ({
   name: `zone ${action}`,
   ...actionTexts[action],
   arguments: [apex],
@@ -135,9 +135,9 @@ const verbs: readonly Verb<ZoneActions>[] = [
       },
     ],
     run: (call: Call<{ readonly strict?: true }, ZoneActions>) => {
-      const { config: named, strict = false } = call.options;
-      const config = named === undefined ? null : pathOf(call, named);
-      return runZoneCheck(call, { ...masterFileOf(call), config, strict });
+      const { config: configArgument, strict = false } = call.options;
+      const config = configArgument === undefined ? null : pathOf(call, configArgument);
+      return runZoneCheck(call, { ...readMasterFileArguments(call), config, strict });
     },
   },
   {
@@ -151,7 +151,7 @@ const verbs: readonly Verb<ZoneActions>[] = [
     examples: [
       { line: "azimuth zone diff example.org new.zone", doc: "show what a reload would change" },
     ],
-    run: (call) => withServer(call, (server) => runZoneDiff(server, masterFileOf(call))),
+    run: (call) => withServer(call, (server) => runZoneDiff(server, readMasterFileArguments(call))),
   },
   {
     ...zones,
@@ -172,11 +172,11 @@ const verbs: readonly Verb<ZoneActions>[] = [
     examples: [{ line: "azimuth zone dump example.org", doc: "print the served records" }],
     run: (call) => withServer(call, (server) => runZoneDump(server, call.args[0]!)),
   },
-  actionRow("reload"),
-  actionRow("refresh"),
-  actionRow("retransfer"),
-  actionRow("notify"),
-  actionRow("flush"),
+  makeActionVerb("reload"),
+  makeActionVerb("refresh"),
+  makeActionVerb("retransfer"),
+  makeActionVerb("notify"),
+  makeActionVerb("flush"),
 ];
 
 export const commands: Commands = {
@@ -186,7 +186,7 @@ export const commands: Commands = {
 };
 
 /** The arguments `<apex> <file>`; `-` is standard input. */
-function masterFileOf(call: Call): MasterFile {
+function readMasterFileArguments(call: Call): MasterFile {
   const [apex, file] = call.args as [string, string];
   return { apex, file: pathOf(call, file), ...(file === "-" ? { isInput: true } : {}) };
 }

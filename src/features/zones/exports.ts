@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Converts the file of a request over several turns of the thread, and reports what came of it. */
+/**
+ * Converts an uploaded file, which is a zone file or the export of a DNS provider, to the text of a
+ * zone file. The conversion (src/dns/formats) runs in slices, so that a large file does not block
+ * the event loop.
+ */
 
 import { type Converted, convert, type Export, zoneNameOf } from "../../dns/formats/convert.ts";
 import { type RecordNote, Unreadable } from "../../dns/formats/records.ts";
@@ -8,16 +12,17 @@ import { finishInSlices } from "../../runtime/http/work-queue.ts";
 import { refused, type ZoneFailure } from "./resource.ts";
 import type { Imported } from "./schemas.ts";
 
-export const convertExport = (file: Export, apex: string) => orRefusal(convert(file, apex));
+export const convertExport = (file: Export, apex: string) => runOrRefuse(convert(file, apex));
 
-/** Null if it has none. */
+/** Returns the name of the zone that the file is for, or null if it contains no valid one. */
 export async function nameOfExport(file: Export): Promise<string | null | ZoneFailure> {
-  const name = await orRefusal(zoneNameOf(file));
+  const name = await runOrRefuse(zoneNameOf(file));
   if (typeof name !== "string") return name;
   return nameFromText(name) === null ? null : name;
 }
 
-async function orRefusal<T>(work: Generator<void, T>): Promise<T | ZoneFailure> {
+/** Runs a conversion in slices, and turns an unreadable file into a refusal. */
+async function runOrRefuse<T>(work: Generator<void, T>): Promise<T | ZoneFailure> {
   try {
     return await finishInSlices(work);
   } catch (error) {
@@ -26,14 +31,20 @@ async function orRefusal<T>(work: Generator<void, T>): Promise<T | ZoneFailure> 
   }
 }
 
-/** `more`: notes of the steps after the conversion. */
-export function importedOf({ format, notes }: Converted, more: readonly RecordNote[]): Imported {
-  const byReason = Map.groupBy([...notes, ...more], ({ reason }) => reason);
+/**
+ * Summarizes an import for the reply, with the notes grouped by reason. `laterNotes` come from the
+ * steps after the conversion.
+ */
+export function importedOf(
+  { format, notes }: Converted,
+  laterNotes: readonly RecordNote[],
+): Imported {
+  const byReason = Map.groupBy([...notes, ...laterNotes], ({ reason }) => reason);
   return {
     format,
-    notes: Array.from(byReason, ([reason, all]) => ({
+    notes: Array.from(byReason, ([reason, group]) => ({
       reason,
-      records: [...new Set(all.flatMap(({ record }) => record ?? []))],
+      records: [...new Set(group.flatMap(({ record }) => record ?? []))],
     })),
   };
 }

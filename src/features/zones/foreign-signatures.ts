@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Notices when the signatures of zones that were signed elsewhere run out. Only those at the apex are
- * read: a signer that has stopped lets them expire too, and without them nothing of the zone is valid.
+ * Reports zones that were signed by another signer and whose signatures have expired or soon will.
+ * Only the signatures at the apex are read: they too expire when the signer stops, and without them
+ * nothing in the zone validates.
  */
 
 import { SEGMENT_DIGEST } from "../../base/layout/gen/table.ts";
@@ -14,63 +15,90 @@ import { readZoneHeader } from "../../serving/table/table-image.ts";
 import { zoneNode } from "../../serving/table/zone-records.ts";
 import type { Symptom } from "../../state/documents/symptom.ts";
 
-/** Of the lifetime. Some signers renew as late as in its last tenth. */
+/**
+ * The warning begins when this share of a signature's lifetime is left. Some signers renew as late
+ * as in the last tenth.
+ */
 const WARN_SHARE = 1 / 20;
-/** Zones that one look reads. The others wait for the next. */
+/** The most zones that one call reads. The others are read by the next calls. */
 const READ_MAX = 500;
-/** Octets of RRSIG RDATA before the time of its end, and of its beginning. */
-const [ENDS_AT, BEGINS_AT] = [8, 12];
+/** The offsets of the expiration and the inception in RRSIG RDATA (RFC 4034 §3.1). */
+const [EXPIRATION_OFFSET, INCEPTION_OFFSET] = [8, 12];
 
-interface End {
+/** When the first RRset at the apex of a zone loses its last valid signature. */
+interface ZoneExpiry {
   readonly apex: string;
-  /** The first word of the digest of the zone: another version may get the same ref. */
+  /**
+   * The first word of the zone's digest. It distinguishes versions, because another version may get
+   * the same ref.
+   */
   readonly digest: number;
   /** UNIX time in milliseconds, as is `warnAtMs`. */
   readonly atMs: number;
   readonly warnAtMs: number;
 }
 
+/**
+ * Returns a function that lists the current symptoms. It reads the table again only after a
+ * publication.
+ */
 export function watchForeignSignatures({
   table,
   control,
 }: Pick<Memory, "table" | "control">): (nowMs: number) => readonly Symptom[] {
-  /** By the ref of the header. */
-  let ends = new Map<number, End>();
+  /** By the ref (the offset in the table) of the zone header. */
+  let expiries = new Map<number, ZoneExpiry>();
   let readEpoch = -1;
 
-  const read = (ref: number, digest: number): End => {
+  const readExpiry = (ref: number, digest: number): ZoneExpiry => {
     const header = readZoneHeader(table, ref);
     const signatures = zoneNode(table, header, header.apex)?.signatures ?? [];
+
     let [atMs, warnAtMs] = [Infinity, Infinity];
     for (const { rdatas } of signatures) {
       // One valid signature of an RRset is enough.
-      const last = rdatas.reduce((a, b) => (timeAt(b, ENDS_AT) > timeAt(a, ENDS_AT) ? b : a));
-      const [from, to] = [timeAt(last, BEGINS_AT), timeAt(last, ENDS_AT)];
-      if (to < atMs) [atMs, warnAtMs] = [to, to - WARN_SHARE * Math.max(0, to - from)];
+      const latest = rdatas.reduce((a, b) =>
+        readTimeMs(b, EXPIRATION_OFFSET) > readTimeMs(a, EXPIRATION_OFFSET) ? b : a,
+      );
+      const [inceptionMs, expirationMs] = [
+        readTimeMs(latest, INCEPTION_OFFSET),
+        readTimeMs(latest, EXPIRATION_OFFSET),
+      ];
+      if (expirationMs < atMs)
+        [atMs, warnAtMs] = [
+          expirationMs,
+          expirationMs - WARN_SHARE * Math.max(0, expirationMs - inceptionMs),
+        ];
     }
     return { apex: nameToText(header.apex), digest, atMs, warnAtMs };
   };
-  const update = (): void => {
-    const next = new Map<number, End>();
-    let left = READ_MAX;
+
+  const refreshExpiries = (): void => {
+    const next = new Map<number, ZoneExpiry>();
+    let readsLeft = READ_MAX;
     for (const ref of zonesSignedElsewhere(table, currentRoot(control))) {
-      const [known, digest] = [ends.get(ref), table.i32[(ref + SEGMENT_DIGEST) >> 2]!];
-      if (known?.digest === digest) next.set(ref, known);
-      else if (left-- > 0) next.set(ref, read(ref, digest));
+      const [cached, digest] = [expiries.get(ref), table.i32[(ref + SEGMENT_DIGEST) >> 2]!];
+      if (cached?.digest === digest) next.set(ref, cached);
+      else if (readsLeft-- > 0) next.set(ref, readExpiry(ref, digest));
     }
-    [ends, readEpoch] = [next, left < 0 ? -1 : currentEpoch(control)];
+
+    [expiries, readEpoch] = [next, readsLeft < 0 ? -1 : currentEpoch(control)];
   };
+
   return (nowMs) => {
-    if (readEpoch !== currentEpoch(control)) update();
-    const found: Symptom[] = [];
-    for (const one of ends.values()) if (one.warnAtMs <= nowMs) found.push(symptomOf(one, nowMs));
-    return found;
+    if (readEpoch !== currentEpoch(control)) refreshExpiries();
+
+    const symptoms: Symptom[] = [];
+    for (const expiry of expiries.values())
+      if (expiry.warnAtMs <= nowMs) symptoms.push(expiryToSymptom(expiry, nowMs));
+    return symptoms;
   };
 }
 
-const timeAt = (rdata: Uint8Array, at: number): number => 1000 * (get32(rdata, at) >>> 0);
+const readTimeMs = (rdata: Uint8Array, offset: number): number =>
+  1000 * (get32(rdata, offset) >>> 0);
 
-function symptomOf({ apex: subject, atMs, warnAtMs }: End, nowMs: number): Symptom {
+function expiryToSymptom({ apex: subject, atMs, warnAtMs }: ZoneExpiry, nowMs: number): Symptom {
   const details = [`it is signed elsewhere, and valid until ${new Date(atMs).toISOString()}`];
   if (atMs < nowMs) return { kind: "signatures-expired", subject, details, sinceMs: atMs };
   return { kind: "signatures-expiring", subject, details, sinceMs: Math.floor(warnAtMs) };

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Removes from the status of a zone what would show a caller with rights that another zone exists. */
+/**
+ * Hides other zones from a caller with limited rights. It removes from the status of a zone
+ * whatever would reveal that such a zone exists: catalogs, clashes, and the details of ALIAS
+ * targets.
+ */
 
 import { nameFromText } from "../../dns/protocol/names.ts";
 import { chainEnd, filterZones } from "../../reconciler/review/pointers.ts";
@@ -31,7 +35,7 @@ export function limitStatus(
   };
 }
 
-/** A target that leads out of the caller's zones looks the same on this server and elsewhere. */
+/** Shows a target outside the caller's zones as remote, whether or not this server serves it. */
 export function limitAliases(
   { memory }: Pick<Host, "memory">,
   aliases: Aliases,
@@ -39,10 +43,10 @@ export function limitAliases(
 ): Aliases {
   if (rights === undefined) return aliases;
 
-  const all = zonesInTable(memory.table, currentRoot(memory.control));
-  const own = filterZones(all, (apex) => rightsIn(rights, apex).mayRead);
+  const allZones = zonesInTable(memory.table, currentRoot(memory.control));
+  const readableZones = filterZones(allZones, (apex) => rightsIn(rights, apex).mayRead);
   return aliases.map((alias) =>
-    "unknown" in chainEnd(nameFromText(alias.target)!, own)
+    "unknown" in chainEnd(nameFromText(alias.target)!, readableZones)
       ? { ...alias, kind: "remote", policy: null, regions: [], notes: [] }
       : alias,
   );

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The records that a request brings for a whole zone, as RRsets or as the text of a zone file. */
+/**
+ * Reads and checks the records that an API request supplies for a whole zone, when it creates or
+ * imports one. They come as a list of RRsets, or as the text of a zone file, which may be converted
+ * from a provider's export.
+ */
 
 import { type Fault, severityOf } from "../../base/common/faults.ts";
 import { NEW_RECORDS_MAX } from "../../base/common/new-zone.ts";
@@ -22,8 +26,11 @@ import type { FieldError, ProblemCode } from "../../runtime/http/problem.ts";
 import { limitWarnings } from "./changes/findings.ts";
 import { type NewZone, refused, type ZoneFailure } from "./resource.ts";
 
-/** Their signatures would not survive the first change. */
+/**
+ * A zone with these types is refused, because its signatures would not survive the first change.
+ */
 const SIGNING_TYPES: ReadonlySet<number> = new Set([Type.RRSIG, Type.NSEC, Type.NSEC3]);
+/** The types that `dropSignatures` leaves out. */
 export const SIGNER_TYPES: ReadonlySet<number> = new Set([
   ...SIGNING_TYPES,
   Type.NSEC3PARAM,
@@ -32,10 +39,11 @@ export const SIGNER_TYPES: ReadonlySet<number> = new Set([
   Type.CDNSKEY,
   Type.ZONEMD,
 ]);
-const FROM_TEMPLATE: ReadonlySet<string> = new Set(["ZONE_NO_SOA", "ZONE_NO_NS"]);
-const OF_SIGNATURES = /^ZONE_(DENIAL|NSEC3|RRSIG|UNSIGNED)/;
-/** Faults of a line that has begun like a record. */
-const OF_A_RECORD = /^ZONE_(RDATA|NO_TTL|CLASS|DIRECTIVE|INCLUDE|GENERATE)/;
+/** These faults are ignored, because the zone template supplies a missing SOA or NS. */
+const FAULTS_FIXED_BY_TEMPLATE: ReadonlySet<string> = new Set(["ZONE_NO_SOA", "ZONE_NO_NS"]);
+const SIGNATURE_FAULTS = /^ZONE_(DENIAL|NSEC3|RRSIG|UNSIGNED)/;
+/** The faults of a line that begins like a record or a directive. */
+const RECORD_FAULTS = /^ZONE_(RDATA|NO_TTL|CLASS|DIRECTIVE|INCLUDE|GENERATE)/;
 
 export const INVALID = "The records of the zone are not valid";
 
@@ -43,14 +51,14 @@ export type Given = Pick<NewZone, "sets" | "text" | "converted" | "dropSignature
 
 export interface GivenRecords {
   readonly sets: readonly RRset[];
-  /** About the text, if they came as one. */
+  /** The warnings about the text of the zone file. A list of RRsets has none. */
   readonly warnings: readonly string[];
   /** The details of all findings about the text. A later check finds most of them again, without their lines. */
   readonly reported: ReadonlySet<string>;
   readonly notes: readonly RecordNote[];
 }
 
-/** About how much a request brings, before its text is scanned. */
+/** Estimates the records and octets of a request, before its text is scanned. */
 export function measureGiven({ sets = [], text }: Given): Volume {
   if (text === undefined) return measureVolume(sets);
 
@@ -66,7 +74,10 @@ export function measureGiven({ sets = [], text }: Given): Volume {
   };
 }
 
-/** Yields between its passes over the records. */
+/**
+ * Returns the RRsets of the request, or a refusal. It yields between its passes over the records,
+ * so that other work can run.
+ */
 export function* givenRecords(
   apex: Uint8Array,
   request: Given,
@@ -76,31 +87,37 @@ export function* givenRecords(
   const refuse = (detail: string, code?: ProblemCode) =>
     refused(INVALID, [{ field: fieldOf(request), detail, ...(code && { code }) }]);
   if (text !== undefined && request.sets?.length) return refuse("cannot be combined with records");
-  const isUnsigned = request.dropSignatures === true;
-  const read = text === undefined ? null : yield* readText(apex, text, isUnsigned);
-  const unknown = converted && read?.sets.length === 0 && refuseUnknown(read.faults, request);
-  const unread = unknown || refusalOf(read?.faults ?? [], request, strict);
-  if (unread !== null) return unread;
+
+  const dropsSignatures = request.dropSignatures === true;
+  const scanned = text === undefined ? null : yield* scanAndCheckText(apex, text, dropsSignatures);
+  const formatRefusal =
+    converted && scanned?.sets.length === 0 && refuseUnknownFormat(scanned.faults, request);
+  const textRefusal = formatRefusal || refusalOf(scanned?.faults ?? [], request, strict);
+  if (textRefusal !== null) return textRefusal;
+
   const { sets = [], dropped = [] } = Object.groupBy(
-    (read?.sets ?? request.sets ?? []).filter(({ rdatas }) => rdatas.length > 0),
-    ({ type }) => (isUnsigned && SIGNER_TYPES.has(type) ? "dropped" : "sets"),
+    (scanned?.sets ?? request.sets ?? []).filter(({ rdatas }) => rdatas.length > 0),
+    ({ type }) => (dropsSignatures && SIGNER_TYPES.has(type) ? "dropped" : "sets"),
   );
-  const count = sets.reduce((sum, { rdatas }) => sum + rdatas.length, 0);
-  if (count > NEW_RECORDS_MAX)
+
+  const recordCount = sets.reduce((sum, { rdatas }) => sum + rdatas.length, 0);
+  if (recordCount > NEW_RECORDS_MAX)
     return refuse(`has more than ${NEW_RECORDS_MAX} records`, "too-many-records");
-  const signing = sets.find(({ type }) => SIGNING_TYPES.has(type));
-  if (signing !== undefined) {
+
+  const signingSet = sets.find(({ type }) => SIGNING_TYPES.has(type));
+  if (signingSet !== undefined) {
     return refuse(
-      `has ${typeText(signing.type)}: a zone that is signed elsewhere must come from a zone file in the configuration, or from primaries. To leave out its signatures, set dropSignatures (--drop-signatures of \`zone add\` and \`zone import\`)`,
+      `has ${typeText(signingSet.type)}: a zone that is signed elsewhere must come from a zone file in the configuration, or from primaries. To leave out its signatures, set dropSignatures (--drop-signatures of \`zone add\` and \`zone import\`)`,
       "has-signatures",
     );
   }
+
   const notes = dropped.map((set) => noteOn("Signatures and keys are left out", set));
-  const isForeign =
-    read?.sets.length === 0 && read.faults.some(({ key }) => key === "ZONE_OUTSIDE");
-  const foreign = `The file is for another zone: it has no record of ${nameToText(apex)}`;
-  const faults = read?.faults ?? [];
-  const warnings = [...(isForeign ? [foreign] : []), ...warningsOf(faults, request)];
+  const isForOtherZone =
+    scanned?.sets.length === 0 && scanned.faults.some(({ key }) => key === "ZONE_OUTSIDE");
+  const otherZoneWarning = `The file is for another zone: it has no record of ${nameToText(apex)}`;
+  const faults = scanned?.faults ?? [];
+  const warnings = [...(isForOtherZone ? [otherZoneWarning] : []), ...warningsOf(faults, request)];
   return { sets, warnings, reported: new Set(faults.map(({ detail }) => detail)), notes };
 }
 
@@ -110,14 +127,18 @@ export function noteOn(reason: string, { owner, type }: RRset): RecordNote {
 
 const fieldOf = ({ text }: Given): string => (text === undefined ? "records" : "text");
 
+/**
+ * Returns a refusal with one error for each fault that makes the zone invalid, or null if there is
+ * none.
+ */
 export function refusalOf(
   faults: readonly Fault[],
   request: Given,
   strict: boolean,
 ): ZoneFailure | null {
-  const wrong = faults.filter((one) => refusesZone(one, strict));
-  const errors = textsOf(wrong, request).map((detail, i): FieldError => {
-    const { key, place } = wrong[i]!;
+  const fatalFaults = faults.filter((fault) => refusesZone(fault, strict));
+  const errors = describeFaults(fatalFaults, request).map((detail, i): FieldError => {
+    const { key, place } = fatalFaults[i]!;
     return {
       field: fieldOf(request),
       detail,
@@ -129,14 +150,20 @@ export function refusalOf(
 }
 
 export const warningsOf = (faults: readonly Fault[], request: Given): readonly string[] =>
-  limitWarnings([...new Set(textsOf(faults, request))]);
+  limitWarnings([...new Set(describeFaults(faults, request))]);
 
-/** False for a finding without a line, and for a line that the conversion has made. */
+/**
+ * Whether the uploaded file has this line. False for a finding without a line, and for a line that
+ * the conversion has generated.
+ */
 const isLineOfFile = (line: number, { converted }: Given): boolean =>
   line > 0 && line <= (converted?.ownLines ?? Infinity);
 
-/** A line that the conversion has made is quoted, since nobody knows its number. */
-function textsOf(faults: readonly Fault[], request: Given): string[] {
+/**
+ * Describes each fault with its line number. A generated line is quoted instead, because the user
+ * cannot look it up.
+ */
+function describeFaults(faults: readonly Fault[], request: Given): string[] {
   const { converted } = request;
   const lines = faults.length > 0 && converted ? converted.text.split("\n") : [];
   return faults.map(({ place: { line }, detail }) => {
@@ -146,33 +173,43 @@ function textsOf(faults: readonly Fault[], request: Given): string[] {
   });
 }
 
-/** For a text without any record of the zone, which would otherwise give a finding for each line. */
-function refuseUnknown(faults: readonly Fault[], request: Given): ZoneFailure | null {
-  const errors = faults.filter((one) => severityOf(one) === "error");
-  const isUnknown = errors.length > 0 && !errors.some(({ key }) => OF_A_RECORD.test(key));
+/**
+ * Refuses a text in an unknown format with one message, instead of a finding for each line. It is
+ * called for a text that has yielded no record of the zone.
+ */
+function refuseUnknownFormat(faults: readonly Fault[], request: Given): ZoneFailure | null {
+  const errors = faults.filter((fault) => severityOf(fault) === "error");
+  const isUnknown = errors.length > 0 && !errors.some(({ key }) => RECORD_FAULTS.test(key));
   if (!isUnknown || request.converted!.ownLines === 0) return null;
-  return refused(`The file ${UNKNOWN} (${textsOf(errors.slice(0, 1), request)[0]})`);
+  return refused(`The file ${UNKNOWN} (${describeFaults(errors.slice(0, 1), request)[0]})`);
 }
 
-/** Checked as it is, because only here its faults have lines. */
-function* readText(apex: Uint8Array, text: string, isUnsigned: boolean) {
+/**
+ * Scans and checks the text before the template is added, because only here do its faults have line
+ * numbers.
+ */
+function* scanAndCheckText(apex: Uint8Array, text: string, dropsSignatures: boolean) {
   // `measureGiven` misses what the modifiers of $GENERATE add.
   const onGrowth = (scanned: Volume): void => requireRoom(estimateObjects(scanned));
   const options = { apex, file: "", recordsMax: NEW_RECORDS_MAX, onGrowth };
   const octets = withNewlines(new TextEncoder().encode(text));
   const { value, faults } = scanZone(octets, options);
+
   yield;
   const index = indexZone(value);
   yield;
+
   let lines: readonly string[] | undefined;
   const spelling = readSpelling((record) => {
     lines ??= new TextDecoder().decode(octets).split("\n");
     return lines[recordLine(value, record) - 1] ?? "";
   });
-  const found = checkRecords(value, index, { spelling }).filter(
-    ({ key }) => !FROM_TEMPLATE.has(key) && !(isUnsigned && OF_SIGNATURES.test(key)),
+  const checkFaults = checkRecords(value, index, { spelling }).filter(
+    ({ key }) =>
+      !FAULTS_FIXED_BY_TEMPLATE.has(key) && !(dropsSignatures && SIGNATURE_FAULTS.test(key)),
   );
   yield;
+
   const sets = [...rrsetsOf(value, index)].filter(({ owner }) => isSubdomain(owner, apex));
-  return { sets, faults: [...faults, ...found] };
+  return { sets, faults: [...faults, ...checkFaults] };
 }

@@ -1,32 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Has the rows of zones follow the files. A zone of the API is handed over to them once they name it and its
- * file is served, so that removing it there removes it. src/state/merge/settings/exported-zones.ts has the rules.
+ * Hands a zone that was created by API over to the configuration files. Once the files name the
+ * zone and its zone file is served, its row in the store is updated, so that removing the zone from
+ * the files then removes it for good. `storedZones.unsettled` holds the rows that have yet to be
+ * written; src/state/merge/settings/exported-zones.ts has the rules.
  *
- * Until then, and while the files make a secondary or a forwarded zone of a zone with records, the
- * settings stay: a mistake in the files can be taken back, and the zone returns whole.
+ * Until then the stored settings are kept, and also while the files turn a zone with records into a
+ * secondary or a forwarded zone. So a mistake in the files can be undone, and the zone returns
+ * complete.
  */
 
 import { putStoredZone } from "../../reconciler/desired/stored-zone-rows.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { zoneAt } from "../../steering/resource/changes.ts";
 
-/** Zones of one transaction. */
+/** The most zones in one transaction. */
 const BATCH_MAX = 2000;
-/** After a failure, as on a follower or without a majority. Milliseconds. */
+/** The pause after a failed commit, as on a follower or without a majority. Milliseconds. */
 const RETRY_MS = 10_000;
 
-/** The function is to be called now and then. */
+/** Returns a function to call periodically. It starts a transaction if any zone is due. */
 export function createHandover(host: Host): () => void {
   const { storedZones, store, configuration, data, log, now } = host;
-  let nextAt = 0;
-  const run = async (): Promise<void> => {
-    nextAt = Number.POSITIVE_INFINITY;
+  let nextTryAtMs = 0;
+
+  const commitDueZones = async (): Promise<void> => {
+    nextTryAtMs = Number.POSITIVE_INFINITY;
     let zones: readonly string[] = [];
     let overridden: readonly string[] = [];
+
     const result = await store.commit(() => {
-      zones = dueZones(host);
+      zones = listDueZones(host);
       if (zones.length === 0) return { declined: null };
+
       overridden = zones.flatMap(storedZones.overriddenOf);
       const writes = zones.map((apex) => putStoredZone(apex, storedZones.unsettled.get(apex)!));
       const revision = data.node.cluster
@@ -36,8 +42,10 @@ export function createHandover(host: Host): () => void {
         transaction: { reads: [], writes, ...revision },
       };
     });
-    nextAt = result.kind === "unavailable" ? now() + RETRY_MS : 0;
+
+    nextTryAtMs = result.kind === "unavailable" ? now() + RETRY_MS : 0;
     if (result.kind !== "done") return;
+
     const fields = { count: zones.length, zones: zones.slice(0, 20) };
     log.warn(
       fields,
@@ -45,14 +53,21 @@ export function createHandover(host: Host): () => void {
     );
     for (const line of overridden) log.warn(line);
   };
+
   return () => {
-    if (storedZones.unsettled.size > 0 && now() >= nextAt && dueZones(host).length > 0) void run();
+    if (storedZones.unsettled.size > 0 && now() >= nextTryAtMs && listDueZones(host).length > 0)
+      void commitDueZones();
   };
 }
 
-function dueZones({ storedZones, loop, configuration }: Host): readonly string[] {
+/**
+ * Lists the zones whose new row can be written. A zone that the files take over is due only when it
+ * is served from them.
+ */
+function listDueZones({ storedZones, loop, configuration }: Host): readonly string[] {
   // The last good configuration may be older than the rows.
   if (!configuration.state.isConfigured || configuration.state.isRefused) return [];
+
   const desired = configuration.desired();
   const isDue = (apex: string): boolean => {
     const zone = zoneAt(desired, apex);
@@ -62,5 +77,6 @@ function dueZones({ storedZones, loop, configuration }: Host): readonly string[]
       record !== undefined && !record.zone.isFromApi && loop.serving.ofZone(apex).kind === "served"
     );
   };
+
   return [...storedZones.unsettled.keys().filter(isDue).take(BATCH_MAX)];
 }

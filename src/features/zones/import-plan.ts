@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the RRsets that give an existing zone the records of an export.
+ * Plans an import into an existing zone: compares the zone with the records of the uploaded file,
+ * and lists the RRsets that must be replaced, added or deleted.
  *
  * Invariant
- *   own-parts-stay   What makes the zone work on this server is not taken from the old provider: its SOA,
- *                    its name servers with their addresses, steered names, and running ACME challenges.
+ *   own-parts-stay   The import keeps the parts that make the zone work on this server: its SOA, its name
+ *                    servers with their addresses, steered names, and running ACME challenges.
  */
 
 import { NEW_RECORDS_MAX } from "../../base/common/new-zone.ts";
@@ -47,38 +48,48 @@ export interface ImportRequest extends Export {
 }
 
 export interface ImportPlan extends Pick<GivenRecords, "warnings" | "reported"> {
-  /** Of the zone that was compared. */
+  /** The serial of the zone at the time of the comparison. */
   readonly serial: number;
-  /** As they are to be; one without records goes. */
+  /** The changed RRsets with their new contents. A set without records is deleted. */
   readonly sets: readonly RRset[];
   /** Those of `sets` that the zone does not have yet. */
   readonly added: readonly RRset[];
   readonly imported: Imported;
 }
 
-/** Deleting more is no repeated import, and would not fit into the history. */
+/**
+ * The most names of a zone that accepts an import. Deleting more is not a repeated import, and
+ * would not fit into the history.
+ */
 const OWNERS_MAX = 2 * NEW_RECORDS_MAX;
 
 const OWN_APEX = "Left out, because the zone keeps its own SOA and name servers";
 const STEERED = "Left out, because a policy steers these names";
 const GLUE = "Kept although the file lacks them, because they are addresses of the name servers";
 
+/**
+ * Converts and checks the file once. Returns a refusal, or a function that compares the records
+ * with the current zone, and that can be called again after a conflict.
+ */
 export async function readImport(host: Host, zone: string, request: ImportRequest) {
   const converted = await convertExport(request, zone);
   if ("outcome" in converted) return converted;
+
   const { dropSignatures } = request;
   const file = { text: converted.text, converted, dropSignatures };
   const order = orderChange(zone, estimateObjects(measureGiven(file)));
-  const given = await withWork(order, () =>
+  const fileRecords = await withWork(order, () =>
     finishInSlices(givenRecords(nameFromText(zone)!, file, false)),
   );
-  if ("outcome" in given) return given;
-  if (given.sets.length === 0) return refused(given.warnings[0] ?? "The file has no records");
+  if ("outcome" in fileRecords) return fileRecords;
+  if (fileRecords.sets.length === 0)
+    return refused(fileRecords.warnings[0] ?? "The file has no records");
+
   return async (): Promise<ImportPlan | ZoneFailure> => {
-    const plan = await finishInSlices(compare(host, zone, given.sets, request));
+    const plan = await finishInSlices(compareWithZone(host, zone, fileRecords.sets, request));
     if ("outcome" in plan) return plan;
-    const imported = importedOf(converted, [...given.notes, ...plan.notes]);
-    return { ...plan, warnings: given.warnings, reported: given.reported, imported };
+    const imported = importedOf(converted, [...fileRecords.notes, ...plan.notes]);
+    return { ...plan, warnings: fileRecords.warnings, reported: fileRecords.reported, imported };
   };
 }
 
@@ -86,10 +97,10 @@ interface Compared extends Pick<ImportPlan, "serial" | "sets" | "added"> {
   readonly notes: readonly RecordNote[];
 }
 
-function* compare(
+function* compareWithZone(
   { memory, loop, store, configuration }: Host,
   zone: string,
-  given: readonly RRset[],
+  fileSets: readonly RRset[],
   { nameservers = [], dropSignatures }: ImportRequest,
 ): Generator<void, Compared | ZoneFailure> {
   const apex = nameFromText(zone)!;
@@ -99,58 +110,80 @@ function* compare(
       outcome: "missing",
       reason: `There is no zone ${zone} Create it with \`azimuth zone add\``,
     };
+
   const header = sourceZone(memory.table, currentRoot(memory.control), apex);
   if (header === null) return refused(`The zone ${zone} has no data`);
   if (header.ownerCount > OWNERS_MAX)
     return refused(`The zone has more than ${OWNERS_MAX} names, which is too many for an import`);
   requireRoom(estimateObjects(measureZone(memory.table, header)));
 
-  const lasting = withoutChallenges(store.reader);
+  // Copy the served RRsets.
+  const dropChallenges = withoutChallenges(store.reader);
   const served = new Map<string, RRset>();
   for (const set of copiedRRsets(memory.table, header)) {
     served.set(rrsetKey(set), set);
     yield;
   }
-  const isOwn = ({ owner, type }: RRset) =>
+
+  // The zone keeps its SOA and NS, unless the request names new name servers.
+  const isApexSoaOrNs = ({ owner, type }: RRset) =>
     (type === Type.SOA || type === Type.NS) && equalName(owner, apex);
   const template = configuration.desired().zoneTemplate ?? DEFAULT_TEMPLATE;
-  const own = withNameservers(apex, [...served.values()].filter(isOwn), nameservers, template);
-  if ("outcome" in own) return own;
-  const wanted = new Map(own.sets.map((set) => [rrsetKey(set), set]));
-  const servers = own.sets.find(({ type }) => type === Type.NS)?.rdatas ?? [];
-  const glueless = new Set(servers.map((name) => nameToText(lowerName(name))));
-  const notes = [...own.notes];
-  for (const set of given) {
+  const apexRecords = withNameservers(
+    apex,
+    [...served.values()].filter(isApexSoaOrNs),
+    nameservers,
+    template,
+  );
+  if ("outcome" in apexRecords) return apexRecords;
+  const wanted = new Map(apexRecords.sets.map((set) => [rrsetKey(set), set]));
+  const servers = apexRecords.sets.find(({ type }) => type === Type.NS)?.rdatas ?? [];
+  const serversWithoutAddress = new Set(servers.map((name) => nameToText(lowerName(name))));
+  const notes = [...apexRecords.notes];
+
+  // Take the RRsets of the file, except the SOA and NS of the apex and those that a policy answers.
+  for (const set of fileSets) {
     const name = nameToText(set.owner);
-    if (isOwn(set)) {
+    if (isApexSoaOrNs(set)) {
       if (baseOf(set) !== baseOf(wanted.get(rrsetKey(set)) ?? null))
         notes.push(noteOn(OWN_APEX, set));
     } else if (isSteeredAway(typesOfKind(steeredKind(namesAt(steered, name))), set.type))
       notes.push(noteOn(STEERED, set));
     else wanted.set(rrsetKey(set), set);
-    if (givesAddress(set.type)) glueless.delete(name);
+    if (givesAddress(set.type)) serversWithoutAddress.delete(name);
     yield;
   }
+
+  // Replace or delete the served RRsets that differ. The rest of `wanted` is new.
   const sets: RRset[] = [];
   for (const [key, old] of served) {
     yield;
-    const next = withRunning(old, lasting(zone, old), wanted.get(key) ?? { ...old, rdatas: [] });
+    const replacement = withRunningChallenges(
+      old,
+      dropChallenges(zone, old),
+      wanted.get(key) ?? { ...old, rdatas: [] },
+    );
     wanted.delete(key);
     if (dropSignatures && SIGNER_TYPES.has(old.type)) continue;
-    if (givesAddress(old.type) && glueless.has(nameToText(old.owner)))
+    if (givesAddress(old.type) && serversWithoutAddress.has(nameToText(old.owner)))
       notes.push(noteOn(GLUE, old));
-    else if (next.ttl !== old.ttl || !equalRecords(next, old)) sets.push(next);
+    else if (replacement.ttl !== old.ttl || !equalRecords(replacement, old)) sets.push(replacement);
   }
+
   const added = [...wanted.values()];
   return { serial: header.serial, sets: [...sets, ...added], added, notes };
 }
 
-/** `next` with the records that `old` has and `lasting` lacks. */
-function withRunning(old: RRset, lasting: RRset, next: RRset): RRset {
+/**
+ * Adds the records of running ACME challenges to `next`. Those are the records that `old` has and
+ * `lasting`, the same RRset without challenges, lacks.
+ */
+function withRunningChallenges(old: RRset, lasting: RRset, next: RRset): RRset {
   if (lasting.rdatas.length === old.rdatas.length) return next;
+
   const known = [...lasting.rdatas, ...next.rdatas];
   const running = old.rdatas.filter(
-    (one) => !known.some((other) => equalRdata(old.type, one, other)),
+    (rdata) => !known.some((other) => equalRdata(old.type, rdata, other)),
   );
   return { ...old, rdatas: [...next.rdatas, ...running] };
 }

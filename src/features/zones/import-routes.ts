@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The import into an existing zone. Its differences are an ordinary change of records. */
+/**
+ * The API route that imports a file into an existing zone. The differences (import-plan.ts) are
+ * submitted as an ordinary change of records.
+ */
 import * as z from "zod";
 import { deferStrictObject } from "../../base/common/deferred-object.ts";
 import { NEW_ZONE_BODY_MAX } from "../../base/common/new-zone.ts";
@@ -22,7 +25,10 @@ import { failureReply } from "./resource-routes.ts";
 import { importDocument } from "./schemas.ts";
 import { service, type ZoneService } from "./service.ts";
 
-/** The zone is compared again if it has changed meanwhile. */
+/**
+ * The most attempts. The zone is compared again if it has changed between the comparison and the
+ * commit.
+ */
 const TRIES_MAX = 20;
 
 const importBody = deferStrictObject(() => ({
@@ -48,39 +54,44 @@ export const importRoutes: readonly RouteRow[] = [
     bodyMax: NEW_ZONE_BODY_MAX,
     replies: [one(importDocument, "The change is served."), ...changing.replies.slice(1)],
     handle: (zones, query, request, body) =>
-      withApex(request, (apex) => importInto(zones, apex, { query, request, body })),
+      withApex(request, (apex) => importIntoZone(zones, apex, { query, request, body })),
   }),
 ];
 
-interface Asked {
+interface ImportCall {
   readonly query: z.infer<typeof changeQuery>;
   readonly request: RouteRequest;
   readonly body: z.infer<typeof importBody>;
 }
 
-async function importInto(
+async function importIntoZone(
   zones: ZoneService,
   apex: string,
-  { query, request, body }: Asked,
+  { query, request, body }: ImportCall,
 ): Promise<Reply> {
-  const required = serialOf(request.ifMatch);
-  if (typeof required === "object") return required;
+  const requiredSerial = serialOf(request.ifMatch);
+  if (typeof requiredSerial === "object") return requiredSerial;
+
   const forbiddenEarly = await refuseGenerated(zones, apex, request, body);
   if (forbiddenEarly !== null) return forbiddenEarly;
+
   const compare = await zones.readImport(apex, body);
   if ("outcome" in compare) return failureReply(compare);
+
   const dryRun = query.dryRun === "true";
   for await (const _ of attempts({ count: TRIES_MAX })) {
     const plan = await compare();
     if ("outcome" in plan) return failureReply(plan);
+
     const { serial, sets, imported } = plan;
     const forbidden = refuseWrite(request, apex, sets);
     if (forbidden !== null) return forbidden;
-    if ((required ?? serial) !== serial)
+    if ((requiredSerial ?? serial) !== serial)
       return problemReply(
         412,
-        `The zone has the serial ${serial}, but the request expects ${required}.`,
+        `The zone has the serial ${serial}, but the request expects ${requiredSerial}.`,
       );
+
     const refusesHarm = zones.refusesHarm(query.force === "true", request.prefer);
     const change = {
       sets,
@@ -92,35 +103,41 @@ async function importInto(
       dryRun,
       refusesHarm,
     };
-    const done = await zones.changeRecords(apex, change);
-    if (done === null || done.outcome === "conflict") continue;
-    if (done.outcome === "done") {
-      const unreported = done.warnings?.filter((warning) => !plan.reported.has(warning)) ?? [];
+    const result = await zones.changeRecords(apex, change);
+    if (result === null || result.outcome === "conflict") continue;
+
+    if (result.outcome === "done") {
+      const unreported = result.warnings?.filter((warning) => !plan.reported.has(warning)) ?? [];
       const warnings = [...new Set([...plan.warnings, ...unreported])];
-      return doneReply(zones, apex, { ...done, warnings, imported }, dryRun);
+      return doneReply(zones, apex, { ...result, warnings, imported }, dryRun);
     }
-    const harms = done.warnings?.map((detail) => ({ field: "force", detail }));
-    if (harms !== undefined) return errorsReply(`${done.reason}.`, harms, 422);
-    return problemReply(STATUSES[done.outcome], `${done.reason}.`);
+
+    const harms = result.warnings?.map((detail) => ({ field: "force", detail }));
+    if (harms !== undefined) return errorsReply(`${result.reason}.`, harms, 422);
+    return problemReply(STATUSES[result.outcome], `${result.reason}.`);
   }
+
   return problemReply(
     503,
     "The import kept conflicting with other changes to the zone. Try again.",
   );
 }
 
-/** Checks the caller's rights on the first record of each $GENERATE, before the others are made. */
+/**
+ * Checks the caller's rights on the first record of each $GENERATE, before the whole range is
+ * generated.
+ */
 async function refuseGenerated(
   zones: ZoneService,
   apex: string,
   request: RouteRequest,
-  body: Asked["body"],
+  body: ImportCall["body"],
 ): Promise<Reply | null> {
   if (request.rights === undefined) return null;
   const text = body.text.replace(/^(\$GENERATE[ \t]+)(\d+)-\d+/gim, "$1$2-$2");
   if (text === body.text) return null;
 
-  // The whole text reports any error of this sample.
+  // Errors in this sample are ignored, because the import of the whole text reports them.
   const compare = await zones.readImport(apex, { ...body, text });
   const plan = "outcome" in compare ? compare : await compare();
   return "outcome" in plan ? null : refuseWrite(request, apex, plan.added);

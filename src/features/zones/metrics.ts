@@ -8,51 +8,56 @@ import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
 import type { MetricName } from "../../runtime/telemetry/metric-rows/index.ts";
 import { type Family, family } from "../../runtime/telemetry/metrics.ts";
 
-/** Of the zones whose answers are counted one by one, which bounds the number of series. */
+/**
+ * Collects the serial and the expiry time of each zone whose answers are counted individually. That
+ * set is limited, which bounds the number of series.
+ */
 export function zoneFamilies(
   { loop }: Host,
   secondaries: ReadonlyMap<string, SecondaryStatus>,
 ): readonly Family[] {
   const zones = Array.from(loop.publisher.zoneTallies.zones.values(), (apex) => nameToText(apex));
-  const byZone = (
+  const makeZoneFamily = (
     name: Extract<MetricName, `azimuth_zone_${string}`>,
-    of: (zone: string) => number | null,
+    readValue: (zone: string) => number | null,
   ): Family => {
     const samples = zones.flatMap((zone) => {
-      const value = of(zone);
+      const value = readValue(zone);
       return value === null ? [] : [{ labels: { zone }, value }];
     });
     return family(name, samples);
   };
+
   return [
-    byZone("azimuth_zone_serial", (zone) => {
+    makeZoneFamily("azimuth_zone_serial", (zone) => {
       const record = loop.core.zones.get(zone);
       return record?.inForce && !record.expired ? record.serial : null;
     }),
-    byZone("azimuth_zone_expiry_timestamp_seconds", (zone) => {
+    makeZoneFamily("azimuth_zone_expiry_timestamp_seconds", (zone) => {
       const expiresAt = secondaries.get(zone)?.expiresAt;
       return expiresAt ? Math.floor(expiresAt / 1000) : null;
     }),
   ];
 }
 
-/** One gauge of each for a catalog; nothing on servers without. */
+/** Collects three gauges for each catalog. A server without catalogs has none of these families. */
 export function catalogFamilies({ catalogs }: Host): readonly Family[] {
   const rows = catalogs.apexes().flatMap((apex) => {
     const status = catalogs.statusOf(apex);
     return status === null ? [] : [{ labels: { catalog: apex }, status }];
   });
-  const byCatalog = (
+  const makeCatalogFamily = (
     name: Extract<MetricName, `azimuth_catalog_${string}`>,
-    of: (status: CatalogStatus) => number,
+    readValue: (status: CatalogStatus) => number,
   ): Family => {
-    const samples = rows.map(({ labels, status }) => ({ labels, value: of(status) }));
+    const samples = rows.map(({ labels, status }) => ({ labels, value: readValue(status) }));
     return family(name, samples);
   };
+
   if (rows.length === 0) return [];
   return [
-    byCatalog("azimuth_catalog_members", (s) => s.members),
-    byCatalog("azimuth_catalog_clashes", (s) => s.clashes.length),
-    byCatalog("azimuth_catalog_broken", (s) => (s.broken === null ? 0 : 1)),
+    makeCatalogFamily("azimuth_catalog_members", (status) => status.members),
+    makeCatalogFamily("azimuth_catalog_clashes", (status) => status.clashes.length),
+    makeCatalogFamily("azimuth_catalog_broken", (status) => (status.broken === null ? 0 : 1)),
   ];
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The records of a new zone: those of the request, with a SOA and NS records from the template if it has
- * none. They are checked like a zone file, so a zone that is accepted can be compiled.
+ * Builds the records of a new zone: those of the request, plus a SOA and NS records from the zone
+ * template if the request has none. They are checked like a zone file, so an accepted zone can be
+ * compiled.
  */
 
 import { isAscii, notAscii } from "../../dns/formats/record-data.ts";
@@ -21,8 +22,12 @@ import type { ZoneTemplate } from "../../steering/resource/types.ts";
 import { givenRecords, INVALID, refusalOf, warningsOf } from "./given-records.ts";
 import { type NewZone, refused, type ZoneFailure } from "./resource.ts";
 
+/** The most lines of records that a dry run shows. */
 const LINES_MAX = 200;
-/** Serial, refresh, retry, expire and minimum end its data (RFC 1035 §3.3.13). */
+/**
+ * The octets of serial, refresh, retry, expire and minimum, which end the SOA RDATA (RFC 1035
+ * §3.3.13).
+ */
 const SOA_NUMBERS_SIZE = 20;
 
 export const DEFAULT_TEMPLATE: ZoneTemplate = zoneTemplateFields.parse({});
@@ -41,50 +46,59 @@ export interface RecordRules {
   readonly lastSerial: number | null;
 }
 
-export function newRecords(...given: Parameters<typeof newRecordSteps>): NewRecords | ZoneFailure {
-  const steps = newRecordSteps(...given);
+/** Runs all steps of `newRecordSteps` without a pause. */
+export function newRecords(...args: Parameters<typeof newRecordSteps>): NewRecords | ZoneFailure {
+  const steps = newRecordSteps(...args);
   for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value;
 }
 
-/** Yields between its passes over the records, so that failover can go on. */
+/**
+ * Builds and checks the records, or returns a refusal. It yields between its passes over the
+ * records, so that failover is not blocked.
+ */
 export function* newRecordSteps(
   zone: string,
   request: Omit<NewZone, "settings" | "attributes">,
   { template, strict, lastSerial }: RecordRules,
 ): Generator<void, NewRecords | ZoneFailure> {
   const apex = nameFromText(zone)!;
-  const read = yield* givenRecords(apex, request, strict);
-  if ("outcome" in read) return read;
-  // In a text the scanner has refused them. An OPT or TSIG among the answers makes a reply unreadable.
-  const meta = !request.wereServed && read.sets.find(({ type }) => isKnownMetaType(type));
-  if (meta) {
-    const detail = `${nameToText(meta.owner)} has ${typeText(meta.type)}, a type that a zone cannot contain`;
+  const supplied = yield* givenRecords(apex, request, strict);
+  if ("outcome" in supplied) return supplied;
+
+  // A meta type such as OPT or TSIG in the answer section makes a reply unreadable. In a text, the
+  // scanner has already refused them.
+  const metaSet = !request.wereServed && supplied.sets.find(({ type }) => isKnownMetaType(type));
+  if (metaSet) {
+    const detail = `${nameToText(metaSet.owner)} has ${typeText(metaSet.type)}, a type that a zone cannot contain`;
     return refused(INVALID, [{ field: "records", detail }]);
   }
 
   const { nameservers = [], converted } = request;
-  const own = withNameservers(apex, read.sets, converted ? nameservers : [], template);
-  if ("outcome" in own) return own;
-  const given = own.sets;
-  const whole = withTemplate(apex, given, template, {
+  const renamed = withNameservers(apex, supplied.sets, converted ? nameservers : [], template);
+  if ("outcome" in renamed) return renamed;
+  const requestSets = renamed.sets;
+  const completeSets = withTemplateRecords(apex, requestSets, template, {
     ...request,
-    ...(own.isSet && { nameservers: [] }),
+    ...(renamed.isSet && { nameservers: [] }),
   });
-  if ("outcome" in whole) return whole;
+  if ("outcome" in completeSets) return completeSets;
   yield;
-  const value = zoneOfRRsets(apex, whole);
+
+  const value = zoneOfRRsets(apex, completeSets);
   yield;
   const index = indexZone(value);
   yield;
-  // The ALIAS records of a text were judged with their lines.
+  // The ALIAS records of a text have already been checked, together with their lines.
   const spelling = request.text !== undefined || request.wereServed ? AS_STORED : AS_NAMED;
   const steered = steeredIndex(request.steered ?? []);
   const faults = checkRecords(value, index, { steered, spelling });
   yield;
-  const unreported = faults.filter(({ detail }) => !read.reported.has(detail));
-  const warnings = [...read.warnings, ...warningsOf(unreported, request)];
-  const notes = [...read.notes, ...own.notes];
-  const serial = firstSerial(given, request, lastSerial);
+
+  const unreported = faults.filter(({ detail }) => !supplied.reported.has(detail));
+  const warnings = [...supplied.warnings, ...warningsOf(unreported, request)];
+  const notes = [...supplied.notes, ...renamed.notes];
+
+  const serial = chooseFirstSerial(requestSets, request, lastSerial);
   const withSerial = (set: RRset): RRset =>
     set.type === Type.SOA
       ? { ...set, rdatas: [soaWithSerial(Uint8Array.from(set.rdatas[0]!), serial)] }
@@ -98,15 +112,20 @@ function isKnownMetaType(type: number): boolean {
   return isMetaType(type) && typeText(type) !== `TYPE${type}`;
 }
 
-/** What a dry run shows of the records. */
+/**
+ * Summarizes the records for a dry run: their number, the count of each type, and the first lines,
+ * with the SOA and the apex first.
+ */
 export function contentsOf(zone: string, sets: readonly RRset[]) {
   const apex = nameFromText(zone)!;
   const counts = new Map<number, number>();
   for (const { type, rdatas } of sets) counts.set(type, (counts.get(type) ?? 0) + rdatas.length);
   const types = Array.from(counts, ([type, records]) => ({ type: typeText(type), records }));
+
   const rank = ({ owner, type }: RRset) => (type === Type.SOA ? 0 : equalName(owner, apex) ? 1 : 2);
-  const first = sets.toSorted((a, b) => rank(a) - rank(b)).values();
-  const lines = first.flatMap((set) => linesOf(set).trimEnd().split("\n")).take(LINES_MAX);
+  const sortedSets = sets.toSorted((a, b) => rank(a) - rank(b)).values();
+  const lines = sortedSets.flatMap((set) => linesOf(set).trimEnd().split("\n")).take(LINES_MAX);
+
   return {
     records: types.reduce((sum, { records }) => sum + records, 0),
     types: types.sort((a, b) => b.records - a.records),
@@ -117,8 +136,9 @@ export function contentsOf(zone: string, sets: readonly RRset[]) {
 const REPLACED = "Replaced, because the zone gets new name servers";
 
 /**
- * Puts these name servers in the place of those that the sets have, also in the SOA, whose numbers stay.
- * `isSet`: there were some to replace.
+ * Replaces the NS records of the apex with `names`, and rebuilds the SOA from the template but
+ * keeps its numbers. `isSet` is true if `names` is not empty and the sets had NS records to
+ * replace.
  */
 export function withNameservers(
   apex: Uint8Array,
@@ -126,52 +146,57 @@ export function withNameservers(
   names: readonly string[],
   template: ZoneTemplate,
 ): { sets: readonly RRset[]; notes: readonly RecordNote[]; isSet: boolean } | ZoneFailure {
-  const atApex = (type: number) =>
-    sets.find((one) => one.type === type && equalName(one.owner, apex));
-  const [ns, soa] = [atApex(Type.NS), atApex(Type.SOA)];
+  const findAtApex = (type: number) =>
+    sets.find((set) => set.type === type && equalName(set.owner, apex));
+  const [ns, soa] = [findAtApex(Type.NS), findAtApex(Type.SOA)];
   if (ns === undefined || names.length === 0) return { sets, notes: [], isSet: false };
-  const made = withTemplate(apex, [], template, { nameservers: names });
-  if ("outcome" in made) return made;
-  const [newNs, newSoa] = made as [RRset, RRset];
+
+  const fromTemplate = withTemplateRecords(apex, [], template, { nameservers: names });
+  if ("outcome" in fromTemplate) return fromTemplate;
+  const [newNs, newSoa] = fromTemplate as [RRset, RRset];
   if (equalRecords(ns, newNs)) return { sets, notes: [], isSet: true };
-  const withNumbers = (old: RRset): RRset => {
+
+  const withOldNumbers = (old: RRset): RRset => {
     const rdata = Uint8Array.from(newSoa.rdatas[0]!);
     rdata.set(old.rdatas[0]!.subarray(-SOA_NUMBERS_SIZE), rdata.length - SOA_NUMBERS_SIZE);
     return { ...old, rdatas: [rdata] };
   };
   const lines = [ns, soa].flatMap((set) => (set ? linesOf(set).trimEnd().split("\n") : []));
   return {
-    sets: sets.map((set) => (set === ns ? newNs : set === soa ? withNumbers(set) : set)),
+    sets: sets.map((set) => (set === ns ? newNs : set === soa ? withOldNumbers(set) : set)),
     notes: lines.map((record) => ({ reason: REPLACED, record })),
     isSet: true,
   };
 }
 
-function withTemplate(
+/** Adds the NS records and the SOA of the apex, each only if `sets` lacks it. */
+function withTemplateRecords(
   apex: Uint8Array,
-  given: readonly RRset[],
+  sets: readonly RRset[],
   template: ZoneTemplate,
   { nameservers = [], mayLackNs = false }: NewZone,
 ): readonly RRset[] | ZoneFailure {
   const refuse = (field: string, detail: string): ZoneFailure =>
     refused(INVALID, [{ field, detail }]);
-  const atApex = (type: number): RRset | undefined =>
-    given.find((one) => one.type === type && equalName(one.owner, apex));
-  const made = (type: number, rdatas: readonly Uint8Array[]): RRset => {
+  const findAtApex = (type: number): RRset | undefined =>
+    sets.find((set) => set.type === type && equalName(set.owner, apex));
+  const makeApexSet = (type: number, rdatas: readonly Uint8Array[]): RRset => {
     return { owner: apex, type, ttl: template.ttlSecs, rdatas };
   };
-  const own = atApex(Type.NS);
-  if (own !== undefined && nameservers.length > 0) {
+
+  const givenNs = findAtApex(Type.NS);
+  if (givenNs !== undefined && nameservers.length > 0) {
     return refuse("nameservers", "cannot be combined with NS records at the apex");
   }
   for (const [i, name] of nameservers.entries()) {
     if (nameFromText(name) === null) return refuse(`nameservers.${i}`, "is not a domain name");
     if (!isAscii(name)) return refuse(`nameservers.${i}`, notAscii(name));
   }
+
   const names = nameservers.length > 0 ? nameservers : template.nameservers;
   const ns =
-    own ??
-    made(
+    givenNs ??
+    makeApexSet(
       Type.NS,
       names.map((name) => nameFromText(name)!),
     );
@@ -179,16 +204,17 @@ function withTemplate(
     const detail = "is missing, and neither the records nor zoneTemplate have name servers";
     return refuse("nameservers", detail);
   }
-  const withNs = own === undefined && ns.rdatas.length > 0 ? [...given, ns] : given;
-  if (atApex(Type.SOA) !== undefined) return withNs;
+  const withNs = givenNs === undefined && ns.rdatas.length > 0 ? [...sets, ns] : sets;
+
+  if (findAtApex(Type.SOA) !== undefined) return withNs;
   const primary = template.primary ? nameFromText(template.primary)! : (ns.rdatas[0] ?? apex);
-  const soa = rdataFromText(Type.SOA, soaText(apex, primary, template), ROOT_NAME);
+  const soa = rdataFromText(Type.SOA, formatSoa(apex, primary, template), ROOT_NAME);
   if ("error" in soa)
     return refuse("records", `needs a SOA, because none can be generated: ${soa.error}`);
-  return [...withNs, made(Type.SOA, [soa.rdata])];
+  return [...withNs, makeApexSet(Type.SOA, [soa.rdata])];
 }
 
-function soaText(apex: Uint8Array, primary: Uint8Array, template: ZoneTemplate): string {
+function formatSoa(apex: Uint8Array, primary: Uint8Array, template: ZoneTemplate): string {
   const { contact, refreshSecs, retrySecs, expireSecs, negativeTtlSecs } = template;
   const mailbox = contact ?? `hostmaster@${nameToText(apex)}`;
   // RFC 1035 §8: the local part is one label.
@@ -200,10 +226,18 @@ function soaText(apex: Uint8Array, primary: Uint8Array, template: ZoneTemplate):
   return `${nameToText(primary)} ${name} 1 ${times.join(" ")}`;
 }
 
-function firstSerial(given: readonly RRset[], { serialOf }: NewZone, last: number | null): number {
-  const soa = given.find(({ type }) => type === Type.SOA);
-  const own = soa === undefined ? null : soaSerial(soa.rdatas[0]!);
-  // Serial 0 stands for a zone without data.
-  const wanted = (serialOf?.(own) ?? own) || 1;
+/**
+ * Chooses the serial of a new zone. It must be newer than `last`, the serial of an earlier zone of
+ * this name.
+ */
+function chooseFirstSerial(
+  sets: readonly RRset[],
+  { serialOf }: NewZone,
+  last: number | null,
+): number {
+  const soa = sets.find(({ type }) => type === Type.SOA);
+  const givenSerial = soa === undefined ? null : soaSerial(soa.rdatas[0]!);
+  // Serial 0 is reserved for a zone without data.
+  const wanted = (serialOf?.(givenSerial) ?? givenSerial) || 1;
   return last === null || serialNewer(wanted, last) ? wanted : nextCount(last);
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks a master file without a server, and shows what it would change.
+ * Implements `azimuth zone check`, which checks a master file without a server, and `azimuth zone
+ * diff`, which shows how the file differs from the served zone.
  *
  * The check runs the same job as the server's compiler threads, so it finds the same errors, even
  * those that appear only when the table is built. For the difference, the served zone is read from
@@ -42,20 +43,25 @@ export interface ZoneReport {
 /** What a master file would change. */
 export interface ZoneDiffReport {
   readonly faults: readonly Fault[];
-  /** Null if the faults forbid the file; in canonical order, what goes before what comes. */
+  /**
+   * The removed and added records in canonical order, with removals before additions. Null if the
+   * file has errors.
+   */
   readonly lines: null | readonly { readonly sign: "-" | "+"; readonly text: string }[];
 }
 
-/** A zone, and a file that may be its text; the path is absolute. */
+/** The name of a zone, and the absolute path of a master file for it. */
 export interface MasterFile {
   readonly apex: string;
   readonly file: string;
-  /** The text comes from standard input, as if it stood in `file`. */
+  /** The text comes from standard input, and is treated as the content of `file`. */
   readonly isInput?: boolean;
 }
 
 export interface CheckRequest extends MasterFile {
-  /** A configuration, for the names that it steers in the zone. */
+  /**
+   * The path of a configuration. The names that it steers in the zone are checked for conflicts.
+   */
   readonly config: string | null;
   readonly strict: boolean;
 }
@@ -66,65 +72,70 @@ export interface DiffRequest extends MasterFile {
   readonly steered: ZoneStatus["steered"];
 }
 
-/** A server without `limits.tableMiB` has as much. */
+/** The table size of a server that does not set `limits.tableMiB`. */
 const TABLE_OCTETS = 1024 * 2 ** 20;
 
 /**
- * Calls `run` with the file that holds the text, if that is not `file` itself: standard input and
- * pipes can be read once and only by waiting, so what they bring is put aside first.
+ * Calls `run` with the path of a temporary copy of the text if it comes from standard input or a
+ * pipe, which can be read only once and asynchronously. For a regular file, `run` gets no argument.
  */
 export async function withText<T>(
   { file, isInput = false }: { readonly file: string; readonly isInput?: boolean },
-  run: (text?: string) => T,
+  run: (copyPath?: string) => T,
 ): Promise<T> {
-  const found = isInput ? null : statSync(file, { throwIfNoEntry: false });
+  const stats = isInput ? null : statSync(file, { throwIfNoEntry: false });
   // The zone reader reports a missing file.
-  if (found === undefined || found?.isFile() || found?.isDirectory()) return run();
+  if (stats === undefined || stats?.isFile() || stats?.isDirectory()) return run();
+
   const folder = createScratchFolder();
   try {
-    const text = join(folder, "text");
-    // Opened by its path, standard input that is a socket cannot be read.
+    const copyPath = join(folder, "text");
+    // Standard input may be a socket, which cannot be opened by its path.
     const source = isInput || file === "/dev/stdin" ? process.stdin : createReadStream(file);
-    await pipeline(source, createWriteStream(text, { mode: 0o600 }));
-    return run(text);
+    await pipeline(source, createWriteStream(copyPath, { mode: 0o600 }));
+    return run(copyPath);
   } finally {
     rmSync(folder, { recursive: true });
   }
 }
 
-/** `azimuth zone check`; `text` is where the text of the file lies, if not in it. */
+/** Runs `azimuth zone check`. `text` is the path of a copy to read instead of the file. */
 export function checkZoneFile(request: CheckRequest, text?: string): ZoneReport | Refusal {
-  const apex = canonical(request.apex);
+  const apex = normalizeApex(request.apex);
   const { file, strict } = request;
-  const steered = request.config === null ? [] : steeredBy(request.config, apex);
+  const steered = request.config === null ? [] : loadSteeredNames(request.config, apex);
   if ("error" in steered) return steered;
+
   const nowSecs = Math.floor(Date.now() / 1000);
   const tableOctets = TABLE_OCTETS;
-  const from = { apex, file, ...textAt(text) };
-  const job = { ...from, steered, known: null, strict, isCheck: true, nowSecs, tableOctets };
+  const source = { apex, file, ...textOption(text) };
+  const job = { ...source, steered, known: null, strict, isCheck: true, nowSecs, tableOctets };
   const { built, faults, recordCount } = compileZone(job);
+
   if (built === null) return { faults, zone: null };
   const { serial, ownerCount, signed } = built;
   return { faults, zone: { apex, serial, records: recordCount, owners: ownerCount, signed } };
 }
 
-/** What a configuration steers in a zone of its. */
-function steeredBy(config: string, apex: string): SteeredNames | Refusal {
+/** Loads a configuration, and returns the names that it steers in the zone. */
+function loadSteeredNames(config: string, apex: string): SteeredNames | Refusal {
   const loaded = loadConfig(resolve(config), { defaultCountryFile: defaultCountryFile() });
   if (loaded.value === null) return { error: `${config} has errors`, faults: loaded.faults };
+
   const { state } = withStored(config, loaded.value, loaded.value.node.stateFolder);
-  const zone = state.zones.find((one) => one.apex === apex);
+  const zone = state.zones.find((candidate) => candidate.apex === apex);
   return zone?.steered ?? { error: `there is no zone ${apex} in ${config}` };
 }
 
-const textAt = (text: string | undefined) => (text === undefined ? {} : { text });
+const textOption = (text: string | undefined) => (text === undefined ? {} : { text });
 
-/** `azimuth zone diff`; `text` as above. */
+/** Runs `azimuth zone diff`. `text` is the path of a copy to read instead of the file. */
 export function diffZoneFile(request: DiffRequest, text?: string): ZoneDiffReport {
   const { file, served, steered } = request;
-  const apex = canonical(request.apex);
-  const { zone, faults } = readZone({ apex, file, ...textAt(text), steered });
+  const apex = normalizeApex(request.apex);
+  const { zone, faults } = readZone({ apex, file, ...textOption(text), steered });
   if (zone === null) return { faults, lines: null };
+
   const before = scanZone(new TextEncoder().encode(served), {
     apex: zone.value.apex,
     file: "the served zone",
@@ -133,8 +144,8 @@ export function diffZoneFile(request: DiffRequest, text?: string): ZoneDiffRepor
   return { faults, lines: diffLines(diff) };
 }
 
-/** Lower case, with a final dot; the command line has seen that it is a name. */
-function canonical(apex: string): string {
+/** Returns the name in lower case with a final dot. The command line has already validated it. */
+function normalizeApex(apex: string): string {
   const name = nameFromText(apex);
   return name === null ? apex : nameToText(lowerName(name));
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The policies, pools, probes and POPs that a deleted zone leaves without a user. */
+/**
+ * Implements the option `prune` of a zone's deletion. It also deletes the orphans: the policies,
+ * pools, probes and POPs that only this zone's steered names used.
+ */
 
 import { resourceService } from "../../reconciler/resources/service.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
@@ -8,10 +11,14 @@ import { resourceText } from "../../steering/resource/overlay/keys.ts";
 import { refused, type ZoneFailure, type ZoneOptions } from "./resource.ts";
 
 interface Orphans extends Pick<Transaction, "reads" | "writes"> {
+  /** The names of the orphans, for the reply. */
   readonly titles: readonly string[];
 }
 
-/** The rows that delete them, for the transaction that deletes the zone. */
+/**
+ * Prepares the reads and writes that delete the orphans. They join the transaction that deletes the
+ * zone.
+ */
 export async function prepareOrphans(
   { services }: Host,
   apex: string,

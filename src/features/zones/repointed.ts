@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The part of the review of records that needs policies and health, which the transfer thread lacks. */
+/**
+ * Reviews a change that points a CNAME or ALIAS at another target, to see whether clients would
+ * lose addresses. If a steered name is involved, that depends on policies and endpoint health. The
+ * transfer thread, which evaluates changes, has neither, so it returns such names as `repointed`,
+ * and the control thread reviews them here.
+ */
 import type { Repointed } from "../../base/common/chain-end.ts";
 import { reviewRepointed } from "../../reconciler/review/addresses.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
@@ -8,28 +13,35 @@ import { presentHealth } from "../../steering/planning/lost-addresses.ts";
 import { withZones, zoneAt } from "../../steering/resource/changes.ts";
 import type { ReviewedResult } from "./changes/review.ts";
 
-/** A change that was refused only to be judged here is sent again if it does no harm. */
+/**
+ * Submits a change, and adds the warnings of this review to its result. If the transfer thread
+ * refused the change only to have it reviewed here, and the review finds no harm, it is submitted
+ * again.
+ */
 export async function changeReviewed(
   host: Host,
   apex: string,
   change: ZoneChange,
 ): Promise<ReviewedResult> {
   const before = host.loop.core.desired;
-  const { repointed, ...done } = await host.transfer.change(apex, change);
-  if (repointed === undefined) return done;
+  const { repointed, ...result } = await host.transfer.change(apex, change);
+  if (repointed === undefined) return result;
+
   const [{ core }, { steered }] = [host.loop, change];
   const zone = zoneAt(core.desired, apex);
   const after = zone && steered ? withZones(core.desired, [{ ...zone, steered }]) : core.desired;
   const warnings = [
-    ...(done.warnings ?? []),
+    ...(result.warnings ?? []),
     ...reviewRepointed(repointed, [before, after], () => presentHealth(core), Date.now()),
   ];
-  if (warnings.length > 0) return { ...done, warnings: [...new Set(warnings)] };
-  return done.outcome === "done"
-    ? done
+
+  if (warnings.length > 0) return { ...result, warnings: [...new Set(warnings)] };
+  return result.outcome === "done"
+    ? result
     : changeReviewed(host, apex, { ...change, allowsRepointed: true });
 }
 
+/** Logs the harms of a change that is already stored. */
 export function logRepointed(
   { loop: { core }, log }: Host,
   zone: string,

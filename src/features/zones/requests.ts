@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the routes of zones and records have in common: the zone in the path, dry runs and If-Match. */
+/**
+ * Helpers that the routes of zones and records share: the zone in the path, the query for dry runs
+ * and force, and If-Match.
+ */
 import { domainToUnicode } from "node:url";
 import * as z from "zod";
 import { deferStrictObject } from "../../base/common/deferred-object.ts";
@@ -24,7 +27,7 @@ export const changeQuery = deferStrictObject(() => ({
     ),
 }));
 
-/** The fields that say how to read the `text` of a zone. */
+/** The fields that control how the `text` of a zone is read. */
 export const textFields = {
   encoding: z
     .enum(["latin1"])
@@ -36,13 +39,13 @@ export const textFields = {
     .describe("Leave out the signatures, denial records and keys among the given records."),
 };
 
-/** Absolute and in lower case; null if `text` is no name. */
+/** Returns the name absolute and in lower case, or null if `text` is not a domain name. */
 export function apexIn(text: string): string | null {
   const name = nameFromText(text);
   return name === null ? null : nameToText(lowerName(name));
 }
 
-/** Undefined for a name that has no valid Punycode. */
+/** Returns the Unicode form of a name, or undefined if it contains no valid Punycode. */
 export function unicodeOf(apex: string): string | undefined {
   const text = apex.includes("xn--") ? domainToUnicode(apex) : "";
   return text === "" || text === apex ? undefined : text;
@@ -56,7 +59,10 @@ export function withApex<R>({ params }: RouteRequest, handle: (apex: string) => 
   return handle(apex);
 }
 
-/** The serial that the zone must have; undefined for any. A refusal for what is no such ETag. */
+/**
+ * Returns the serial that If-Match requires, undefined if any will do, or an error reply for a
+ * malformed header.
+ */
 export function serialOf(ifMatch: string | undefined): number | undefined | Reply {
   if (ifMatch === undefined || ifMatch.trim() === "*") return undefined;
   const digits = /^\s*"(\d{1,10})"\s*$/.exec(ifMatch)?.[1];

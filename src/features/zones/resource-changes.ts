@@ -108,11 +108,15 @@ function commitNewZone(host: Host, apex: string, request: NewZone, options: Zone
     if ("outcome" in checked) return checked;
     if (!hasPrimaries(settings)) return planPrimary(host, checked, records);
 
-    const given = (["sets", "text", "nameservers"] as const).find((key) => records[key]?.length);
-    if (given === undefined) return planSecondary(host, checked);
+    const recordsField = (["sets", "text", "nameservers"] as const).find(
+      (key) => records[key]?.length,
+    );
+    if (recordsField === undefined) return planSecondary(host, checked);
 
     const detail = "cannot be combined with primaries, from which a secondary gets its records";
-    return refused(INVALID_SETTINGS, [{ field: given === "sets" ? "records" : given, detail }]);
+    return refused(INVALID_SETTINGS, [
+      { field: recordsField === "sets" ? "records" : recordsField, detail },
+    ]);
   });
 }
 
@@ -140,7 +144,8 @@ export function changeZone(
       return { zone, resource: current, writes: [] };
 
     if (zone.isFromApi) return planApiZoneChange(host, zone, current, checked, options);
-    // one-home
+    // The zone comes from the files or from a catalog, so its settings cannot be changed freely
+    // (one-home).
     return keepsSettings
       ? planAttributeChange(host, zone, attributes)
       : planExportedZoneChange(host, zone, current, checked);
@@ -153,7 +158,7 @@ export async function deleteZone(
   options: Omit<ZoneOptions, "also"> = {},
 ): Promise<ZoneOutcome> {
   let pruned: readonly string[] = [];
-  const also = async () => {
+  const prepareOtherRows = async () => {
     const rows = await host.services.rowsOfDeletion(apex);
     if (!options.prunes) return rows;
 
@@ -166,10 +171,11 @@ export async function deleteZone(
     };
   };
 
-  const outcome = await commitPlan(host, apex, { ...options, also }, (zone) => {
+  const outcome = await commitPlan(host, apex, { ...options, also: prepareOtherRows }, (zone) => {
     if (zone === undefined) return refuseMissing(apex);
 
-    // one-home
+    // Only a zone that the API has created can be deleted here, even if it was exported since
+    // (one-home).
     const current = describeZone(host, zone);
     const oldRow = host.storedZones.rowOf(apex);
     if (!zone.isFromApi && !oldRow?.exported) return refuseForeignZone(host, current, "remove it");
@@ -199,13 +205,13 @@ export async function deleteZone(
 function checkProperties(
   host: Host,
   apex: string,
-  given: ZoneProperties,
+  properties: ZoneProperties,
 ): CheckedProperties | ZoneFailure {
-  const parsed = propertiesShape.safeParse(given);
+  const parsed = propertiesShape.safeParse(properties);
   if (!parsed.success) {
     const errors = parsed.error.issues.map((issue) => ({
       field: issue.path.join("."),
-      detail: requirementText(issue, valueAt(given, issue.path as Path)),
+      detail: requirementText(issue, valueAt(properties, issue.path as Path)),
     }));
     return refused(INVALID_SETTINGS, errors);
   }
@@ -224,7 +230,10 @@ function checkProperties(
   return { row: { settings, attributes }, zone };
 }
 
-/** Plans other properties for a zone of the API. With or without `primaries` the zone can change its role. */
+/**
+ * Plans new properties for a zone that the API has created. Adding or removing `primaries` changes
+ * its role.
+ */
 function planApiZoneChange(
   host: Host,
   zone: Zone,
@@ -251,7 +260,7 @@ function planApiZoneChange(
   return planPrimary(host, checked, { sets, wereServed: true, dropSignatures });
 }
 
-/** Plans other attributes for a zone that comes from the files or from a catalog. */
+/** Plans new attributes for a zone that comes from the files or from a catalog. */
 function planAttributeChange(host: Host, zone: Zone, attributes: StoredZone["attributes"]): Plan {
   const { apex } = zone;
   const effectiveRow = host.storedZones.rowOf(apex);
@@ -263,7 +272,10 @@ function planAttributeChange(host: Host, zone: Zone, attributes: StoredZone["att
   return { zone, resource, writes: [putStoredZone(apex, row)] };
 }
 
-/** one-home: plans other settings for a zone of the files. It is refused unless the zone was exported. */
+/**
+ * Plans new settings for a zone of the files. It is refused unless the API has created and exported
+ * the zone (one-home).
+ */
 function planExportedZoneChange(
   host: Host,
   zone: Zone,
@@ -388,7 +400,9 @@ function readServedRecords({ memory }: Host, apex: string): readonly RRset[] | Z
   return [...copiedRRsets(memory.table, header)];
 }
 
-/** fresh-zone: returns the writes that delete the records of a zone, and remember its last serial. */
+/**
+ * Returns the writes that delete the records of a zone and remember its last serial (fresh-zone).
+ */
 function removeRecords(host: Host, apex: string): readonly Write[] {
   const serial = findLastSerial(host, apex);
   const writes = writesOfRemovedZone(apex);
@@ -398,7 +412,7 @@ function removeRecords(host: Host, apex: string): readonly Write[] {
   return [...writes, { kind: "put", scope: LAST_SERIALS_SCOPE, key: apex, value }];
 }
 
-/** fresh-zone: returns the writes that delete the steered names of a zone. Their policies stay. */
+/** Returns the writes that delete the steered names of a zone (fresh-zone). Their policies stay. */
 function removeSteeredNames({ store }: Host, apex: string) {
   const range = { scope: STEERING_SCOPE, prefix: keyText({ kind: "names", parent: apex, id: "" }) };
   const rows = store.reader.list(range.scope, range.prefix);
@@ -411,7 +425,9 @@ function removeSteeredNames({ store }: Host, apex: string) {
 /** Every change of a record writes this row, so a transaction that reads it conflicts with any such change. */
 const serialRow = (apex: string): Range => ({ scope: zoneScope(apex), key: SERIAL_KEY });
 
-/** fresh-zone: returns the newest serial that a zone of this name is known to have had, or null. */
+/**
+ * Returns the newest serial that a zone of this name is known to have had, or null (fresh-zone).
+ */
 function findLastSerial({ store: { reader }, loop }: Host, apex: string): number | null {
   const remembered = reader.get({ scope: LAST_SERIALS_SCOPE, key: apex })?.value;
   const serials = [
@@ -422,7 +438,10 @@ function findLastSerial({ store: { reader }, loop }: Host, apex: string): number
   return serials.length === 0 ? null : serials.reduce((a, b) => (serialNewer(b, a) ? b : a));
 }
 
-/** one-home: refuses a change, and names the place where the operator can make it. */
+/**
+ * Refuses a change of a zone that is defined elsewhere, and names the place where the operator can
+ * make it (one-home).
+ */
 function refuseForeignZone(
   host: Host,
   { zone, origin }: ZoneResource,

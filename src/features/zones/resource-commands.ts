@@ -20,7 +20,7 @@ export const force: OptionRow = {
 
 const FILE = "Zone file or export of a provider, or `-` for standard input.";
 
-const ofFile: readonly OptionRow[] = [
+const fileOptions: readonly OptionRow[] = [
   { flags: "--nameservers <list>", doc: "Names for its NS records, separated by commas." },
   { flags: "--drop-signatures", doc: "Leave out the signatures and keys that the file has." },
 ];
@@ -39,11 +39,11 @@ const settings: readonly OptionRow[] = [
   {
     flags: "--settings <json>",
     doc: 'Any settings of a zone, such as `{"strict": true}`.',
-    check: must(isMapping, "It must be a JSON object."),
+    check: must(isJsonObject, "It must be a JSON object."),
   },
 ];
 
-function isMapping(text: string): boolean {
+function isJsonObject(text: string): boolean {
   try {
     return JSON.parse(text)?.constructor === Object;
   } catch {
@@ -61,7 +61,7 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
     arguments: [apex],
     options: [
       { flags: "--file <file>", doc: FILE },
-      ...ofFile,
+      ...fileOptions,
       ...settings,
       dryRun,
       force,
@@ -80,7 +80,7 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
     summary: "replace the records of a zone from a file",
     doc: "Writes only the differences, as one change that `azimuth undo` can revert. Records that the file lacks are deleted. The zone keeps its SOA, its name servers and its steered names.",
     arguments: [apex, { name: "file", required: true, doc: FILE }],
-    options: [...ofFile, dryRun, force, ...ofServer],
+    options: [...fileOptions, dryRun, force, ...ofServer],
     negative: "there is no such zone, or the file or the change was refused",
     examples: [
       {

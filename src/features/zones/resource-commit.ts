@@ -64,8 +64,8 @@ export interface Plan {
 type Done = Extract<ZoneOutcome, { outcome: "done" }>;
 
 /**
- * Reviews and stores a plan, and waits until it is served. `makePlan` gets the zone as it is wanted now.
- * It is called again after a conflict with another transaction.
+ * Reviews and stores a plan, and waits until it is served. `makePlan` gets the zone in the current
+ * desired state, and is called again after a conflict with another transaction.
  */
 export async function commitPlan(
   host: Host,
@@ -137,17 +137,20 @@ export async function commitPlan(
   if (outcome.outcome !== "done" || after === undefined) return outcome;
 
   // The remaining warnings need the other servers, or the zone as it is served now.
-  const ofServers = await secretWarnings(host, after, outcome.absent);
-  ofServers.push(...(await privacyWarnings(host, after)));
+  const serverWarnings = await secretWarnings(host, after, outcome.absent);
+  serverWarnings.push(...(await privacyWarnings(host, after)));
   if (!dryRun && isToBeSigned(after))
-    ofServers.push(...(await signingWarnings(host, apex, !before, outcome.absent)));
-  const ofZone = dryRun
+    serverWarnings.push(...(await signingWarnings(host, apex, !before, outcome.absent)));
+  const zoneWarnings = dryRun
     ? []
     : [
         ...findFailingAliases(host, apex, aliasTargets, options.holder?.rights),
         ...listSigningWarnings(),
       ];
-  return { ...outcome, warnings: [...outcome.warnings, ...limitWarnings(ofZone), ...ofServers] };
+  return {
+    ...outcome,
+    warnings: [...outcome.warnings, ...limitWarnings(zoneWarnings), ...serverWarnings],
+  };
 }
 
 /** A request that changes nothing may repeat one that is not served everywhere yet, so it waits for that one. */
@@ -159,7 +162,10 @@ function awaitLastChange({ store }: Host, apex: string, done: Done): Prepared<Zo
   return { repeats: { version: row.version, scopes } };
 }
 
-/** earlier-servers: refuses a change of a zone of the files if some server would ignore it. */
+/**
+ * Refuses a change of a zone of the files if a server of an earlier release would ignore it
+ * (earlier-servers).
+ */
 async function checkEarlierServers(
   host: Host,
   before: Zone | undefined,

@@ -64,7 +64,10 @@ export interface PlannedZoneChange {
   readonly writes: readonly Write[];
   /** The records that a new primary gets. */
   readonly records: readonly RRset[] | undefined;
-  /** The names of the revision in a rollout that a new zone would hide. A text says why they are not known. */
+  /**
+   * The names that a new zone would hide in the revision being rolled out. A string is the reason
+   * why they are unknown.
+   */
   readonly staged: Hidden | string;
 }
 
@@ -91,7 +94,7 @@ export function reviewZoneChange(
   const isPromoted = before && after && !isPrimary(before) && isPrimary(after);
   const isDemoted = before && after && isPrimary(before) && !isPrimary(after);
 
-  // Harms can need force.
+  // Harms can make the change require `force`.
   const harms = reviewZones(old, changes, served);
   if (before === undefined && records)
     harms.push(...reviewHiddenRecords(loop.core.desired, apex, records, isShown));
@@ -103,7 +106,7 @@ export function reviewZoneChange(
       `${apex}: all names get NXDOMAIN, because no records were received from its primaries`,
     );
 
-  // Warnings never do.
+  // Warnings never require it.
   const hasKeys = records?.some(({ type }) => type === Type.DNSKEY) === true;
   const warnings =
     isNewPrimary && isParentShown(host, apex, holder) ? trustWarnings(after, hasKeys, served) : [];
@@ -127,7 +130,10 @@ export function reviewZoneChange(
   );
 }
 
-/** Whether warnings may speak of the zone above this one. They would reveal that this server has it. */
+/**
+ * Whether warnings may mention the parent zone. They would reveal to the caller that this server
+ * has it.
+ */
 export function isParentShown({ loop }: Host, apex: string, holder: Holder | undefined): boolean {
   if (holder?.rights === undefined) return true;
 
@@ -190,7 +196,10 @@ function reviewHiddenRecords(
   return hidden.harms();
 }
 
-/** Collects what an undo has to restore: the former properties, and the records and steered names that go. */
+/**
+ * Collects what an undo has to restore: the former properties, and the records and steered names
+ * that are removed.
+ */
 export function makeHistoryEntry(
   host: Host,
   { before, after, resource: { zone: apex, tag, serial } }: PlannedZoneChange,
@@ -230,7 +239,7 @@ function readFormerRecords(
   serial: number,
 ): RRset[] {
   const header = sourceZone(memory.table, currentRoot(memory.control), nameFromText(apex)!);
-  const all: Iterable<RRset> =
+  const allSets: Iterable<RRset> =
     isFromStore || header === null
       ? readRRsetRows(store.reader, zoneScope(apex))
       : zoneRRsets(memory.table, header);
@@ -239,7 +248,7 @@ function readFormerRecords(
     set.type === Type.SOA ? { ...set, rdatas: [soaWithSerial(set.rdatas[0]!, serial)] } : set;
   const isAnsweredByPolicy = ({ owner, type }: RRset): boolean =>
     isSteeredAway(steeredTypes({ steered }, nameToText(owner)), type);
-  const sets = Iterator.from(all).filter(
+  const sets = Iterator.from(allSets).filter(
     (set) => set.rdatas.length > 0 && !isAnsweredByPolicy(set),
   );
   return Array.from(sets.take(NEW_RECORDS_MAX + 1), withSerial);

@@ -2,8 +2,8 @@
 /**
  * Routes that create and delete zones, and read and change their settings.
  *
- * A zone has two ETags: its serial, as for its records, and a digest of its settings. So a change of a
- * record does not fail a change of the settings.
+ * A zone has two ETags: its serial, as for its records, and a digest of its settings. So a change
+ * of a record does not make a conditional change of the settings fail.
  */
 import * as z from "zod";
 import { deferStrictObject } from "../../base/common/deferred-object.ts";
@@ -46,7 +46,7 @@ import { service, type ZoneService } from "./service.ts";
 
 const route = routeOf(service);
 
-const importer = () => import("./exports.ts");
+const loadConverter = () => import("./exports.ts");
 
 const deletionQuery = changeQuery.extend({
   prune: z
@@ -129,7 +129,7 @@ export const resourceRoutes: readonly RouteRow[] = [
       ...FAILURES,
     ],
     handle: (zones, query, request, body) =>
-      create(zones, request, body, optionsOf(zones, query, request)),
+      handleCreateZone(zones, request, body, buildZoneOptions(zones, query, request)),
   }),
   route({
     id: "deleteZone",
@@ -147,13 +147,13 @@ export const resourceRoutes: readonly RouteRow[] = [
       withApex(request, async (apex) => {
         const serial = serialOf(request.ifMatch);
         if (typeof serial === "object") return serial;
-        return outcomeReply(
+        return makeOutcomeReply(
           zones,
           await zones.deleteZone(apex, {
             serial,
             prunes: query.prune === "true",
             role: request.role,
-            ...optionsOf(zones, query, request),
+            ...buildZoneOptions(zones, query, request),
           }),
         );
       }),
@@ -171,7 +171,7 @@ export const resourceRoutes: readonly RouteRow[] = [
       withApex(request, (apex) => {
         const resource = zones.resource(apex);
         if (resource === null) return problemReply(404, `There is no zone ${apex}`);
-        return withTag(jsonReply(documentOf(zones, resource)), resource);
+        return withTag(jsonReply(buildResourceDocument(zones, resource)), resource);
       }),
   }),
   route({
@@ -182,9 +182,9 @@ export const resourceRoutes: readonly RouteRow[] = [
     doc: "Replaces all `settings`, all `attributes`, or both. For a zone from the configuration, only the attributes can be changed.",
     body: propertiesBody,
     handle: (zones, query, request, { settings, attributes }) =>
-      change(zones, request, query, (now) => ({
-        settings: settings ?? now.settings,
-        attributes: attributes ?? now.attributes,
+      handleChangeZone(zones, request, query, (current) => ({
+        settings: settings ?? current.settings,
+        attributes: attributes ?? current.attributes,
       })),
   }),
   route({
@@ -195,11 +195,11 @@ export const resourceRoutes: readonly RouteRow[] = [
     doc: "Changes the settings and attributes that are given, and keeps the others. An empty attribute is removed.",
     body: editBody,
     handle: (zones, query, request, body) =>
-      change(zones, request, query, (now) => merged(now, body)),
+      handleChangeZone(zones, request, query, (current) => mergeProperties(current, body)),
   }),
 ];
 
-function optionsOf(
+function buildZoneOptions(
   zones: ZoneService,
   { dryRun, force }: z.infer<typeof changeQuery>,
   holder: RouteRequest,
@@ -211,72 +211,85 @@ function optionsOf(
   };
 }
 
-async function create(
+async function handleCreateZone(
   zones: ZoneService,
   request: RouteRequest,
-  { zone: named, records = [], encoding, ...rest }: z.infer<typeof newBody>,
+  { zone: zoneInBody, records = [], encoding, ...rest }: z.infer<typeof newBody>,
   options: ZoneOptions,
 ): Promise<Reply> {
+  // Without a name in the request, the zone's name is taken from the file.
   const file = rest.text === undefined ? null : { text: rest.text, encoding };
-  const zone = named ?? (file && (await (await importer()).nameOfExport(file)));
+  const zone = zoneInBody ?? (file && (await (await loadConverter()).nameOfExport(file)));
   if (zone === null) return fieldReply("zone", "The name of the zone is missing.");
   if (typeof zone === "object") return failureReply(zone);
+
   const forbidden = refuseManage(request, zone);
   if (forbidden !== null) return forbidden;
   if (!isAscii(zone)) return fieldReply("zone", `The zone ${notAscii(zone)}.`);
+
   const apex = apexIn(zone)!;
   const ttl = zones.defaultTtl();
-  const given = records.map((set) => ({ ...set, ttl: set.ttl ?? ttl }));
-  const read = await readSets(given, nameFromText(apex)!, (i, field) => `records.${i}.${field}`);
-  if ("errors" in read) return errorsReply("A record is not valid.", read.errors);
-  const converted = file ? await (await importer()).convertExport(file, apex) : undefined;
+  const setsWithTtl = records.map((set) => ({ ...set, ttl: set.ttl ?? ttl }));
+  const parsed = await readSets(
+    setsWithTtl,
+    nameFromText(apex)!,
+    (i, field) => `records.${i}.${field}`,
+  );
+  if ("errors" in parsed) return errorsReply("A record is not valid.", parsed.errors);
+
+  const converted = file ? await (await loadConverter()).convertExport(file, apex) : undefined;
   if (converted && "outcome" in converted) return failureReply(converted);
-  const wanted = { ...rest, sets: read.sets, text: converted?.text, converted };
-  const done = await zones.createZone(apex, wanted, options);
-  if (done.outcome === "exists" && request.ifNoneMatch !== undefined) {
-    return problemReply(412, done.reason);
+
+  const newZone = { ...rest, sets: parsed.sets, text: converted?.text, converted };
+  const outcome = await zones.createZone(apex, newZone, options);
+  if (outcome.outcome === "exists" && request.ifNoneMatch !== undefined) {
+    return problemReply(412, outcome.reason);
   }
-  if (done.outcome === "exists" && named === undefined)
-    return problemReply(409, done.reason.replace(/\.?$/, "."), [apex]);
-  if (done.outcome !== "done") return failureReply(done);
-  const imported = converted && (await importer()).importedOf(converted, done.notes ?? []);
-  const reply = outcomeReply(zones, done, imported);
+  if (outcome.outcome === "exists" && zoneInBody === undefined)
+    return problemReply(409, outcome.reason.replace(/\.?$/, "."), [apex]);
+  if (outcome.outcome !== "done") return failureReply(outcome);
+
+  const imported = converted && (await loadConverter()).importedOf(converted, outcome.notes ?? []);
+  const reply = makeOutcomeReply(zones, outcome, imported);
   if (options.dryRun) return reply;
+
   const location = `/api/v1/zones/${encodeURIComponent(apex)}`;
-  const headers = { location, etag: `"${done.resource.serial}"` };
+  const headers = { location, etag: `"${outcome.resource.serial}"` };
   return { ...reply, status: 201, headers };
 }
 
-function change(
+function handleChangeZone(
   zones: ZoneService,
   request: RouteRequest,
   query: z.infer<typeof changeQuery>,
-  edit: (now: ZoneProperties) => ZoneProperties,
+  edit: (current: ZoneProperties) => ZoneProperties,
 ): Reply | Promise<Reply> {
   const { ifMatch: header = "*" } = request;
   const ifMatch = header.trim() === "*" ? undefined : tagsIn(header);
   if (ifMatch === null)
     return fieldReply("If-Match", "If-Match must be the ETag of the settings, or *.");
-  const options = { ...optionsOf(zones, query, request), ifMatch };
+
+  const options = { ...buildZoneOptions(zones, query, request), ifMatch };
   return withApex(request, async (apex) => {
-    const done = await zones.changeZone(apex, edit, options);
-    const reply = outcomeReply(zones, done);
-    return done.outcome === "done" && !options.dryRun ? withTag(reply, done.resource) : reply;
+    const outcome = await zones.changeZone(apex, edit, options);
+    const reply = makeOutcomeReply(zones, outcome);
+    return outcome.outcome === "done" && !options.dryRun ? withTag(reply, outcome.resource) : reply;
   });
 }
 
-function merged(now: ZoneProperties, edit: z.infer<typeof editBody>): ZoneProperties {
-  const kept = Object.entries(now.settings).filter(
-    ([key]) => !edit.unset?.some((one) => one === key),
+/** Applies a partial edit. Settings in `unset` and attributes with an empty value are removed. */
+function mergeProperties(current: ZoneProperties, edit: z.infer<typeof editBody>): ZoneProperties {
+  const kept = Object.entries(current.settings).filter(
+    ([key]) => !edit.unset?.some((unsetKey) => unsetKey === key),
   );
-  const attributes = Object.entries({ ...now.attributes, ...edit.attributes });
+  const attributes = Object.entries({ ...current.attributes, ...edit.attributes });
   return {
     settings: { ...(Object.fromEntries(kept) as ZoneSettings), ...edit.settings },
     attributes: Object.fromEntries(attributes.filter(([key]) => edit.attributes?.[key] !== "")),
   };
 }
 
-function documentOf(zones: ZoneService, resource: ZoneResource) {
+function buildResourceDocument(zones: ZoneService, resource: ZoneResource) {
   const { zone, origin, role, serial, settings, attributes } = resource;
   const servedSerial = zones.servedSerial(zone, serial);
   return { zone, origin, role, serial, servedSerial, settings, attributes };
@@ -295,11 +308,12 @@ const STATUSES = {
   unavailable: 503,
 } as const;
 
-function outcomeReply(zones: ZoneService, done: ZoneOutcome, imported?: Imported): Reply {
-  if (done.outcome !== "done") return failureReply(done);
-  const { resource, absent, late, warnings, contents, pruned } = done;
+function makeOutcomeReply(zones: ZoneService, result: ZoneOutcome, imported?: Imported): Reply {
+  if (result.outcome !== "done") return failureReply(result);
+
+  const { resource, absent, late, warnings, contents, pruned } = result;
   return jsonReply({
-    ...documentOf(zones, resource),
+    ...buildResourceDocument(zones, resource),
     absent,
     late,
     warnings,
@@ -309,10 +323,10 @@ function outcomeReply(zones: ZoneService, done: ZoneOutcome, imported?: Imported
   });
 }
 
-export function failureReply(done: ZoneFailure): Reply {
-  const detail = done.reason.replace(/\.?$/, ".");
-  if (done.outcome !== "refused") return problemReply(STATUSES[done.outcome], detail);
-  return done.errors.length === 0
+export function failureReply(failure: ZoneFailure): Reply {
+  const detail = failure.reason.replace(/\.?$/, ".");
+  if (failure.outcome !== "refused") return problemReply(STATUSES[failure.outcome], detail);
+  return failure.errors.length === 0
     ? problemReply(422, detail)
-    : errorsReply(detail, done.errors, 422);
+    : errorsReply(detail, failure.errors, 422);
 }

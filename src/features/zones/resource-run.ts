@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The handlers of `azimuth zone add`, `import`, `set`, `settings` and `remove`. */
+/**
+ * The handlers of `azimuth zone add`, `import`, `set`, `settings` and `remove`. Each turns its
+ * options into a request to the API of the running server, and prints the reply.
+ */
 import { ZONE_FILE } from "../../base/common/new-zone.ts";
 import { reasonOf } from "../../base/common/reason.ts";
 import { type Call, type Outcome, pathOf, withServer } from "../../runtime/terminal/command.ts";
@@ -29,26 +32,29 @@ type Options = Partial<Record<Lists | "key" | "dnssec" | "settings" | "file", st
 };
 
 export async function runZoneAdd(call: Call<Options, ZoneActions>): Promise<Outcome> {
-  const records = await recordFields(call, call.options.file);
+  const records = await readRecordFields(call, call.options.file);
   if (records === null) return exitCodes.NEGATIVE;
-  const body = { zone: call.args[0], ...records, settings: settingsOf(call.options) };
-  return change(call, { method: "POST", path: "/api/v1/zones", body }, (made, isDry) => {
-    const { role, serial, servedSerial = serial } = made;
-    const what = role === "secondary" ? "as a secondary" : `with serial ${servedSerial}`;
-    return `${made.zone} ${isDry ? "would be" : "is"} served ${what}.`;
+
+  const body = { zone: call.args[0], ...records, settings: optionsToSettings(call.options) };
+  return sendChange(call, { method: "POST", path: "/api/v1/zones", body }, (created, isDry) => {
+    const { role, serial, servedSerial = serial } = created;
+    const servedAs = role === "secondary" ? "as a secondary" : `with serial ${servedSerial}`;
+    return `${created.zone} ${isDry ? "would be" : "is"} served ${servedAs}.`;
   });
 }
 
 export async function runZoneImport(call: Call<Options, ZoneActions>): Promise<Outcome> {
-  const body = await recordFields(call, call.args[1]);
+  const body = await readRecordFields(call, call.args[1]);
   if (body === null) return exitCodes.NEGATIVE;
-  const print = (done: ImportDocument, colour: boolean): string => {
-    const { zone, serial, servedSerial = serial, imported, warnings } = done;
-    const head = importedText(imported) + warningsText(warnings);
-    if (done.unchanged) return `${head}The zone already has these records.\n`;
-    if (call.options.dryRun) return head + differenceText(done, colour) + DRY_RUN_TEXT;
-    return `${head}${zone} is served with serial ${servedSerial}.\n${absentText(done)}`;
+
+  const print = (result: ImportDocument, colour: boolean): string => {
+    const { zone, serial, servedSerial = serial, imported, warnings } = result;
+    const head = formatImportNotes(imported) + warningsText(warnings);
+    if (result.unchanged) return `${head}The zone already has these records.\n`;
+    if (call.options.dryRun) return head + differenceText(result, colour) + DRY_RUN_TEXT;
+    return `${head}${zone} is served with serial ${servedSerial}.\n${absentText(result)}`;
   };
+
   const read = () => (value: unknown) => importDocument.shape.safeParse(value).data ?? null;
   return withServer(call, (server) =>
     askForChange(server, { method: "POST", body, read, print }, call.options, (flags) =>
@@ -57,26 +63,33 @@ export async function runZoneImport(call: Call<Options, ZoneActions>): Promise<O
   );
 }
 
-/** Null, after a message, if the file cannot be used. */
-async function recordFields(call: Call<Options, ZoneActions>, file: string | undefined) {
+/**
+ * Reads the zone file, if there is one, and returns the fields of the request that describe the
+ * records. Prints an error and returns null if the file is empty or unreadable.
+ */
+async function readRecordFields(call: Call<Options, ZoneActions>, file: string | undefined) {
   const { nameservers, dropSignatures } = call.options;
-  const fields = { nameservers: wordsOf(nameservers), dropSignatures };
+  const fields = { nameservers: splitList(nameservers), dropSignatures };
   if (file === undefined) return fields;
+
   let problem: string;
   try {
-    const read = await call.actions.readZoneText(file === "-" ? null : pathOf(call, file));
+    const contents = await call.actions.readZoneText(file === "-" ? null : pathOf(call, file));
     // A failed export leaves an empty file, and the zone would deny all its names.
-    if (read.text.trim() !== "") return { ...fields, ...read };
+    if (contents.text.trim() !== "") return { ...fields, ...contents };
     problem = `is empty${call.options.file ? "; for an empty zone omit --file" : ""}`;
   } catch (error) {
     problem = `cannot be read: ${reasonOf(error)}`;
   }
+
   call.terminal.err(`azimuth: ${printable(`${file} ${problem}`)}\n`);
   return null;
 }
 
-/** Nothing for a plain zone file that is taken as it is. */
-function importedText(imported: Imported | undefined): string {
+/**
+ * Formats the format and the notes of an import. It is empty for a plain zone file without notes.
+ */
+function formatImportNotes(imported: Imported | undefined): string {
   if (!imported || (imported.format === ZONE_FILE && imported.notes.length === 0)) return "";
   const notes = imported.notes.flatMap(({ reason, records }) => [
     reason + (records.length > 0 ? ":" : "."),
@@ -86,22 +99,25 @@ function importedText(imported: Imported | undefined): string {
 }
 
 export function runZoneSet(call: Call<Options>): Outcome | Promise<Outcome> {
-  const body = { settings: settingsOf(call.options), unset: wordsOf(call.options.unset) };
+  const body = { settings: optionsToSettings(call.options), unset: splitList(call.options.unset) };
   if (Object.keys(body.settings).length === 0 && body.unset === undefined) {
     return { misuse: "give a setting to change, such as --notify" };
   }
+
   const path = `${zonePath(call.args[0]!)}/settings`;
-  return change(call, { method: "POST", path, body }, (now) => settingsText(now, false).trimEnd());
+  return sendChange(call, { method: "POST", path, body }, (changed) =>
+    formatSettings(changed, false).trimEnd(),
+  );
 }
 
 export function runZoneSettings(call: Call): Promise<Outcome> {
   const path = `${zonePath(call.args[0]!)}/settings`;
-  return withServer(call, (server) => ask(server, { path, read, print: settingsText }));
+  return withServer(call, (server) => ask(server, { path, read, print: formatSettings }));
 }
 
 export function runZoneRemove(call: Call<Options>): Promise<Outcome> {
   const path = zonePath(call.args[0]!) + (call.options.prune ? "?prune=true" : "");
-  return change(call, { method: "DELETE", path }, ({ zone, pruned = [] }, isDry) => {
+  return sendChange(call, { method: "DELETE", path }, ({ zone, pruned = [] }, isDry) => {
     const subjects = [zone, ...pruned.map((title) => `The ${title}`)];
     const lines = subjects.map((subject) => `${subject} ${isDry ? "would be" : "is"} deleted.`);
     return lines.map(printable).join("\n");
@@ -110,18 +126,23 @@ export function runZoneRemove(call: Call<Options>): Promise<Outcome> {
 
 const read = () => (value: unknown) => resourceDocument.shape.safeParse(value).data ?? null;
 
-function change(
+/**
+ * Sends a change and prints its result. Without `--yes` it goes through `askForChange`, which may
+ * ask for confirmation.
+ */
+function sendChange(
   call: Call<Options>,
   request: Pick<Question<unknown>, "method" | "path" | "body">,
-  textOf: (document: ResourceDocument, isDry: boolean) => string,
+  formatResult: (document: ResourceDocument, isDry: boolean) => string,
 ): Promise<Outcome> {
   const isDry = call.options.dryRun === true;
   const print = (document: ResourceDocument): string => {
-    const last = isDry ? DRY_RUN_TEXT : absentText(document);
-    // The line of a deletion says what its first warning does.
+    const footer = isDry ? DRY_RUN_TEXT : absentText(document);
+    // The first warning of a deletion only repeats the result line.
     const warnings = document.warnings?.slice(request.method === "DELETE" ? 1 : 0);
-    return `${importedText(document.imported)}${warningsText(warnings)}${textOf(document, isDry)}\n${last}`;
+    return `${formatImportNotes(document.imported)}${warningsText(warnings)}${formatResult(document, isDry)}\n${footer}`;
   };
+
   const question = { ...request, read, print };
   return withServer(call, (server) =>
     call.options.yes
@@ -130,26 +151,28 @@ function change(
   );
 }
 
-function wordsOf(list: string | undefined): readonly string[] | undefined {
+function splitList(list: string | undefined): readonly string[] | undefined {
   return list?.split(/[\s,]+/).filter((word) => word !== "");
 }
 
-function settingsOf(options: Options): Readonly<Record<string, unknown>> {
-  const accessOf = (list: string | undefined) =>
-    wordsOf(list)?.map((word) => (word.startsWith("key:") ? { key: word.slice(4) } : word));
-  const given = Object.entries({
-    primaries: wordsOf(options.primaries),
-    notify: wordsOf(options.notify),
+/** Builds the settings of a request. Single options override the JSON of `--settings`. */
+function optionsToSettings(options: Options): Readonly<Record<string, unknown>> {
+  const parseAccessList = (list: string | undefined) =>
+    splitList(list)?.map((word) => (word.startsWith("key:") ? { key: word.slice(4) } : word));
+
+  const fromOptions = Object.entries({
+    primaries: splitList(options.primaries),
+    notify: splitList(options.notify),
     key: options.key,
     dnssec: options.dnssec,
-    allowQuery: accessOf(options.allowQuery),
-    allowTransfer: accessOf(options.allowTransfer),
-    allowUpdate: accessOf(options.allowUpdate),
+    allowQuery: parseAccessList(options.allowQuery),
+    allowTransfer: parseAccessList(options.allowTransfer),
+    allowUpdate: parseAccessList(options.allowUpdate),
   }).filter(([, value]) => value !== undefined);
-  return { ...JSON.parse(options.settings ?? "{}"), ...Object.fromEntries(given) };
+  return { ...JSON.parse(options.settings ?? "{}"), ...Object.fromEntries(fromOptions) };
 }
 
-function settingsText(document: ResourceDocument, colour: boolean): string {
+function formatSettings(document: ResourceDocument, colour: boolean): string {
   const { zone, origin, role, settings, attributes } = document;
   const rows = [
     ...Object.entries({ zone, origin, role }),

@@ -87,7 +87,7 @@ export type ZoneOutcome =
       /** Servers and followers that are unreachable or late. */
       readonly absent: readonly string[];
       readonly late?: readonly string[];
-      /** What a deletion with `prunes` takes along, such as `policy www`. */
+      /** The resources that a deletion with `prunes` also deletes, such as `policy www`. */
       readonly pruned?: readonly string[];
       readonly warnings: readonly string[];
       readonly contents?: ResourceDocument["contents"];
@@ -116,9 +116,9 @@ export interface ZoneOptions {
   readonly dropSignatures?: boolean | undefined;
   /** For a deletion: the serial that the zone must have. */
   readonly serial?: number | undefined;
-  /** For a deletion: the policies, pools, probes and POPs that only this zone uses go with it. */
+  /** For a deletion: also deletes the policies, pools, probes and POPs that only this zone uses. */
   readonly prunes?: boolean;
-  /** Of the caller. Only an admin prunes probes. */
+  /** The role of the caller. Only an admin may prune probes. */
   readonly role?: Role;
 }
 

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Routes for zones: their list, their files, and actions on one zone. It collects the other routes too. */
+/**
+ * The API routes that list and search zones, show one zone with its file, steered names and
+ * transfers, and start an action on it. The list also includes the routes of this folder's other
+ * files.
+ */
 
 import * as z from "zod";
 import { lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
@@ -60,7 +64,7 @@ export const routes: readonly RouteRow[] = [
     doc: "All zones by name, with serial and state.",
     query: listQuery,
     replies: [list("Zone", "The zones.")],
-    handle: (zones, page, request) => listReply(zones, page, request),
+    handle: (zones, page, request) => answerZoneList(zones, page, request),
   }),
   route({
     id: "searchZones",
@@ -72,8 +76,8 @@ export const routes: readonly RouteRow[] = [
     query: searchQuery,
     replies: [one(searchDocument, "One page of the zones.")],
     async handle(zones, query, request) {
-      const found = await zones.search(query, createReadTest(request));
-      return jsonReply({ ...found, mayCreate: mayCreateZones(request) });
+      const page = await zones.search(query, createReadTest(request));
+      return jsonReply({ ...page, mayCreate: mayCreateZones(request) });
     },
   }),
   route({
@@ -86,7 +90,7 @@ export const routes: readonly RouteRow[] = [
     params: zoneParam,
     query: listQuery.pick({ steeredMax: true }),
     replies: [one("Zone", "The zone."), NO_ZONE],
-    handle: (zones, { steeredMax }, request) => zoneReply(zones, request, steeredMax),
+    handle: (zones, { steeredMax }, request) => answerZoneStatus(zones, request, steeredMax),
   }),
   route({
     id: "getZoneFile",
@@ -101,7 +105,7 @@ export const routes: readonly RouteRow[] = [
       { status: 200, doc: "The master file.", body: PLAIN_MEDIA },
       one("Problem", "There is no such zone, or it has no data.", 404),
     ],
-    handle: (zones, _, request) => zoneFileReply(zones, request.params["zone"] ?? ""),
+    handle: (zones, _, request) => answerZoneFile(zones, request.params["zone"] ?? ""),
   }),
   route({
     id: "listZoneSteeredNames",
@@ -114,7 +118,7 @@ export const routes: readonly RouteRow[] = [
     query: steeredQuery,
     replies: [list(steeredDocument, "The names."), NO_ZONE],
     handle: (zones, query, request) =>
-      withApex(request, (apex) => steeredReply(zones, apex, query)),
+      withApex(request, (apex) => answerSteeredNames(zones, apex, query)),
   }),
   route({
     id: "getZoneTransfers",
@@ -131,19 +135,21 @@ export const routes: readonly RouteRow[] = [
     ],
     handle: (zones, _, request) =>
       withApex(request, async (apex) => {
-        const found = await zones.transfers(apex);
-        return found === null ? problemReply(404, `There is no zone ${apex}`) : jsonReply(found);
+        const document = await zones.transfers(apex);
+        return document === null
+          ? problemReply(404, `There is no zone ${apex}`)
+          : jsonReply(document);
       }),
   }),
-  ...zoneActions.map(zoneActionRoute),
+  ...zoneActions.map(makeZoneActionRoute),
   ...recordRoutes,
   ...importRoutes,
   ...searchRoutes,
   ...resourceRoutes,
 ];
 
-/** One route for each thing that can be asked of a zone. */
-function zoneActionRoute(action: ZoneAction): RouteRow {
+/** Builds the route of one action, such as `reload` or `notify`. */
+function makeZoneActionRoute(action: ZoneAction): RouteRow {
   const docs = {
     reload: "Reads the file of the zone again. The reply is sent when it is in force or refused.",
     refresh: "Compares the serial with the primaries now, and fetches the zone if theirs is newer.",
@@ -152,9 +158,10 @@ function zoneActionRoute(action: ZoneAction): RouteRow {
     flush:
       "Writes the accepted updates of the zone to its file. The reply is sent when that is done or refused.",
   } as const;
+
   return route({
     id: `${action}Zone`,
-    tagOf: zoneTag,
+    tagOf: readRequestedZoneTag,
     method: "POST",
     role: "operate",
     rights: action === "notify" ? "read" : "manage",
@@ -172,26 +179,27 @@ function zoneActionRoute(action: ZoneAction): RouteRow {
       const text = request.params["zone"] ?? "";
       const name = nameFromText(text);
       if (name === null) return fieldReply("zone", `${JSON.stringify(text)} is not a domain name.`);
-      const done = await zones.zoneAction(nameToText(lowerName(name)), action);
-      if (done === null) return problemReply(404, `There is no zone ${text}.`);
-      if (done.ok) return jsonReply(done);
-      return problemReply(422, `The ${action} of ${text} was not carried out.`, done.reasons);
+
+      const result = await zones.zoneAction(nameToText(lowerName(name)), action);
+      if (result === null) return problemReply(404, `There is no zone ${text}.`);
+      if (result.ok) return jsonReply(result);
+      return problemReply(422, `The ${action} of ${text} was not carried out.`, result.reasons);
     },
   });
 }
 
-/** The serial, as for the records of the zone. */
-function zoneTag(zones: ZoneService, { params }: RouteRequest): string | null {
+/** Returns the ETag of the zone in the path. It is the serial, as for the zone's records. */
+function readRequestedZoneTag(zones: ZoneService, { params }: RouteRequest): string | null {
   const name = nameFromText(params["zone"] ?? "");
-  return name && tagOf(zones, nameToText(lowerName(name)));
+  return name && readSerialTag(zones, nameToText(lowerName(name)));
 }
 
-function tagOf(zones: ZoneService, apex: string): string | null {
+function readSerialTag(zones: ZoneService, apex: string): string | null {
   const part = zones.records(apex, { name: null, cursor: "", limit: 1 });
   return part === null ? null : `"${part.serial}"`;
 }
 
-function listReply(
+function answerZoneList(
   zones: ZoneService,
   page: z.infer<typeof listQuery>,
   request: RouteRequest,
@@ -208,51 +216,63 @@ function listReply(
   return longPageReply(rows, page, "/api/v1/zones");
 }
 
-function zoneReply(zones: ZoneService, request: RouteRequest, steeredMax?: number): Reply {
+function answerZoneStatus(zones: ZoneService, request: RouteRequest, steeredMax?: number): Reply {
   const text = request.params["zone"] ?? "";
   const name = nameFromText(text);
   if (name === null) return fieldReply("zone", `${JSON.stringify(text)} is not a domain name.`);
-  const asked = nameToText(lowerName(name));
-  const found = zones.zoneStatus(asked, steeredMax);
-  if (found === null) return problemReply(404, `There is no zone ${text}.`);
-  // That of a signed zone is served with an offset, which If-Match does not have.
-  const etag = (found.dnssec && tagOf(zones, asked)) ?? `"${found.serial}"`;
-  const more = { access: accessTo(request, asked), unicode: unicodeOf(asked) };
-  const shown = zones.limitStatus(found, request.rights);
-  return { ...jsonReply({ ...shown, ...more }), headers: { etag } };
+
+  const apex = nameToText(lowerName(name));
+  const status = zones.zoneStatus(apex, steeredMax);
+  if (status === null) return problemReply(404, `There is no zone ${text}.`);
+
+  // A signed zone serves its serial with an offset, but If-Match is compared with the serial
+  // without it.
+  const etag = (status.dnssec && readSerialTag(zones, apex)) ?? `"${status.serial}"`;
+  const extraFields = { access: accessTo(request, apex), unicode: unicodeOf(apex) };
+  const shown = zones.limitStatus(status, request.rights);
+  return { ...jsonReply({ ...shown, ...extraFields }), headers: { etag } };
 }
 
-function steeredReply(
+function answerSteeredNames(
   zones: ZoneService,
   apex: string,
   query: z.infer<typeof steeredQuery>,
 ): Reply | Promise<Reply> {
   const names = zones.steeredIn(apex);
   if (names === null) return problemReply(404, `There is no zone ${apex}`);
-  const part = query.find.toLowerCase();
-  const keyOf = ({ owner, types }: Omit<SteeredName, "isFromApi">) => `${owner} ${types[0]}`;
-  // The rows of one owner are in no order, so the cursor is looked for. It may be gone by now.
-  let isAfter = query.cursor === "";
+
+  const searchText = query.find.toLowerCase();
+  const rowToCursor = ({ owner, types }: Omit<SteeredName, "isFromApi">) => `${owner} ${types[0]}`;
+  // The rows of one owner are unsorted, so the page begins after the row that equals the cursor. If
+  // that row is gone, it begins at the next owner.
+  let isPastCursor = query.cursor === "";
   const cursorOwner = query.cursor.split(" ")[0]!;
   const isShown = (row: Omit<SteeredName, "isFromApi">): boolean => {
-    const isLater = isAfter || row.owner > cursorOwner;
-    isAfter = isLater || (row.owner === cursorOwner && keyOf(row) === query.cursor);
-    return isLater && (row.owner.includes(part) || row.policy.toLowerCase().includes(part));
+    const isLater = isPastCursor || row.owner > cursorOwner;
+    isPastCursor = isLater || (row.owner === cursorOwner && rowToCursor(row) === query.cursor);
+    return (
+      isLater && (row.owner.includes(searchText) || row.policy.toLowerCase().includes(searchText))
+    );
   };
+
   const all = Iterator.from(names).map(({ owner, types, policy }) => ({ owner, types, policy }));
   const path = `/api/v1/zones/${encodeURIComponent(apex)}/steered`;
-  return longPageReply({ all, isShown, keyOf }, query, path);
+  return longPageReply({ all, isShown, keyOf: rowToCursor }, query, path);
 }
 
 const inTurn = createTurns();
 
-/** A zone as a master file. One at a time, because each needs a copy of its zone. */
-function zoneFileReply(zones: ZoneService, zone: string): Promise<Reply> {
+/**
+ * Replies with a zone as a master file. Requests take turns, because each needs a copy of its zone.
+ */
+function answerZoneFile(zones: ZoneService, zone: string): Promise<Reply> {
   return inTurn("zone file", async () => {
     const name = nameFromText(zone);
     const file = name === null ? null : zones.zoneFile(nameToText(lowerName(name)));
     if (file === null) return problemReply(404, `There is no zone ${zone}.`);
-    // As octets: a million short strings would keep the garbage collector busy.
+
+    // The pieces are kept as octets, because a million short strings would keep the garbage
+    // collector busy.
     const pieces: Buffer[] = [];
     await inSlices(file, (piece) => void pieces.push(Buffer.from(piece)));
     return textReply(Buffer.concat(pieces).toString(), 200, "text/plain");

@@ -2,8 +2,8 @@
 /**
  * The handlers of `azimuth zones` and `azimuth zone`.
  *
- * Each resolves with the exit code. `diff` ends as diff(1) does: 0 for no difference, 1 for some, 2
- * for an error. If no server answers, the code is 3, as for all commands.
+ * Each resolves with the exit code. `diff` uses those of diff(1): 0 for no difference, 1 for
+ * differences, 2 for an error. If no server answers, the code is 3, as for all commands.
  */
 import { createReadStream } from "node:fs";
 import { hasError } from "../../base/common/faults.ts";
@@ -23,9 +23,12 @@ import type { ZoneAction, ZoneStatus } from "../../state/documents/documents.ts"
 import type { CheckRequest, DiffRequest, MasterFile, ZoneDiffReport } from "./offline.ts";
 import { steeredText, zonesText, zoneText } from "./text.ts";
 
-/** Imported on first use. */
+/**
+ * The operations that read files. Commands get them as `actions`. The checker is imported on first
+ * use.
+ */
 export const ownActions = {
-  /** Null for standard input. Throws if it is no text. */
+  /** Reads a file, or standard input if `file` is null. Throws if the content is not text. */
   readZoneText: async (file: string | null) => {
     const octets = await (file === null ? process.stdin : createReadStream(file)).toArray();
     return fileFields(Buffer.concat(octets));
@@ -49,12 +52,14 @@ export async function runZoneCheck(
   const { terminal } = context;
   const report = await context.actions.checkZone(request);
   if ("error" in report) return refuse(context, report);
+
   const { faults, zone } = report;
   const code = zone === null || hasError(faults) ? exitCodes.NEGATIVE : exitCodes.GOOD;
   if (context.json) {
     terminal.out(jsonText({ ...faultsDocument(faults), zone }));
     return code;
   }
+
   const colour = isColoured(terminal, "out", context.color);
   terminal.out(reportFaults(faults, { colour, folder: terminal.folder }));
   if (zone === null) terminal.out("A server would refuse this file.\n");
@@ -67,31 +72,38 @@ export async function runZoneCheck(
   return code;
 }
 
-/** `azimuth zone diff`: what the file would remove from what is served, and add to it. */
+/**
+ * Runs `azimuth zone diff`: prints the records that the file would remove from the served zone, and
+ * add to it.
+ */
 export async function runZoneDiff(
   context: ServerContext<ZoneActions>,
   request: MasterFile,
 ): Promise<number> {
   const { terminal, actions } = context;
   const reply = await fetchDocument(context, zonePath(request.apex));
-  if ("code" in reply) return troubleOf(reply.code);
+  if ("code" in reply) return toDiffErrorCode(reply.code);
   const status = (await actions.readers()).zones([reply.document])?.[0];
+
   const dump = await fetchDocument(context, `${zonePath(request.apex)}/file`);
-  if ("code" in dump) return troubleOf(dump.code);
+  if ("code" in dump) return toDiffErrorCode(dump.code);
   const served = dump.document;
   if (status === undefined || typeof served !== "string")
-    return troubleOf(printUnreadable(context));
+    return toDiffErrorCode(printUnreadable(context));
+
   const { steered } = status;
   const { faults, lines } = await actions.diffZone({ ...request, served, steered });
   if (lines === null) {
     printFaults(context, faults);
-    return troubleOf(exitCodes.NEGATIVE);
+    return toDiffErrorCode(exitCodes.NEGATIVE);
   }
-  if (context.json) terminal.out(jsonText(diffDocument(status, lines)));
+
+  if (context.json) terminal.out(jsonText(buildDiffDocument(status, lines)));
   else {
     const colour = isColoured(terminal, "out", context.color);
-    // In one piece: a file of another zone differs in every line, and each write is a call.
-    terminal.out(lines.map((line) => `${diffLine(line, colour)}\n`).join(""));
+    // The lines are written at once: a file of another zone differs in every line, and each write
+    // is a system call.
+    terminal.out(lines.map((line) => `${formatDiffLine(line, colour)}\n`).join(""));
     if (steered.length > 0) {
       terminal.err(
         `azimuth: not compared, because policies answer these names: ${steeredText(status)}\n`,
@@ -103,17 +115,26 @@ export async function runZoneDiff(
 
 type Lines = NonNullable<ZoneDiffReport["lines"]>;
 
-function diffLine({ sign, text }: Lines[number], colour: boolean): string {
+function formatDiffLine({ sign, text }: Lines[number], colour: boolean): string {
   return paint(`${sign} ${text}`, sign === "-" ? "bad" : "good", colour);
 }
 
-function diffDocument({ zone, steered }: ZoneStatus, lines: Lines): object {
-  const those = (sign: string) => lines.filter((one) => one.sign === sign).map(({ text }) => text);
-  return { zone, differences: lines.length, removed: those("-"), added: those("+"), steered };
+function buildDiffDocument({ zone, steered }: ZoneStatus, lines: Lines): object {
+  const linesWithSign = (sign: string) =>
+    lines.filter((line) => line.sign === sign).map(({ text }) => text);
+  return {
+    zone,
+    differences: lines.length,
+    removed: linesWithSign("-"),
+    added: linesWithSign("+"),
+    steered,
+  };
 }
 
-/** Exit code 1 of `diff` means that there are differences, so nothing else may end with it. */
-function troubleOf(code: number): number {
+/**
+ * Turns a failure's exit code 1 into 2, because for `diff` code 1 means that there are differences.
+ */
+function toDiffErrorCode(code: number): number {
   return code === exitCodes.NEGATIVE ? exitCodes.USAGE : code;
 }
 
@@ -150,24 +171,28 @@ export function runZoneAction(
 }
 
 /** States of a zone that does not serve the content of its file. */
-const UNSOUND: readonly ZoneStatus["state"][] = ["stale", "failed", "expired"];
+const FAULTY_STATES: readonly ZoneStatus["state"][] = ["stale", "failed", "expired"];
 
-/** All zones, or all about the one that is named; `strict`: an unsound one is a negative answer. */
+/**
+ * Prints all zones, or the details of one. With `strict`, the exit code is 1 if a zone is in one of
+ * `FAULTY_STATES`.
+ */
 export function runZones(
   context: ServerContext,
   zone: string | undefined,
   strict = false,
 ): Promise<number> {
-  const codeOf = (list: readonly ZoneStatus[]): number =>
-    strict && list.some(({ state }) => UNSOUND.includes(state))
+  const chooseExitCode = (list: readonly ZoneStatus[]): number =>
+    strict && list.some(({ state }) => FAULTY_STATES.includes(state))
       ? exitCodes.NEGATIVE
       : exitCodes.GOOD;
+
   if (zone === undefined) {
     return ask(context, {
       path: "/api/v1/zones",
       read: ({ zones }) => zones,
       print: zonesText,
-      code: codeOf,
+      code: chooseExitCode,
     });
   }
   return ask(context, {
@@ -177,7 +202,7 @@ export function runZones(
       (value) =>
         zones([value])?.[0] ?? null,
     print: (document, colour) => zoneText(document, Date.now(), colour),
-    code: (document) => codeOf([document]),
+    code: (document) => chooseExitCode([document]),
   });
 }
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The settings, attributes and found records of a zone as clients write and read them. */
+/**
+ * The zod schemas of this feature's API documents: settings and attributes of a zone, results of
+ * imports, rows of the record search, and transfers.
+ */
 import * as z from "zod";
 import { deferLooseObject, deferStrictObject } from "../../base/common/deferred-object.ts";
 import type { Plain } from "../../base/common/plain.ts";
@@ -9,18 +12,21 @@ import { LIST_MAX, transferShape } from "../../steering/resource/schema/schema-t
 
 const ATTRIBUTES_MAX = 64;
 
-const servers = (max: number, doc: string) =>
+const serverListShape = (max: number, doc: string) =>
   z
     .array(z.string().min(1).max(255))
     .max(max)
     .optional()
     .describe(`${doc} Each is the id of a remote, an address, or an address with a port.`);
 
-/** Access rules are texts or mappings, which a message of gRPC cannot express. */
+/**
+ * Marks a field as JSON text in gRPC. Access rules are strings or mappings, which a gRPC message
+ * cannot express.
+ */
 const asJson = (doc: string) => ({ description: `${doc} Over gRPC: JSON text.`, "x-json": true });
 
 export const settingsShape = deferStrictObject(() => ({
-  primaries: servers(LIST_MAX.primaries, "Servers from which the zone is transferred."),
+  primaries: serverListShape(LIST_MAX.primaries, "Servers from which the zone is transferred."),
   key: reference("TSIG key for the servers that are given by address.").optional(),
   catalog: z
     .boolean()
@@ -29,13 +35,16 @@ export const settingsShape = deferStrictObject(() => ({
       "The zone is a catalog (RFC 9432), and its members are served with these settings. It needs `primaries`.",
     ),
   ...transferShape,
-  notify: servers(LIST_MAX.notify, "Servers that receive a NOTIFY when the zone has changed."),
+  notify: serverListShape(
+    LIST_MAX.notify,
+    "Servers that receive a NOTIFY when the zone has changed.",
+  ),
 })).meta(asJson("As in an entry of `zones`. What is not given comes from `zoneDefaults`."));
 
 export const attributesShape = z
   .record(z.string().regex(/^[A-Za-z][\w.-]{0,63}$/), z.string().max(1024))
   .refine(
-    (all) => Object.keys(all).length <= ATTRIBUTES_MAX,
+    (attributes) => Object.keys(attributes).length <= ATTRIBUTES_MAX,
     `has more than ${ATTRIBUTES_MAX} entries`,
   )
   .describe(

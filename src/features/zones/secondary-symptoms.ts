@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Zones whose secondaries do not get what this server answers with, for the list of troubles. */
+/**
+ * Reports zones whose secondaries do not get the data that this server answers with: their
+ * transfers are refused because of steered names, or the records have changed without a new serial.
+ * The symptoms go to the list of troubles.
+ */
 
 import { listUnraisedSerials } from "../../reconciler/jobs/unraised-serials.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
@@ -7,7 +11,10 @@ import type { Symptom } from "../../state/documents/symptom.ts";
 
 const RESTEERED = "its steered names have other records, but the serial is the same";
 
-/** `refused`: by apex, the last secondary that was refused for the zone's steered names. Mended zones are deleted from it. */
+/**
+ * `refused` has, by apex, the last secondary that was refused because of the zone's steered names.
+ * An entry is deleted here once the zone's settings no longer cause the refusal.
+ */
 export function* secondarySymptoms(
   { loop, review }: Pick<Host, "loop" | "review">,
   refused: Map<string, string>,

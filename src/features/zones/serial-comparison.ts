@@ -2,13 +2,14 @@
 /**
  * Finds the secondary zones whose serials differ among the servers of a cluster.
  *
- * A server may have 100,000 of them, so it reports only one digest of all its serials. While these
- * digests differ, a voter narrows the difference down by two surveys: first the digests of BUCKETS
- * groups of zones, then the serials in a few groups that differ.
+ * A server may have 100,000 such zones, so it reports only one digest of all its serials. While
+ * these digests differ, a voter narrows the difference down by two surveys (questions to all
+ * servers): first for the digests of BUCKETS groups of zones, then for the serials in a few groups
+ * that differ.
  *
- * Servers transfer at their own pace. So a difference counts only if a server still has the same old
- * serial at the next comparison. Then all servers are told to ask their primaries, which repairs a
- * NOTIFY that one of them has missed.
+ * Servers transfer at their own pace. So a difference counts only if a server still has the same
+ * old serial at the next comparison. Then all servers are made to query their primaries, which
+ * repairs a NOTIFY that one of them has missed.
  */
 
 import { hashText, mixHash } from "../../base/common/hash.ts";
@@ -18,7 +19,10 @@ import type { Note, SerialsQuestion, Survey, SurveyPart } from "../../state/docu
 import type { SerialDifference } from "../../state/revision/served.ts";
 
 const BUCKETS = 256;
-/** A comparison takes buckets until it has so many zones to check again, and so many others. */
+/**
+ * A comparison takes buckets until they hold this many zones. The limit applies separately to the
+ * buckets that are checked again and to the others.
+ */
 const COMPARED_MAX = 300;
 /** How often the digests in the reports are read. Milliseconds. */
 const CHECK_MS = 3000;
@@ -44,7 +48,7 @@ export class SerialDigests {
     }
   }
 
-  /** Undefined without zones. */
+  /** Returns the digest of all serials, or undefined if there are no zones. */
   digestAll(): string | undefined {
     if (this.#buckets.every(({ serials }) => serials.size === 0)) return undefined;
     return (this.#buckets.reduce((all, { digest }) => all ^ digest, 0) >>> 0).toString(16);
@@ -54,7 +58,11 @@ export class SerialDigests {
     return this.#buckets[bucket]?.serials.size ?? 0;
   }
 
-  /** Each key is a subject and its value, so servers that agree share a note. */
+  /**
+   * Answers a survey with one empty note for each `<bucket> <digest>`, or for each `<zone>
+   * <serial>` of the requested buckets. The survey merges equal keys, which groups the servers that
+   * agree.
+   */
   answer({ buckets }: SerialsQuestion): SurveyPart {
     const keys = this.#buckets.flatMap(({ serials, digest }, bucket) => {
       if (buckets === undefined) return serials.size === 0 ? [] : [`${bucket} ${digest}`];
@@ -65,12 +73,12 @@ export class SerialDigests {
   }
 }
 
-interface Surroundings {
+interface ComparisonDependencies {
   readonly own: SerialDigests;
-  /** What the servers and followers have reported as `digestAll`. */
+  /** Returns the result of `digestAll` from the report of each server and follower. */
   listDigests(): Promise<readonly string[]>;
   survey(question: SerialsQuestion): Promise<Pick<Survey, "notes" | "freshMs">>;
-  /** Has all servers ask the primaries of these zones. */
+  /** Makes all servers query the primaries of these zones. */
   wakeAll(zones: NotifiedZones): void;
   now(): number;
 }
@@ -79,42 +87,43 @@ export class SerialComparison {
   /** The differences that two comparisons in a row have found. */
   lasting: readonly SerialDifference[] = [];
 
-  readonly #around: Surroundings;
-  #found: readonly SerialDifference[] = [];
-  /** The zones of `#found` that are new or lasting. */
+  readonly #dependencies: ComparisonDependencies;
+  /** The differences that the last comparison found. */
+  #differences: readonly SerialDifference[] = [];
+  /** The zones of `#differences` that are new or lasting. */
   #suspects: readonly string[] = [];
-  /** Of all servers, at the last check. */
+  /** The digests of all servers at the last check, sorted and joined. */
   #digests = "";
   #checkAt = 0;
   #compareAt = 0;
   #pauseMs = CHECK_MS;
-  /** No comparison may come before this, because of what the last one has cost. */
-  #restedAt = 0;
+  /** The earliest time of the next comparison that the cost of the last one allows. */
+  #notBefore = 0;
   #nextBucket = 0;
 
-  constructor(around: Surroundings) {
-    this.#around = around;
+  constructor(dependencies: ComparisonDependencies) {
+    this.#dependencies = dependencies;
   }
 
   /** Resolves when a check that was due has ended. */
   async tick(): Promise<void> {
-    const { own, now } = this.#around;
+    const { own, now } = this.#dependencies;
     if (now() < this.#checkAt) return;
 
     this.#checkAt = Number.POSITIVE_INFINITY;
     try {
-      const digests = own.digestAll() === undefined ? [] : await this.#around.listDigests();
+      const digests = own.digestAll() === undefined ? [] : await this.#dependencies.listDigests();
       this.#noteDigests(digests.toSorted().join());
 
       if (new Set(digests).size <= 1) this.#forgetDifferences();
-      else if (now() >= Math.max(this.#compareAt, this.#restedAt)) await this.#compare();
+      else if (now() >= Math.max(this.#compareAt, this.#notBefore)) await this.#compare();
     } finally {
       this.#checkAt = now() + CHECK_MS;
     }
   }
 
   #forgetDifferences(): void {
-    this.#found = [];
+    this.#differences = [];
     this.#suspects = [];
     this.lasting = [];
   }
@@ -127,33 +136,39 @@ export class SerialComparison {
   }
 
   async #compare(): Promise<void> {
-    const { survey, wakeAll, now } = this.#around;
+    const { survey, wakeAll, now } = this.#dependencies;
     const digests = await survey({ topic: "serials" });
     const buckets = this.#chooseBuckets([...findDisagreements(digests).keys()].map(Number));
     const serials = buckets.length === 0 ? null : await survey({ topic: "serials", buckets });
 
-    const before = new Map(this.#found.map((one) => [one.zone, one.serials.at(-1)!.serial]));
-    this.#found = serials === null ? [] : listDifferences(serials);
-    this.lasting = this.#found.filter((one) => before.get(one.zone) === one.serials.at(-1)!.serial);
-    const added = this.#found.filter(({ zone }) => !before.has(zone));
+    // The serials of a difference are sorted from newest to oldest.
+    const oldestSerialsBefore = new Map(
+      this.#differences.map((difference) => [difference.zone, difference.serials.at(-1)!.serial]),
+    );
+    this.#differences = serials === null ? [] : listDifferences(serials);
+    this.lasting = this.#differences.filter(
+      (difference) =>
+        oldestSerialsBefore.get(difference.zone) === difference.serials.at(-1)!.serial,
+    );
+    const added = this.#differences.filter(({ zone }) => !oldestSerialsBefore.has(zone));
     this.#suspects = [...this.lasting, ...added].map(({ zone }) => zone);
-    wakeAll(this.lasting.map((one) => [one.zone, one.serials[0]!.serial]));
+    wakeAll(this.lasting.map((difference) => [difference.zone, difference.serials[0]!.serial]));
 
-    this.#restedAt = now() + digests.freshMs + (serials?.freshMs ?? 0);
+    this.#notBefore = now() + digests.freshMs + (serials?.freshMs ?? 0);
     this.#compareAt = now() + this.#pauseMs;
     this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS_MAX);
   }
 
   /**
-   * Differences that are new or lasting are compared again. The other buckets take turns, so that busy
-   * zones hide no stuck one.
+   * Chooses the buckets to compare. Those with new or lasting differences are compared again. The
+   * others take turns, so that zones that change often cannot hide one that is stuck.
    */
   #chooseBuckets(differing: readonly number[]): number[] {
-    const again = new Set(this.#suspects.map(findBucket));
+    const suspectBuckets = new Set(this.#suspects.map(findBucket));
     const distance = (bucket: number): number => (bucket + BUCKETS - this.#nextBucket) % BUCKETS;
-    const others = differing.filter((bucket) => !again.has(bucket));
+    const others = differing.filter((bucket) => !suspectBuckets.has(bucket));
 
-    const repeated = this.#limitBuckets(differing.filter((bucket) => again.has(bucket)));
+    const repeated = this.#limitBuckets(differing.filter((bucket) => suspectBuckets.has(bucket)));
     const fresh = this.#limitBuckets(others.sort((a, b) => distance(a) - distance(b)));
     if (fresh.length > 0) this.#nextBucket = (fresh.at(-1)! + 1) % BUCKETS;
     return [...repeated, ...fresh];
@@ -165,7 +180,7 @@ export class SerialComparison {
     for (const bucket of buckets) {
       if (zoneCount >= COMPARED_MAX) break;
       chosen.push(bucket);
-      zoneCount += this.#around.own.countZones(bucket);
+      zoneCount += this.#dependencies.own.countZones(bucket);
     }
     return chosen;
   }
@@ -179,11 +194,19 @@ function hashSerial(apex: string, serial: number): number {
   return mixHash(hashText(0, `${serial} ${apex}`));
 }
 
-/** The subjects that have several values, with the servers that have each value. */
+/**
+ * Returns each subject (a bucket or a zone) for which the servers report different values, with the
+ * servers that report each value.
+ */
 function findDisagreements({ notes }: Pick<Survey, "notes">) {
   const values = Array.from(notes, ([key, { servers, count }]) => {
-    const at = key.lastIndexOf(" ");
-    return { subject: key.slice(0, at), value: Number(key.slice(at + 1)), servers, count };
+    const separator = key.lastIndexOf(" ");
+    return {
+      subject: key.slice(0, separator),
+      value: Number(key.slice(separator + 1)),
+      servers,
+      count,
+    };
   });
   const bySubject = Map.groupBy(values, ({ subject }) => subject);
   return new Map([...bySubject].filter(([, group]) => group.length > 1));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The warnings of `azimuth check` that show only when a change is served, since they need the signer, the settings
- * of the zone or other zones. So a dry run lacks them.
+ * Finds the warnings of `azimuth check` that can be computed only after a change is served, because
+ * they need the signer, the settings of the zone, or other zones. So a dry run lacks them.
  */
 
 import { childZones } from "../../reconciler/live-review/signing.ts";
@@ -13,6 +13,7 @@ import { currentRoot } from "../../serving/table/publish.ts";
 import type { Rights } from "../../steering/resource/types.ts";
 import { limitAliases } from "./foreign-zones.ts";
 
+/** Warns of each of these ALIAS targets that yields no address. */
 export function findFailingAliases(
   host: Host,
   apex: string,
@@ -26,24 +27,30 @@ export function findFailingAliases(
 }
 
 interface Scope {
-  /** False for a change that `concernsSigning` denies, which should not pay for reading the zone. */
+  /**
+   * False if no changed record passes `concernsSigning`. Such a change skips the costly reading of
+   * the zone.
+   */
   readonly readsZone: boolean;
-  /** Other zones are named only if they pass. */
+  /** A warning names another zone only if that zone passes this test. */
   readonly isShown?: ((apex: string) => boolean) | undefined;
 }
 
-/** To be called before a change. Afterwards its result lists the warnings that are new. */
+/**
+ * Records the signing warnings before a change. The returned function, called after the change,
+ * lists the new ones.
+ */
 export function watchSigningWarnings(host: Host, apex: string, scope: Scope): () => string[] {
-  const list = () => [
+  const listWarnings = () => [
     ...listSignerWarnings(host, apex),
     ...(scope.readsZone ? checkSignedZone(host, apex, scope.isShown) : []),
   ];
 
-  const known = new Set(list());
-  return () => list().filter((warning) => !known.has(warning));
+  const known = new Set(listWarnings());
+  return () => listWarnings().filter((warning) => !known.has(warning));
 }
 
-/** The reply to an UPDATE has no room for warnings. */
+/** Logs the warnings after an UPDATE, whose reply cannot carry them. */
 export function logServedFindings(host: Host, zone: string, targets: AliasTargets): void {
   const warnings = [
     ...findFailingAliases(host, zone, targets),

@@ -138,9 +138,9 @@ export const service = defineService("zones", (host): ZoneService => {
   /** The last report of the transfer thread on each secondary zone, by apex. */
   const secondaries = new Map<string, SecondaryStatus>();
   const refusedSecondaries = new Map<string, string>();
-  const inCluster = hasCluster ? createClusterSecondaries(host, secondaries) : null;
+  const clusterSecondaries = hasCluster ? createClusterSecondaries(host, secondaries) : null;
   const exchanges = createExchanges(host);
-  const rebase = createRebases(host);
+  const startDueRebases = createRebases(host);
   const settingsLags = createSettingsLags(host);
   const handOver = createHandover(host);
   const foreignSignatures = watchForeignSignatures(memory);
@@ -155,14 +155,14 @@ export const service = defineService("zones", (host): ZoneService => {
     },
     storeLags: () => [...loop.rows.lags(), ...settingsLags.list(), ...listUnpublishedZones(host)],
     tick() {
-      rebase();
+      startDueRebases();
       // If the zones could not be read from the store, this tries again.
       if (host.storedZones.take([])) configuration.apply();
       handOver();
-      inCluster?.tick();
+      clusterSecondaries?.tick();
     },
     onTransfer(report) {
-      inCluster?.onTransfer(report);
+      clusterSecondaries?.onTransfer(report);
       if (report.kind === "flushed") actions.flushed(report.apex, report.reason);
       if (report.kind === "exchange") exchanges.reported(report.apex, report.exchange);
       if (report.kind === "names-ended") logLostAliasTargets(host, report.apex, report.aliases);
@@ -178,14 +178,14 @@ export const service = defineService("zones", (host): ZoneService => {
       overridden: host.storedZones.preview(state).overridden,
       broken: host.storedZones.brokenBy(state),
     }),
-    surveyPart: (question) => inCluster?.surveyPart(question) ?? lacksPart(host, question),
-    reportPart: () => inCluster?.reportPart() ?? {},
+    surveyPart: (question) => clusterSecondaries?.surveyPart(question) ?? lacksPart(host, question),
+    reportPart: () => clusterSecondaries?.reportPart() ?? {},
     metrics: () => [...catalogFamilies(host), ...zoneFamilies(host, secondaries)],
     warnings: () => [...catalogs.warnings(), ...host.storedZones.warnings()],
     *symptoms() {
       yield* zoneSymptoms(host, secondaries, foreignSignatures(Date.now()));
       yield* secondarySymptoms(host, refusedSecondaries);
-      yield* inCluster?.listSymptoms() ?? [];
+      yield* clusterSecondaries?.listSymptoms() ?? [];
     },
 
     *zones(after = "", steeredMax = undefined) {
@@ -196,8 +196,8 @@ export const service = defineService("zones", (host): ZoneService => {
       }
     },
     zoneStatus: (zone, steeredMax) => createStatuses(host, secondaries, steeredMax)(zone),
-    search: async (...given) =>
-      finishInSlices((await import("./zone-search.ts")).searchZones(host, secondaries, ...given)),
+    search: async (...args) =>
+      finishInSlices((await import("./zone-search.ts")).searchZones(host, secondaries, ...args)),
     steeredIn: (apex) => (zoneAt(apex) ? namesIn(zoneAt(apex)!.steered) : null),
     transfers: async (apex) => (zoneAt(apex) ? exchanges.describe(zoneAt(apex)!) : null),
 
@@ -208,10 +208,10 @@ export const service = defineService("zones", (host): ZoneService => {
       const zone = zoneAt(apex);
       return zone === undefined ? null : describeZone(host, zone);
     },
-    createZone: async (...given) => (await loadZoneChanges()).createZone(host, ...given),
-    changeZone: async (...given) => (await loadZoneChanges()).changeZone(host, ...given),
-    deleteZone: async (...given) => (await loadZoneChanges()).deleteZone(host, ...given),
-    readImport: async (...given) => (await import("./import-plan.ts")).readImport(host, ...given),
+    createZone: async (...args) => (await loadZoneChanges()).createZone(host, ...args),
+    changeZone: async (...args) => (await loadZoneChanges()).changeZone(host, ...args),
+    deleteZone: async (...args) => (await loadZoneChanges()).deleteZone(host, ...args),
+    readImport: async (...args) => (await import("./import-plan.ts")).readImport(host, ...args),
     refusesHarm: (force, prefer = "") =>
       !force &&
       (configuration.state.loaded.node.requireForce === true || PREFERS_REFUSAL.test(prefer)),
@@ -219,7 +219,7 @@ export const service = defineService("zones", (host): ZoneService => {
 
     ...createRecordReaders(host),
     limitStatus: (status, rights) => limitStatus(host, status, rights),
-    changeRecords: (...given) => changeRecords(host, ...given),
+    changeRecords: (...args) => changeRecords(host, ...args),
     servedSerial(zone, serial) {
       const offset = loop.signing.factsOf(zone)?.serialOffset;
       return offset ? serialAdd(serial, offset) : undefined;
@@ -232,12 +232,12 @@ export const service = defineService("zones", (host): ZoneService => {
 async function changeRecords(
   host: Host,
   zone: string,
-  given: RecordsChange,
+  request: RecordsChange,
 ): Promise<ChangeResult | null> {
   if (!host.loop.core.zones.has(zone)) return null;
 
-  const change = { records: [], author: { by: given.by }, ...given };
-  const isShown = createReadTest(given);
+  const change = { records: [], author: { by: request.by }, ...request };
+  const isShown = createReadTest(request);
   const readsZone = [...change.sets, ...change.records].some(concernsSigning);
   const listSigningWarnings = watchSigningWarnings(host, zone, { readsZone, isShown });
   const { hasDanglingTarget, ...result } = await changeReviewed(host, zone, change);
@@ -246,9 +246,9 @@ async function changeRecords(
   const warnings = [
     ...(result.aliases ? reviewAliases(host, result.aliases, isShown) : []),
     // A dangling target has a warning already, which this one would repeat.
-    ...(isDone && !hasDanglingTarget ? checkNewAliases(host, zone, given, result) : []),
+    ...(isDone && !hasDanglingTarget ? checkNewAliases(host, zone, request, result) : []),
     ...(isDone ? listSigningWarnings() : []),
-    ...(await host.rollout.losses(zone, () => changedTypes(result), !given.dryRun)),
+    ...(await host.rollout.losses(zone, () => changedTypes(result), !request.dryRun)),
   ];
   if (warnings.length === 0) return result;
   return { ...result, warnings: [...(result.warnings ?? []), ...warnings] };

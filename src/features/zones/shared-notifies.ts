@@ -3,11 +3,12 @@
  * Passes accepted NOTIFY messages on to the whole cluster. A primary often knows one address for all
  * servers, so its NOTIFY reaches only one of them.
  *
- * They travel as the question of a survey, which reaches all voters and followers without the log or
- * the store, also through servers of earlier versions. A receiver only asks its own primaries.
+ * They travel as the question of a survey, which reaches all voters and followers without the log
+ * or the store, even through servers of earlier versions. A receiver only queries its own
+ * primaries.
  *
  * Invariants
- *   no-loop  What another server has passed on is never passed on again.
+ *   no-loop  A NOTIFY that another server has passed on is never passed on again.
  *   paced    One survey runs at a time, and a pause follows it. NOTIFY messages are merged meanwhile.
  *   bounded  A question names at most NAMED_MAX zones. More are sent as a bitmap of their hashes, which
  *            may wake a few other zones too.
@@ -17,22 +18,25 @@ import { hashText, mixHash } from "../../base/common/hash.ts";
 import type { NotifiedZones } from "../../runtime/dataplane/transfer-link.ts";
 import type { NotifiedQuestion, Survey } from "../../state/documents/survey.ts";
 
-/** So many usual names take about as much room as the bitmap. */
+/** This many names of usual length take about as much room as the bitmap. */
 const NAMED_MAX = 100;
-/** Among 100,000 zones, each bit wakes three. */
+/** The size of the bitmap in octets. With 100,000 zones, each bit stands for three. */
 const BITMAP_SIZE = 4096;
 /** etcd keeps each question until it is compacted, so a flood must not write more than this. */
 const OCTETS_PER_SECOND = 2000;
-/** A primary that notifies every server makes one survey, not one for each. Milliseconds. */
+/**
+ * How long a shared serial is remembered, so that a primary that notifies every server causes only
+ * one survey. Milliseconds.
+ */
 const REMEMBERED_MS = 10_000;
 
-interface Surroundings {
-  /** Of this server. */
+interface NotifyDependencies {
+  /** The name of this server. */
   readonly name: string;
   /** The secondary zones of this server, by apex. */
   readonly secondaries: ReadonlyMap<string, unknown>;
   survey(question: NotifiedQuestion): Promise<Pick<Survey, "freshMs">> | null;
-  /** Has this server ask the primaries of these zones. */
+  /** Makes this server query the primaries of these zones. */
   wake(zones: NotifiedZones): void;
   now(): number;
 }
@@ -41,19 +45,19 @@ interface Surroundings {
 type Serials = Map<string, number | null>;
 
 export class SharedNotifies {
-  readonly #around: Surroundings;
+  readonly #dependencies: NotifyDependencies;
   readonly #outgoing: Serials = new Map();
   readonly #incoming: Serials = new Map();
   #incomingBitmap: Buffer | null = null;
-  /** What all servers were told lately. */
+  /** The serials that were recently passed on to all servers, by this server or another. */
   readonly #shared: Serials = new Map();
   #forgetAt: number;
   #sendAt = 0;
   #round = 0;
 
-  constructor(around: Surroundings) {
-    this.#around = around;
-    this.#forgetAt = around.now() + REMEMBERED_MS;
+  constructor(dependencies: NotifyDependencies) {
+    this.#dependencies = dependencies;
+    this.#forgetAt = dependencies.now() + REMEMBERED_MS;
   }
 
   /** Queues zones for the other servers. */
@@ -64,12 +68,15 @@ export class SharedNotifies {
     }
   }
 
-  /** Takes what a server has passed on. It acts with the next tick, so a flood of questions costs little. */
+  /**
+   * Receives the zones that another server has passed on. They are refreshed at the next tick, so a
+   * flood of questions costs little.
+   */
   take({ from, zones = [], bitmap }: NotifiedQuestion): void {
-    if (from === this.#around.name) return;
+    if (from === this.#dependencies.name) return;
 
     for (const [apex, sent] of zones.slice(0, NAMED_MAX)) {
-      if (!this.#around.secondaries.has(apex)) continue;
+      if (!this.#dependencies.secondaries.has(apex)) continue;
       const serial = sent === null ? null : sent >>> 0;
       addSerial(this.#incoming, apex, serial);
       this.#shared.set(apex, serial);
@@ -79,11 +86,11 @@ export class SharedNotifies {
     if (bitmap === undefined) return;
     this.#incomingBitmap ??= Buffer.alloc(BITMAP_SIZE);
     const octets = Buffer.from(bitmap, "base64").subarray(0, BITMAP_SIZE);
-    for (const [at, octet] of octets.entries()) this.#incomingBitmap[at]! |= octet;
+    for (const [offset, octet] of octets.entries()) this.#incomingBitmap[offset]! |= octet;
   }
 
   tick(): void {
-    const now = this.#around.now();
+    const now = this.#dependencies.now();
     if (now >= this.#forgetAt) {
       this.#shared.clear();
       this.#forgetAt = now + REMEMBERED_MS;
@@ -97,18 +104,18 @@ export class SharedNotifies {
     const bitmap = this.#incomingBitmap;
     this.#incomingBitmap = null;
     if (bitmap !== null) {
-      for (const apex of this.#around.secondaries.keys()) {
+      for (const apex of this.#dependencies.secondaries.keys()) {
         const bit = findBit(apex);
         if (bitmap[bit >> 3]! & (1 << (bit & 7))) this.#incoming.set(apex, null);
       }
     }
 
-    if (this.#incoming.size > 0) this.#around.wake([...this.#incoming]);
+    if (this.#incoming.size > 0) this.#dependencies.wake([...this.#incoming]);
     this.#incoming.clear();
   }
 
   async #sendOutgoing(): Promise<void> {
-    const { name, survey, now } = this.#around;
+    const { name, survey, now } = this.#dependencies;
     const zones = [...this.#outgoing];
     this.#outgoing.clear();
     for (const [apex, serial] of zones) this.#shared.set(apex, serial);
@@ -124,7 +131,10 @@ export class SharedNotifies {
   }
 }
 
-/** Of two different serials neither is kept: a wrong one must not hide the right one. */
+/**
+ * Notes the serial of a zone. Two different serials become null (unknown), because a wrong one must
+ * not hide the right one.
+ */
 function addSerial(serials: Serials, apex: string, serial: number | null): void {
   const isOther = serials.has(apex) && serials.get(apex) !== serial;
   serials.set(apex, isOther ? null : serial);

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The state of a zone, as the list of zones shows it. */
+/**
+ * Builds the status of a zone for the API and `azimuth zones`: its source, serial, state, faults,
+ * transfers, catalog and steered names.
+ */
 
 import { errorsFirst } from "../../base/common/faults.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
@@ -17,7 +20,10 @@ import { findOrigin } from "./resource.ts";
 
 type Secondaries = ReadonlyMap<string, SecondaryStatus>;
 
-/** For one request: answers are counted once. The function gives null if there is no such zone. */
+/**
+ * Returns a function that builds the status of one zone, or null if there is no such zone. It is
+ * made for one request, because the counts of answers are read only once.
+ */
 export function createStatuses(
   host: Host,
   secondaries: Secondaries,
@@ -25,18 +31,20 @@ export function createStatuses(
 ): (apex: string) => ZoneStatus | null {
   const { loop, catalogs } = host;
   const counted = answersByZone(loop.publisher.zoneTallies, readersEnd(host.data)).zones;
-  const answers = new Map(counted.map((one) => [nameToText(one.apex), one.answers]));
+  const answers = new Map(counted.map((tally) => [nameToText(tally.apex), tally.answers]));
+
   return (apex) => {
     const record = loop.core.zones.get(apex);
     if (record === undefined) return null;
+
     const { zone } = record;
     return {
       zone: apex,
-      source: sourceOf(zone),
+      source: classifySource(zone),
       origin: findOrigin(host, zone),
-      secondary: secondaryOf(zone, secondaries),
+      secondary: describeSecondary(zone, secondaries),
       member: catalogs.memberOf(apex),
-      catalog: catalogOf(catalogs.statusOf(apex)),
+      catalog: describeCatalog(catalogs.statusOf(apex)),
       serial: record.serial,
       owners: record.owners,
       file: zone.file,
@@ -44,40 +52,44 @@ export function createStatuses(
       faults: errorsFirst(record.faults).map(faultLine),
       loadedAt: record.loadedAt === null ? null : host.timeText(record.loadedAt),
       answers: answers.get(apex) ?? null,
-      ...steeredOf(zone, steeredMax),
+      ...describeSteeredNames(zone, steeredMax),
       ...host.services.zonePart(apex),
     };
   };
 }
 
-function steeredOf(zone: Zone, max: number): Pick<ZoneStatus, "steered" | "steeredCount"> {
-  const first = [...namesIn(zone.steered).take(max)];
-  const steered = first.map(({ owner, types, policy }) => ({ owner, types, policy }));
+function describeSteeredNames(
+  zone: Zone,
+  max: number,
+): Pick<ZoneStatus, "steered" | "steeredCount"> {
+  const shownNames = [...namesIn(zone.steered).take(max)];
+  const steered = shownNames.map(({ owner, types, policy }) => ({ owner, types, policy }));
   const steeredCount = countNames(zone.steered);
   return steeredCount > steered.length ? { steered, steeredCount } : { steered };
 }
 
-function sourceOf({ transfer, forward, isFromApi }: Zone): ZoneStatus["source"] {
+function classifySource({ transfer, forward, isFromApi }: Zone): ZoneStatus["source"] {
   if (forward !== undefined) return "forward";
   if (transfer.primaries.length > 0) return "secondary";
   return isFromApi || transfer.allowUpdate.length > 0 ? "dynamic" : "file";
 }
 
-function secondaryOf(zone: Zone, secondaries: Secondaries): ZoneStatus["secondary"] {
+function describeSecondary(zone: Zone, secondaries: Secondaries): ZoneStatus["secondary"] {
   const status = secondaries.get(zone.apex);
-  if (status === undefined || sourceOf(zone) !== "secondary") return null;
-  const time = (ms: number | null): string | null => (ms ? new Date(ms).toISOString() : null);
+  if (status === undefined || classifySource(zone) !== "secondary") return null;
+
+  const formatTime = (ms: number | null): string | null => (ms ? new Date(ms).toISOString() : null);
   return {
     primary: status.primary,
     busy: status.busy,
     error: status.lastError,
-    confirmedAt: time(status.confirmedAt),
-    nextAt: time(status.nextAt),
-    expiresAt: time(status.expiresAt),
+    confirmedAt: formatTime(status.confirmedAt),
+    nextAt: formatTime(status.nextAt),
+    expiresAt: formatTime(status.expiresAt),
   };
 }
 
-function catalogOf(status: CatalogStatus | null): ZoneStatus["catalog"] {
+function describeCatalog(status: CatalogStatus | null): ZoneStatus["catalog"] {
   if (status === null) return null;
   const clashes = status.clashes.map(({ zone, owner }) => ({ zone, owner }));
   return { ...status, clashes };

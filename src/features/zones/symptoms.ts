@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Zones that are not served as they should be, for the list of troubles. */
+/**
+ * Lists the symptoms of zones that are loading, stale, failed, expired or not refreshed from their
+ * primaries. The feature `troubles` collects the symptoms of all services.
+ */
 import { mainFault } from "../../base/common/faults.ts";
 import { phaseOf } from "../../reconciler/core/serving.ts";
 import { isAwaited } from "../../reconciler/core/state.ts";
@@ -8,22 +11,29 @@ import type { Host } from "../../reconciler/service-host/service.ts";
 import type { SecondaryStatus } from "../../runtime/dataplane/transfer-link.ts";
 import { type Symptoms, warned } from "../../state/documents/symptom.ts";
 
-/** Zones between two pauses. The number of pauses also decides how soon the next look begins. */
-const STEP = 10;
+/**
+ * The generator yields null, a pause, after this many loading zones. The number of pauses also
+ * decides how soon the next collection begins.
+ */
+const ZONES_PER_PAUSE = 10;
 
 export function* zoneSymptoms(
   { loop, catalogs, storedZones }: Host,
   secondaries: ReadonlyMap<string, SecondaryStatus>,
-  ofSignatures: Symptoms,
+  signatureSymptoms: Symptoms,
 ): Symptoms {
-  yield* ofSignatures;
+  yield* signatureSymptoms;
   yield* warned("catalogs", catalogs.warnings());
   yield* warned("stored-changes", storedZones.warnings());
+
   const { unsettled } = loop.core.zones;
   let count = 0;
   for (const record of unsettled.values()) {
     const [subject, phase] = [record.zone.apex, phaseOf(loop.core, record)];
     if (record.zone.forward !== undefined || phase === "loaded") continue;
+
+    // A zone that is loading, or waits for its first transfer, is only counted unless a transfer
+    // has failed.
     const { lastError = null, expiresAt = null } = secondaries.get(subject) ?? {};
     const isFirstTransfer =
       phase === "failed" &&
@@ -32,24 +42,27 @@ export function* zoneSymptoms(
       isAwaited(loop.core, { apex: subject, faults: record.faults });
     if ((phase === "loading" || isFirstTransfer) && lastError === null) {
       count += 1;
-      if (count % STEP === 0) yield null;
+      if (count % ZONES_PER_PAUSE === 0) yield null;
       continue;
     }
+
     const fault = mainFault(record.phase === "loaded" ? loop.core.refusal : record.faults);
-    const details = lastError !== null ? [lastError] : fault ? [faultText(fault)] : [];
-    const hasEnded = phase === "expired" && expiresAt !== null && expiresAt <= Date.now();
-    const kind =
-      phase !== "loading"
-        ? (`zone-${phase}` as const)
-        : record.inForce
-          ? "zone-unrefreshed"
-          : "zone-failed";
-    yield { kind, subject, details, sinceMs: hasEnded ? expiresAt : undefined };
+    let details: string[] = [];
+    if (lastError !== null) details = [lastError];
+    else if (fault) details = [faultText(fault)];
+
+    const hasExpired = phase === "expired" && expiresAt !== null && expiresAt <= Date.now();
+    const kindWhileLoading = record.inForce ? "zone-unrefreshed" : "zone-failed";
+    const kind = phase === "loading" ? kindWhileLoading : (`zone-${phase}` as const);
+    yield { kind, subject, details, sinceMs: hasExpired ? expiresAt : undefined };
   }
   if (count > 0) yield { kind: "zones-loading", subject: "", details: [], figures: { count } };
+
+  // These secondary zones are served, but their last refresh has failed.
   for (const { apex: subject, lastError, expiresAt } of secondaries.values()) {
     if (lastError === null || unsettled.has(subject)) continue;
-    const end = expiresAt === null ? [] : [`it expires at ${new Date(expiresAt).toISOString()}`];
-    yield { kind: "zone-unrefreshed", subject, details: [[lastError, ...end].join("; ")] };
+    const expiryText =
+      expiresAt === null ? [] : [`it expires at ${new Date(expiresAt).toISOString()}`];
+    yield { kind: "zone-unrefreshed", subject, details: [[lastError, ...expiryText].join("; ")] };
   }
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds before a zone is created or signed whether the table has room for it. */
+/**
+ * Checks, before a zone is created or signed, whether it fits into the table: the shared memory
+ * from which queries are answered.
+ */
 
 import { nameFromText } from "../../dns/protocol/names.ts";
 import type { RRset } from "../../dns/zone/records.ts";
@@ -15,7 +18,10 @@ import { headerOf } from "../../serving/table/table-image.ts";
 import { isToBeSigned } from "../../steering/resource/signing.ts";
 import type { Zone } from "../../steering/resource/types.ts";
 
-/** `sets` are the records of a new primary. Null if the zone fits. */
+/**
+ * Returns a description of the missing room, or null if the zone fits. `sets` are the records of a
+ * new primary.
+ */
 export function findZoneShortage(
   { loop }: Pick<Host, "loop">,
   before: Zone | undefined,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The search for zones as clients write it, and its result. */
+/** The zod schemas of the zone search (zone-search.ts): its query and its result. */
 import * as z from "zod";
 import { deferLooseObject, deferStrictObject } from "../../base/common/deferred-object.ts";
 import type { Plain } from "../../base/common/plain.ts";
@@ -73,7 +73,7 @@ export const searchDocument = {
 
 export type SearchDocument = Plain<z.infer<typeof searchDocument.shape>>;
 
-/** The part that does not depend on the role. */
+/** The part of the result that does not depend on the caller's role. */
 export type FoundZones = Omit<SearchDocument, "mayCreate">;
 
 export const steeredDocument = { name: "ZoneSteeredName", shape: shape.steered.element };

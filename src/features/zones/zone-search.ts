@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds zones by name, kind and state, and puts those with trouble first.
+ * Searches the zones by name, kind and state. The zone that the search text names comes first, then
+ * zones with errors, those with warnings, and the rest.
  *
- * All zones are looked at for each request, so that costs a few lookups in maps that are mostly empty.
- * A status is made only for the zones of one page.
+ * Each request examines all zones, so the work for one zone is only a few lookups in maps that are
+ * mostly empty. A full status is built only for the zones of one page.
  */
 import { domainToASCII } from "node:url";
 import { severityOf } from "../../base/common/faults.ts";
@@ -21,9 +22,9 @@ import type { FoundZones, SearchQuery } from "./zone-search-shapes.ts";
 
 type Secondaries = ReadonlyMap<string, SecondaryStatus>;
 
-/** Zones between two looks at the clock. */
-const STEP = 500;
-/** The first character of a cursor. The name of the zone follows. */
+/** The search yields after this many zones, so that the caller can pause it. */
+const ZONES_PER_YIELD = 500;
+/** The order of the results. A cursor is the digit of a rank, followed by the name of a zone. */
 const RANKS = { named: 0, error: 1, warning: 2, other: 3 } as const;
 
 export function* searchZones(
@@ -34,48 +35,59 @@ export function* searchZones(
 ): Generator<void, FoundZones> {
   const { core } = host.loop;
   const { named, matches } = nameTest(query.find, (apex) => core.zones.has(apex) && isShown(apex));
+
+  // Count all zones, and keep the cursors of the matches after `query.cursor`: up to one more than
+  // a page in each rank.
   const counts = { total: 0, matched: 0, troubled: 0 };
   const [fromRank, after] = [Number(query.cursor[0] ?? 0), query.cursor.slice(1)];
   const byRank: string[][] = [[], [], [], []];
-  let seen = 0;
+  let zoneCount = 0;
   for (const zone of core.desired.zones) {
-    if (++seen % STEP === 0) yield;
+    if (++zoneCount % ZONES_PER_YIELD === 0) yield;
     const { apex } = zone;
     if (!isShown(apex)) continue;
     counts.total += 1;
-    const trouble = troubleOf(host, secondaries, zone);
+
+    const trouble = findWorstTrouble(host, secondaries, zone);
     if (trouble !== null) counts.troubled += 1;
     if (!matches(apex) || !isOfKind(host, zone, query.kind, trouble)) continue;
     if (!isInState(host, apex, query.state, trouble)) continue;
     counts.matched += 1;
+
     const rank = RANKS[apex === named ? "named" : (trouble?.severity ?? "other")];
     const isLater = rank > fromRank || (rank === fromRank && apex > after);
     if (isLater && byRank[rank]!.length <= query.limit) byRank[rank]!.push(`${rank}${apex}`);
   }
-  const keys = byRank.flat();
-  const statusOf = createStatuses(host, secondaries, 0);
+
+  const cursors = byRank.flat();
+  const readStatus = createStatuses(host, secondaries, 0);
   const zones: FoundZones["zones"][number][] = [];
-  for (const key of keys.slice(0, query.limit)) {
+  for (const cursor of cursors.slice(0, query.limit)) {
     yield;
-    // It may have been removed meanwhile.
-    const record = core.zones.get(key.slice(1));
+    // The zone may have been removed during a yield.
+    const record = core.zones.get(cursor.slice(1));
     if (record === undefined) continue;
     const { zone, faults } = record;
-    const warnings = faults.filter((one) => severityOf(one) === "warning").length;
-    zones.push(summaryOf(statusOf(zone.apex)!, troubleOf(host, secondaries, zone), warnings));
+    const warnings = faults.filter((fault) => severityOf(fault) === "warning").length;
+    zones.push(
+      summarizeZone(readStatus(zone.apex)!, findWorstTrouble(host, secondaries, zone), warnings),
+    );
   }
-  return { ...counts, zones, next: keys.length > query.limit ? keys[query.limit - 1]! : "" };
+  return { ...counts, zones, next: cursors.length > query.limit ? cursors[query.limit - 1]! : "" };
 }
 
-/** `named`: the zone of that very name, or else the one that a host of that name belongs to. */
+/**
+ * Creates the test for the search text. `named` is the zone of exactly that name, or else the zone
+ * that contains a host of that name.
+ */
 export function nameTest(find: string, exists: (apex: string) => boolean) {
-  const part = find.trim().toLowerCase().normalize("NFC");
-  const ascii = /^[ -~]*$/.test(part) ? part : domainToASCII(part);
+  const searchText = find.trim().toLowerCase().normalize("NFC");
+  const ascii = /^[ -~]*$/.test(searchText) ? searchText : domainToASCII(searchText);
   const labels = ascii.replace(/\.$/, "").split(".");
   const named =
     ascii === "" ? undefined : labels.map((_, i) => `${labels.slice(i).join(".")}.`).find(exists);
   const matches = (apex: string): boolean =>
-    apex.includes(part) || apex === named || (unicodeOf(apex)?.includes(part) ?? false);
+    apex.includes(searchText) || apex === named || (unicodeOf(apex)?.includes(searchText) ?? false);
   return { named, matches };
 }
 
@@ -85,7 +97,9 @@ function isOfKind(host: Host, zone: Zone, kind: SearchQuery["kind"], trouble: Zo
   if (kind === "secondary") return isSecondary(zone);
   if (kind === "forward") return zone.forward !== undefined;
   if (isToBeSigned(zone)) return true;
-  // Signatures stay for a while after `off`. Without any option they stay too, and that is a trouble.
+
+  // The kind is "signed". A zone keeps its signatures for a while after `dnssec: off`. It also
+  // keeps them if the option is removed, which counts as trouble.
   if (zone.dnssec === undefined && trouble === null) return false;
   return (host.services.zonePart(zone.apex).dnssec?.phase ?? "off") !== "off";
 }
@@ -102,39 +116,41 @@ function isInState(
   return state === (record === undefined ? "loaded" : phaseOf(loop.core, record));
 }
 
-/** The worst that is wrong with a zone. */
-function troubleOf(host: Host, secondaries: Secondaries, zone: Zone): ZoneTrouble | null {
-  const own = ownTrouble(host, secondaries, zone);
-  if (own?.severity === "error") return own;
-  const other = host.services.zoneTrouble(zone.apex);
-  return other?.severity === "error" ? other : (own ?? other);
+/** Returns the most severe problem of a zone, from this service or from another one. */
+function findWorstTrouble(host: Host, secondaries: Secondaries, zone: Zone): ZoneTrouble | null {
+  const loadTrouble = findLoadTrouble(host, secondaries, zone);
+  if (loadTrouble?.severity === "error") return loadTrouble;
+  const serviceTrouble = host.services.zoneTrouble(zone.apex);
+  return serviceTrouble?.severity === "error" ? serviceTrouble : (loadTrouble ?? serviceTrouble);
 }
 
-function ownTrouble({ loop, catalogs }: Host, secondaries: Secondaries, zone: Zone) {
+/** Returns the problem with the loading, the transfers or the catalog of a zone, or null. */
+function findLoadTrouble({ loop, catalogs }: Host, secondaries: Secondaries, zone: Zone) {
   const record = loop.core.zones.unsettled.get(zone.apex);
   const phase = record === undefined ? "loaded" : phaseOf(loop.core, record);
-  const transfer = isSecondary(zone) ? secondaries.get(zone.apex)?.lastError : null;
-  const failure = transfer && `the transfer fails: ${transfer}`;
+  const transferError = isSecondary(zone) ? secondaries.get(zone.apex)?.lastError : null;
+  const failure = transferError && `the transfer fails: ${transferError}`;
+
   if (phase === "loaded" || phase === "loading") {
     const text = failure || (zone.transfer.catalog && catalogs.statusOf(zone.apex)?.broken);
     const isServed = record?.inForce ?? true;
     return text ? ({ severity: isServed ? "warning" : "error", text } as const) : null;
   }
-  // The fault of a secondary without data is only that it has no file.
-  if (
-    isSecondary(zone) &&
-    phase !== "stale" &&
-    record!.faults.every(({ place }) => place.line === 0)
-  )
+
+  // A secondary without data has only the fault that its file is missing, which explains nothing.
+  const lacksTransfer =
+    isSecondary(zone) && phase !== "stale" && record!.faults.every(({ place }) => place.line === 0);
+  if (lacksTransfer)
     return { severity: "error", text: failure || "no transfer has succeeded" } as const;
-  const isError = (one: (typeof loop.core.refusal)[number]) => severityOf(one) === "error";
+
+  const isError = (fault: (typeof loop.core.refusal)[number]) => severityOf(fault) === "error";
   const fault = record!.faults.find(isError) ?? record!.faults[0];
   const cause = fault ?? (record!.waiting === null ? undefined : loop.core.refusal.find(isError));
   const text = cause === undefined ? failure || "" : faultLine(cause);
   return { severity: phase === "stale" ? "warning" : "error", text } as const;
 }
 
-function summaryOf(status: ZoneStatus, trouble: ZoneTrouble | null, warnings: number) {
+function summarizeZone(status: ZoneStatus, trouble: ZoneTrouble | null, warnings: number) {
   const { zone, state, serial, owners, source, origin, dnssec } = status;
   const [steeredCount, answers] = [status.steeredCount ?? 0, status.answers ?? null];
   const figures = { serial, owners, steeredCount, answers, warnings };

@@ -54,10 +54,12 @@ export interface Applied extends ReviewedResult {
 /** Applies the change to `stored`, unless it is refused or a dry run. */
 export function evaluateChange(
   stored: StoredZone,
-  whole: ChangeContext,
+  fullContext: ChangeContext,
   request: ChangeRequest,
 ): Applied {
-  const context = request.rights ? hideForeignZones(whole, request.rights, stored.apex) : whole;
+  const context = request.rights
+    ? hideForeignZones(fullContext, request.rights, stored.apex)
+    : fullContext;
   const oldSteering = createSteering(context.zone.steeredNames);
   const steering = request.steered === undefined ? oldSteering : createSteering(request.steered);
   const view = withoutSteeredRows(stored, oldSteering, steering);
@@ -65,8 +67,8 @@ export function evaluateChange(
   // May this zone, and these names, be changed at all?
   const denial = request.guard?.(view) ?? whyReadOnly(context, request);
   if (denial !== null) return refuse(Rcode.REFUSED, denial);
-  const ofPolicy = checkSteeredNames(request, oldSteering, steering);
-  if (ofPolicy !== null) return ofPolicy;
+  const steeredRefusal = checkSteeredNames(request, oldSteering, steering);
+  if (steeredRefusal !== null) return steeredRefusal;
 
   // Do the conditions of the request hold?
   const serial = stored.serial();
@@ -88,8 +90,10 @@ export function evaluateChange(
 
   // Would the new records be served?
   const { children } = context;
-  const given = request.isStrict ? sets : diff.added.filter(({ owner }) => children.has(owner));
-  const hidden = checkZoneCuts(after, given, children.isZone);
+  const setsToCheck = request.isStrict
+    ? sets
+    : diff.added.filter(({ owner }) => children.has(owner));
+  const hidden = checkZoneCuts(after, setsToCheck, children.isZone);
   if (hidden !== null && request.isStrict && !request.allowsHidden) return hidden;
 
   // Does the change take answers away from clients?
@@ -107,7 +111,7 @@ export function evaluateChange(
 
   const findings = request.author ? listNewFindings(pending, hidden) : [];
   const warnings = [...(hidden ? [hidden.reason] : []), ...harms, ...findings];
-  const done = {
+  const success = {
     rcode,
     outcome: "done",
     reason: "",
@@ -118,7 +122,7 @@ export function evaluateChange(
 
   // Every difference has a new SOA, so without one nothing has changed.
   const soa = diff.added.find(({ type }) => type === Type.SOA);
-  if (soa === undefined) return { ...done, serial, isChange: false };
+  if (soa === undefined) return { ...success, serial, isChange: false };
 
   const error = findZoneError(context, pending);
   if (error !== null) return { ...refuse(Rcode.SERVFAIL, error), about: { field: "data" } };
@@ -127,7 +131,7 @@ export function evaluateChange(
   if (shortage !== null) return refuse(Rcode.REFUSED, shortage);
 
   if (!request.dryRun) stored.apply(diff);
-  return { ...done, serial: soaSerial(soa.rdatas[0]!), isChange: !request.dryRun };
+  return { ...success, serial: soaSerial(soa.rdatas[0]!), isChange: !request.dryRun };
 }
 
 /** Refuses a request that expects another serial, or another version of an RRset. */
@@ -223,14 +227,14 @@ function checkSteeredNames(
 ): Applied | null {
   if (after.names.length === 0) return null;
 
-  const steered = [...sets, ...records].find((item) => {
-    const owner = lowerName(item.owner);
+  const steered = [...sets, ...records].find((change) => {
+    const owner = lowerName(change.owner);
     const [typesBefore, typesAfter] = [before.typesOf(owner), after.typesOf(owner)];
-    const isAdded = "class" in item ? item.class === Class.IN : item.rdatas.length > 0;
-    if (isAdded) return isSteeredAway(typesAfter, item.type);
+    const isAdded = "class" in change ? change.class === Class.IN : change.rdatas.length > 0;
+    if (isAdded) return isSteeredAway(typesAfter, change.type);
 
     // A removal is allowed in the same change in which a policy takes the place of the records.
-    const isRemoved = (type: number): boolean => item.type === Type.ANY || item.type === type;
+    const isRemoved = (type: number): boolean => change.type === Type.ANY || change.type === type;
     return typesAfter.some((type) => typesBefore.includes(type) && isRemoved(type));
   });
   if (steered === undefined) return null;

@@ -48,7 +48,7 @@ interface WaitingRequest {
   readonly resolve: (applied: Applied) => void;
 }
 
-/** Work of `alone`. */
+/** Work that must run while no change of the zone is being stored; see `Commits.alone`. */
 type Job = () => Promise<void>;
 
 type Queue = (WaitingRequest | Job)[];
@@ -56,7 +56,7 @@ type Queue = (WaitingRequest | Job)[];
 interface StoredBatch {
   /** One for each request. */
   readonly results: readonly Applied[];
-  /** The version of the store that has to be served before a client is told "done". */
+  /** The version of the store that must be served before the client gets the outcome "done". */
   readonly made: Made | null;
 }
 
@@ -77,6 +77,7 @@ const NO_CHANGE: ChangeRequest = {
   pin: true,
 };
 
+/** Creates the queues, one for each zone, through which all changes of records pass. */
 export function createCommits(context: TransferContext): Commits {
   /** By apex. A zone has a queue only while `drain` works on it. */
   const queues = new Map<string, Queue>();
@@ -101,7 +102,7 @@ export function createCommits(context: TransferContext): Commits {
 
   return {
     commit: (apex, request) =>
-      withinBudget(
+      commitWithinBudget(
         apex,
         request,
         () => new Promise((resolve) => enqueue(apex, { request, resolve })),
@@ -116,7 +117,7 @@ export function createCommits(context: TransferContext): Commits {
 }
 
 /** Refuses a change before it is stored if the server could not serve it. A small deletion is always made. */
-function withinBudget(apex: string, request: ChangeRequest, commit: () => Promise<Applied>) {
+function commitWithinBudget(apex: string, request: ChangeRequest, commit: () => Promise<Applied>) {
   const { sets, records } = request;
   const volume = measureVolume([
     ...sets,
@@ -261,7 +262,8 @@ async function storeWithRetries(
         deadline += performance.now() - sentAt;
       }
     } else if (prepared.kind === "changes") {
-      // C2: nothing is written, so no conflict would reveal that the store of this server is out of date.
+      // Nothing is written, so no conflict would reveal that the store of this server is out of
+      // date. It has to be confirmed (C2).
       if (isConfirmed) return finishBatch(apex, prepared, null);
       await storeLog.confirm();
       isConfirmed = true;
@@ -328,7 +330,10 @@ async function awaitServed(
   return unserved;
 }
 
-/** C1: an unreachable server is only named. A reachable one that lacks the change makes the request fail. */
+/**
+ * Adds the servers that do not serve the change to its result. An unreachable server is only
+ * listed, but a reachable one makes the request fail (C1).
+ */
 function withUnserved(result: Applied, unserved: readonly Unserved[]): Applied {
   if (unserved.length === 0) return result;
 

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes a zone as it is served into its file, on a single server. The file then says what the rows say,
- * so they leave the store as after any other edit.
+ * Flushes a zone on a single server: writes the zone, as it is served, into its zone file. The file
+ * then contains the changes that were kept as rows of the store, so a rebase (see prepare.ts)
+ * deletes those rows, as after any edit of the file.
  *
  * Invariants
  *   F1  The digest of the new file is in the store before the file is in its place. So whenever the
  *       machine stops, the zone has the same records and the same serial afterwards.
- *   F2  An edit that is not in force is never overwritten.
+ *   F2  An edit of the file that has not been loaded is never overwritten.
  */
 import { createHash } from "node:crypto";
 import { realpathSync, statSync } from "node:fs";
@@ -32,7 +33,7 @@ import {
 import { isPrimary, verifiesZonemd } from "../../../steering/resource/roles.ts";
 import type { Commits } from "./commit.ts";
 
-/** Why it was not done, in words, or null. */
+/** Returns why the zone was not flushed, or null on success. */
 export async function flushZone(
   context: TransferContext,
   commits: Commits,
@@ -42,14 +43,17 @@ export async function flushZone(
   if (zone === undefined) return "the zone does not exist";
   if (!isPrimary(zone) || zone.isFromStore) return "the zone has no file of its own";
   if (verifiesZonemd(zone)) return "the file would no longer match its ZONEMD";
+
   try {
     return await commits.alone(apex, async (settle) => {
       const stamp = stampOf(zone.file);
-      const head = await servedHead(context, zone, settle);
+      const head = await awaitServedHead(context, zone, settle);
       if (typeof head === "string") return head;
       if (isInFile(context, apex, head)) return null;
-      if (!(await rewrite(context, zone, head, stamp)))
+
+      if (!(await rewriteZoneFile(context, zone, head, stamp)))
         return `${zone.file} or its zone changed during the flush: try again`;
+
       context.count(COUNTER_UPDATE_FLUSHED);
       context.log.info({ zone: apex, serial: head.serial }, "updates written to the file");
       await settle();
@@ -61,37 +65,52 @@ export async function flushZone(
   }
 }
 
+/**
+ * Whether the file already contains every change and the current serial, so that there is nothing
+ * to write.
+ */
 function isInFile({ store }: TransferContext, apex: string, { file, serial }: ZoneHead): boolean {
   if (file === null) return true;
-  const first = store.list(zoneScope(apex), RRSET_KEYS, { after: "", limit: 1 });
-  return first.length === 0 && file.serial === serial;
+
+  const firstRows = store.list(zoneScope(apex), RRSET_KEYS, { after: "", limit: 1 });
+  return firstRows.length === 0 && file.serial === serial;
 }
 
-/** The head of the zone, once the table has its file and all its rows; or why it does not. */
-async function servedHead(
+/**
+ * Waits until the zone is served from its current file and all its rows, and returns its head in
+ * the store. Returns the reason as a string if that fails.
+ */
+async function awaitServedHead(
   { store, storeLog, basisOf }: TransferContext,
   { apex, file }: WantedZone,
   settle: () => Promise<unknown>,
 ): Promise<ZoneHead | string> {
   const scope = zoneScope(apex);
-  const first = await basisOf(apex);
-  if (typeof first === "string") return first;
-  if (first?.rebase !== undefined) await settle();
+  const initialBasis = await basisOf(apex);
+  if (typeof initialBasis === "string") return initialBasis;
+  if (initialBasis?.rebase !== undefined) await settle();
+
   const head = readZoneHead(store, scope);
   if (head.file === null) return head;
+
   const [unserved] = await storeLog.served({ version: head.version, scopes: [scope] });
   if (unserved !== undefined) return unserved.reason;
+
   const basis = await basisOf(apex);
   if (typeof basis === "string") return basis;
-  // F2
+
+  // An edit that has not been loaded must not be overwritten (F2).
   const isServed = basis?.file === head.file.digest && !basis.isStale && basis.rebase === undefined;
   return isServed
     ? head
     : `${file} has edits that are not in service yet, and a flush would overwrite them: reload the zone first`;
 }
 
-/** False if the file has changed since `stamp`. Keeps its owner, its mode, and a link to it. */
-async function rewrite(
+/**
+ * Replaces the zone file, and keeps its owner, its mode and any symbolic link to it. Returns false
+ * if the file has changed since `stamp` was taken, or if the store rejects the new digest.
+ */
+async function rewriteZoneFile(
   { watch, memory: { table }, store, storeLog }: TransferContext,
   { apex, file }: WantedZone,
   head: ZoneHead,
@@ -101,6 +120,7 @@ async function rewrite(
   const writer = beginFile(target);
   try {
     writer.takeRights(statSync(target));
+
     const hash = createHash("sha256");
     watch.read((root) => {
       const header = sourceZone(table, root, nameFromText(apex)!)!;
@@ -109,12 +129,14 @@ async function rewrite(
         writer.write(piece);
       }
     });
-    // F1
+
+    // The digest is stored before the new file replaces the old one (F1).
     const writes = [
       putFile(zoneScope(apex), { ...head.file!, flushed: digestOfFiles([hash.digest()]) }),
     ];
     const result = await storeLog.submit({ base: store.head().version, reads: [], writes });
     if (result.kind !== "done" || stampOf(file) !== stamp) return false;
+
     writer.commit();
     return true;
   } finally {

@@ -139,9 +139,11 @@ export function listSteeredNear(
   const hidesNames = (owner: Uint8Array): boolean =>
     view.rrset(owner, Type.DNAME) !== null ||
     (owner.length > view.apex.length && view.rrset(owner, Type.NS) !== null);
-  const own = owners.map((owner) => nameToText(lowerName(owner)));
+  const ownerNames = owners.map((owner) => nameToText(lowerName(owner)));
   const below = owners
     .filter(hidesNames)
     .flatMap((owner) => ownersBelow(names, nameToText(lowerName(owner))));
-  return [...new Set([...own, ...below])].flatMap((name) => namesAt(names, name)).map(steeredOwner);
+  return [...new Set([...ownerNames, ...below])]
+    .flatMap((name) => namesAt(names, name))
+    .map(steeredOwner);
 }

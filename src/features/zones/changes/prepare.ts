@@ -77,7 +77,7 @@ export function prepare(
   try {
     // The table is read first, so that it cannot contain a change that the snapshot of the store lacks.
     return watch.read((root) =>
-      store.consistently(() => prepareAt(context, { zone, basis, root }, requests)),
+      store.consistently(() => prepareFromSnapshot(context, { zone, basis, root }, requests)),
     );
   } catch (error) {
     if (error instanceof TableBehind) return { kind: "behind" };
@@ -86,7 +86,7 @@ export function prepare(
 }
 
 /** Throws `TableBehind` if the table at `root` and the store do not belong together. */
-function prepareAt(
+function prepareFromSnapshot(
   { store, storeLog, memory: { table }, log }: TransferContext,
   { zone, basis, root }: { zone: WantedZone; basis: ZoneBasis; root: number },
   requests: readonly ChangeRequest[],
@@ -99,7 +99,7 @@ function prepareAt(
   if (basis.version > head.version) throw new TableBehind();
   if (basis.version > 0 && basis.resets !== resets) throw new TableBehind();
 
-  // P3
+  // After an edit of the zone file, the rebase comes before any change (P3).
   if (basis.rebase !== undefined) {
     if (basis.version !== head.version) throw new TableBehind();
 
@@ -116,7 +116,7 @@ function prepareAt(
   // A strict zone is checked as a whole.
   if (zone.strict) requireRoom(estimateObjects(measureZone(table, header)));
 
-  // P1: `stored` collects the accepted changes.
+  // `stored` collects the accepted changes, so that each one sees those before it (P1).
   const stored = openStoredZone({ table, header, store, scope, head, basis });
   const children = childrenOf(table, () => root, header.apex, digest);
   const served = zonesInTable(table, root);
@@ -179,8 +179,9 @@ const OUTDATED: Applied = {
 };
 
 /**
- * P2: raises the serial once for each change. A transaction without any put writes the value instead: it
- * would not conflict with itself, so if it were sent twice, it would be committed twice.
+ * Raises the serial by one increment for each change (P2). A transaction that has read the serial
+ * writes its value instead. So does one without any put: it would not conflict with itself, so if
+ * it were sent twice, it would be committed twice.
  */
 function raiseSerial(
   scope: string,
@@ -227,18 +228,22 @@ function claimRebase(
   revision: number,
 ): Omit<Transaction, "base"> | null {
   const row = store.get({ scope, key: CLAIM_KEY })?.value;
-  const own = { name, revision, atMs: Date.now() };
-  const held: typeof own | undefined = row && JSON.parse(Buffer.from(row).toString());
+  const newClaim = { name, revision, atMs: Date.now() };
+  const storedClaim: typeof newClaim | undefined = row && JSON.parse(Buffer.from(row).toString());
 
-  const isClaimed = held?.revision === revision && Math.abs(own.atMs - held.atMs) < CLAIM_MS;
-  if (isClaimed && held.name === name) return null;
+  const isClaimed =
+    storedClaim?.revision === revision && Math.abs(newClaim.atMs - storedClaim.atMs) < CLAIM_MS;
+  if (isClaimed && storedClaim.name === name) return null;
   if (isClaimed) throw new TableBehind();
 
-  const value = new TextEncoder().encode(JSON.stringify(own));
+  const value = new TextEncoder().encode(JSON.stringify(newClaim));
   return { reads: [], writes: [{ kind: "put", scope, key: CLAIM_KEY, value }] };
 }
 
-/** P3: deletes the rows that the new file overrides, so that they cannot come back with the old file. */
+/**
+ * Prepares the rebase (P3). It deletes the rows that the new file overrides, so that they cannot
+ * come back with the old file.
+ */
 function prepareRebase(scope: string, basis: ZoneBasis): Omit<Transaction, "base"> {
   const { dropped, fileSerial, puts = [] } = basis.rebase!;
   const deletions: Write[] =

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reviews a change of records that has an author. Harms, such as a name that loses its last address, can need
- * force. Findings are the new warnings of `azimuth check`.
+ * Reviews a change of records that has an author. The review yields two kinds of warnings. A harm
+ * takes answers away from clients, as when a name loses its last address, and can make the change
+ * require `force`. A finding is a new warning of `azimuth check`.
  */
 
 import { Type } from "../../../dns/protocol/iana.ts";
@@ -32,7 +33,7 @@ import {
 import type { StoredZone } from "./stored-zone.ts";
 
 export interface ReviewedResult extends ChangeResult {
-  /** One of the warnings says that the new target of a CNAME or ALIAS does not exist. */
+  /** One of the warnings is that the new target of a CNAME or ALIAS does not exist. */
   readonly hasDanglingTarget?: true;
 }
 
@@ -95,7 +96,7 @@ export function listNewFindings(
   if (onlyReplacesValues(withoutSerial(diff))) return [];
 
   const steeredAt = (owners: readonly Uint8Array[]) => listSteeredNear(after, owners);
-  // `hidden` already says that its RRset is not served.
+  // `hidden` already warns that its RRset is not served.
   const ignored = hidden?.about?.set;
   return newFindings([before.view, after.view], listChangedOwners(diff), steeredAt, ignored);
 }

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A zone as the next change sees it: the table, the rows of the store on top of it, and on top of those
- * the changes that are about to be committed. It notes what was read, so that a transaction conflicts only
- * with changes that matter to it.
+ * Shows a zone as the next change must see it, in three layers: the served table, the rows of the
+ * store on top of it, and on top of those the changes that are about to be committed. The view
+ * records what was read, so that a transaction conflicts only with changes that affect it.
  *
- * The table may lack the latest rows. But an RRset without a row is in the table as the file has it, so
- * the two together are exact, and no change waits for the publication of the one before.
+ * The table may lack the latest rows. But an RRset without a row is the same in the table as in the
+ * zone file, so table and store together are exact, and a change need not wait until the previous
+ * one is published.
  */
 import { ALIAS_TYPES } from "../../../base/common/alias-id.ts";
 import { Type } from "../../../dns/protocol/iana.ts";
@@ -39,19 +40,29 @@ export class TableBehind extends Error {}
 
 export interface StoredZone extends UpdateView {
   serial(): number;
-  /** No fewer than its different ALIAS records, but for those that the table does not have yet. */
+  /**
+   * An upper bound of the number of distinct ALIAS records. It omits those that are stored but not
+   * yet in the table.
+   */
   aliasesAtMost(): number;
   /** Whether the table has this name, or names below it. */
   hasNode(owner: Uint8Array): boolean;
   /** All RRsets. Like `below`, it reads the whole zone. */
   all(): Iterable<RRset>;
-  /** The result depends on the serial, and so on every change of the zone. */
+  /**
+   * Records that the result depends on the serial, so that the transaction conflicts with every
+   * other change of the zone.
+   */
   readSerial(): void;
   readonly isSerialRead: boolean;
   /** Later reads see this difference. */
   apply(diff: ZoneDiff): void;
+  /** The keys and ranges of the store that the result depends on. */
   reads(): Range[];
-  /** Of the RRsets, and what a later merge has to know of them. */
+  /**
+   * The writes of the changed RRsets, and of the notes that a later merge with an edited file
+   * needs.
+   */
   writes(): Write[];
 }
 
@@ -66,12 +77,16 @@ export interface StoredZoneInput {
 }
 
 /** The RRsets of one name, by type. */
-interface Owner {
+interface OwnerState {
   readonly name: Uint8Array;
-  /** As the table and the store have them. */
+  /** The RRsets in the table and the store, before the pending changes. */
   readonly stored: ReadonlyMap<number, RRset>;
+  /** The RRsets after the pending changes. */
   readonly now: Map<number, RRset>;
-  /** Of those that have a row. */
+  /**
+   * For each type that has a row in the store, the row's `base`: a digest of the RRset of the zone
+   * file that the row replaces.
+   */
   readonly bases: ReadonlyMap<number, string>;
   readonly changed: Set<number>;
   /** Types that were looked up; Type.ANY if all were. */
@@ -81,29 +96,32 @@ interface Owner {
 export function openStoredZone(input: StoredZoneInput): StoredZone {
   const { table, header, scope, head, basis } = input;
   const { apex } = header;
-  const owners = new Map<string, Owner>();
-  const at = (name: Uint8Array, type: number): Owner => {
+  const owners = new Map<string, OwnerState>();
+  const lookUpOwner = (name: Uint8Array, type: number): OwnerState => {
     const prefix = ownerKeys(name);
     const owner = owners.get(prefix) ?? readOwner(input, name, prefix);
     owners.set(prefix, owner);
     owner.read.add(type);
     return owner;
   };
+
   let isSerialRead = false;
   let aliasesAdded = 0;
-  const readWhole = (): void => {
+  const noteWholeZoneRead = (): void => {
     if (basis.version !== head.version) throw new TableBehind();
     isSerialRead = true;
   };
+
   return {
     apex,
-    rrset: (name, type) => at(name, type).now.get(type) ?? null,
-    types: (name) => [...at(name, Type.ANY).now.keys()],
-    serial: () => soaSerial(at(apex, Type.SOA).now.get(Type.SOA)!.rdatas[0]!),
+    rrset: (name, type) => lookUpOwner(name, type).now.get(type) ?? null,
+    types: (name) => [...lookUpOwner(name, Type.ANY).now.keys()],
+    serial: () => soaSerial(lookUpOwner(apex, Type.SOA).now.get(Type.SOA)!.rdatas[0]!),
     aliasesAtMost: () => (header.aliases?.length ?? 0) / ALIAS_TYPES.length + aliasesAdded,
     hasNode: (owner) => zoneNode(table, header, owner) !== null,
     *below(top) {
-      readWhole();
+      noteWholeZoneRead();
+
       const isBelow = (name: Uint8Array): boolean =>
         name.length > top.length && isSubdomain(name, top);
       yield* [...owners.values()].map(({ name }) => name).filter(isBelow);
@@ -115,8 +133,9 @@ export function openStoredZone(input: StoredZoneInput): StoredZone {
       }
     },
     *all() {
-      readWhole();
-      for (const one of zoneRRsets(table, header)) if (!owners.has(ownerKeys(one.owner))) yield one;
+      noteWholeZoneRead();
+      for (const rrset of zoneRRsets(table, header))
+        if (!owners.has(ownerKeys(rrset.owner))) yield rrset;
       for (const { now } of owners.values()) yield* now.values();
     },
     readSerial() {
@@ -127,28 +146,33 @@ export function openStoredZone(input: StoredZoneInput): StoredZone {
     },
     apply({ removed, added }) {
       aliasesAdded += added.filter(({ type }) => type === Type.ALIAS).length;
-      for (const { owner, type } of [...removed, ...added]) at(owner, type).changed.add(type);
-      for (const { owner, type } of removed) at(owner, type).now.delete(type);
-      for (const rrset of added) at(rrset.owner, rrset.type).now.set(rrset.type, rrset);
+      for (const { owner, type } of [...removed, ...added])
+        lookUpOwner(owner, type).changed.add(type);
+      for (const { owner, type } of removed) lookUpOwner(owner, type).now.delete(type);
+      for (const rrset of added) lookUpOwner(rrset.owner, rrset.type).now.set(rrset.type, rrset);
     },
     reads: () => [
       { scope, key: FILE_KEY },
-      ...(isSerialRead ? [{ scope, key: SERIAL_KEY }] : readsOf(scope, owners)),
+      ...(isSerialRead ? [{ scope, key: SERIAL_KEY }] : listReads(scope, owners)),
     ],
-    writes: () => allWrites(input, [...owners.values()]),
+    writes: () => listWrites(input, [...owners.values()]),
   };
 }
 
-function readOwner(input: StoredZoneInput, name: Uint8Array, prefix: string): Owner {
+/** Reads the RRsets of one name from the table, and lays the rows of the store over them. */
+function readOwner(input: StoredZoneInput, name: Uint8Array, prefix: string): OwnerState {
   const { table, header, store, scope, head, basis } = input;
   const stored = new Map(wholeNode(table, header, name)?.rrsets);
   const bases = new Map<number, string>();
+
   for (const { key, value, version } of head.version === 0 ? [] : store.range(scope, prefix)) {
-    // R3 of zone-rows.ts: only the table knows what the file says instead.
+    // A rebase has deleted this row, so the RRset of the zone file applies again, and only the
+    // table has it (R3 in zone-rows.ts).
     if (value === null && version <= head.fileVersion) {
       if (version > basis.version) throw new TableBehind();
       continue;
     }
+
     const { base, ...rrset } =
       value === null
         ? { ...nameOfKey(key), ttl: 0, rdatas: [], base: "" }
@@ -157,6 +181,7 @@ function readOwner(input: StoredZoneInput, name: Uint8Array, prefix: string): Ow
     if (rrset.rdatas.length === 0) stored.delete(rrset.type);
     else stored.set(rrset.type, rrset);
   }
+
   const soa = stored.get(Type.SOA);
   if (soa !== undefined && head.file !== null) {
     stored.set(Type.SOA, { ...soa, rdatas: [soaWithSerial(soa.rdatas[0]!, head.serial)] });
@@ -164,7 +189,7 @@ function readOwner(input: StoredZoneInput, name: Uint8Array, prefix: string): Ow
   return { name, stored, now: new Map(stored), bases, changed: new Set(), read: new Set() };
 }
 
-function readsOf(scope: string, owners: ReadonlyMap<string, Owner>): Range[] {
+function listReads(scope: string, owners: ReadonlyMap<string, OwnerState>): Range[] {
   return [...owners].flatMap(([prefix, { name: owner, read }]): Range[] =>
     read.has(Type.ANY)
       ? [{ scope, prefix }]
@@ -172,24 +197,26 @@ function readsOf(scope: string, owners: ReadonlyMap<string, Owner>): Range[] {
   );
 }
 
-function allWrites(input: StoredZoneInput, owners: readonly Owner[]): Write[] {
-  const puts = owners.flatMap((owner) => writesOf(input, owner));
+function listWrites(input: StoredZoneInput, owners: readonly OwnerState[]): Write[] {
+  const puts = owners.flatMap((owner) => listOwnerWrites(input, owner));
   if (puts.length === 0) return [];
+
   const baseTtls = owners.flatMap(({ changed, bases, stored }) =>
     [...changed].flatMap((type) => (bases.has(type) ? [] : (stored.get(type)?.ttl ?? []))),
   );
   return [...puts, ...putTtls(input.store, input.scope, baseTtls)];
 }
 
-function writesOf(
+function listOwnerWrites(
   { store, scope, basis: { staged } }: StoredZoneInput,
-  { name: owner, stored, now, bases, changed }: Owner,
+  { name: owner, stored, now, bases, changed }: OwnerState,
 ): Put[] {
   return [...changed].flatMap((type) => {
     const before = stored.get(type) ?? null;
     const after = now.get(type) ?? null;
     // The serial has a row of its own.
     if ((type === Type.SOA || after === null) && baseOf(before) === baseOf(after)) return [];
+
     const base = bases.get(type) ?? baseOf(before);
     const put = putRRset(scope, { ...(after ?? { owner, type, ttl: 0, rdatas: [] }), base });
     return staged === undefined ? put : [put, ...putStaged(store, put, staged, baseOf(before))];

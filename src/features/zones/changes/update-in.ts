@@ -2,9 +2,9 @@
 /**
  * Handles UPDATE (RFC 2136) from clients with a key that the zone allows (RFC 3007).
  *
- * An update takes the same way as a change over the API (commit.ts). NOERROR is sent when it is stored
- * and served (RFC 2136 §3.5). If it is stored and cannot be served now, the client gets SERVFAIL, and the
- * update is served later.
+ * An update takes the same path as a change by API (commit.ts). NOERROR is sent when it is stored
+ * and served (RFC 2136 §3.5). If it is stored but cannot be served yet, the client gets SERVFAIL,
+ * and the update is served later.
  */
 
 import { nameWithFollower } from "../../../base/common/follower-text.ts";
@@ -27,14 +27,14 @@ import { auditUpdate, guardOf } from "./update-rights.ts";
 
 /** Extended error "Prohibited" (RFC 8914 §4.19). */
 const PROHIBITED = 18;
-/** Two names and five numbers. */
+/** The smallest SOA RDATA: two root names and five 32-bit numbers. */
 const SOA_SIZE_MIN = 22;
 
 export interface Updates {
   readonly handle: Handler;
   /** A change that came over the API; resolves when it is served, or refused. */
   change(apex: string, change: ZoneChange): Promise<ChangeResult>;
-  /** Writes the updates of a zone to its master file; why not, in words, or null. */
+  /** Writes the updates of a zone to its master file. Returns the reason for a failure, or null. */
   flush(apex: string): Promise<string | null>;
 }
 
@@ -54,33 +54,39 @@ export function createUpdates(context: TransferContext): Updates {
 function createUpdateHandler(context: TransferContext, { commit }: Commits): Handler {
   return async (asked) => {
     const { message, refuse } = asked;
-    const [zoneAsked] = message.questions;
-    // RFC 2136 §3.1.1
-    const sound = message.questions.length === 1 && zoneAsked!.type === Type.SOA;
-    if (!sound || zoneAsked!.class !== Class.IN) {
+    const [zoneEntry] = message.questions;
+    // The zone section has exactly one entry, of type SOA (RFC 2136 §3.1.1).
+    const hasOneSoaEntry = message.questions.length === 1 && zoneEntry!.type === Type.SOA;
+    if (!hasOneSoaEntry || zoneEntry!.class !== Class.IN) {
       await refuse(Rcode.FORMERR);
       return;
     }
-    const apex = nameToText(lowerName(zoneAsked!.name));
+
+    const apex = nameToText(lowerName(zoneEntry!.name));
     const zone = context.zoneOf(apex);
     if (zone === undefined) {
       await refuse(Rcode.NOTAUTH);
       return;
     }
+
     if (asked.key === null || !mayAsk(context, zone.transfer.allowUpdate, asked)) {
       context.log.info({ zone: apex, from: addressOf(asked) }, "UPDATE refused");
       await refuse(Rcode.REFUSED, PROHIBITED);
       return;
     }
-    // RFC 2136 §6. The reply of the cluster is signed for the client already.
-    const passed = context.passUpdate && (await context.passUpdate(asked.job.request.octets));
-    if (passed) return void (await asked.job.send(passed, true));
+
+    // A follower forwards the update to its cluster (RFC 2136 §6), whose reply is already signed
+    // for the client.
+    const clusterReply = context.passUpdate && (await context.passUpdate(asked.job.request.octets));
+    if (clusterReply) return void (await asked.job.send(clusterReply, true));
+
     const { guard, mayDeleteDs, reportDenial } = guardOf(context, asked, apex);
     const { rcode, diff, isChange, isSaved } = await commit(apex, {
-      ...requestOf(context, asked),
+      ...buildChangeRequest(context, asked),
       guard,
       mayDeleteDs,
     });
+
     if (diff && [...diff.removed, ...diff.added].some(concernsSigning))
       context.report({ kind: "updated", apex, targets: listAliasTargets(diff.added) });
     if (asked.job.follower !== undefined && (isChange || isSaved))
@@ -91,26 +97,36 @@ function createUpdateHandler(context: TransferContext, { commit }: Commits): Han
   };
 }
 
-function requestOf(context: TransferContext, asked: Asked): ChangeRequest {
+function buildChangeRequest(context: TransferContext, asked: Asked): ChangeRequest {
   const { answers, authorities } = asked.message;
   const by = { key: askerOf(context, asked).key, from: addressOf(asked) };
   const author = { by: nameWithFollower(`key ${by.key}`, asked.job.follower) };
-  const any = { serial: null, sets: [], isStrict: false, author };
-  const ofSource = (record: ResourceRecord) => withSourceSerial(context, record);
-  return { ...any, prerequisites: answers.map(ofSource), records: authorities.map(ofSource), by };
+  const commonFields = { serial: null, sets: [], isStrict: false, author };
+  const toSourceSerial = (record: ResourceRecord) => withSourceSerial(context, record);
+  return {
+    ...commonFields,
+    prerequisites: answers.map(toSourceSerial),
+    records: authorities.map(toSourceSerial),
+    by,
+  };
 }
 
-/** Clients know the serial that is served, which in a signed zone is ahead of that of its records. */
+/**
+ * Converts the serial in a client's SOA record to that of the unsigned zone. Clients know the
+ * served serial, which in a signed zone is higher by `serialOffset`.
+ */
 function withSourceSerial(
   { watch, memory }: TransferContext,
   record: ResourceRecord,
 ): ResourceRecord {
   const { owner, type, rdata } = record;
   if (type !== Type.SOA || rdata.length < SOA_SIZE_MIN) return record;
+
   const offset = watch.read(
     (root) => servedZone(memory.table, root, lowerName(owner))?.signing?.facts.serialOffset,
   );
   if (!offset) return record;
+
   return {
     ...record,
     rdata: soaWithSerial(Uint8Array.from(rdata), (soaSerial(rdata) - offset) >>> 0),

@@ -2,8 +2,8 @@
 /**
  * Applies the rights of a key to an UPDATE (RFC 3007 §3.1).
  *
- * As in BIND and Knot, only the update section is judged, and before the prerequisites: these may test
- * any name, since a query could do so too.
+ * As in BIND and Knot, the rights apply only to the update section, and are checked before the
+ * prerequisites. Prerequisites may test any name, because a query could do so too.
  */
 import { Type, typeText } from "../../../dns/protocol/iana.ts";
 import type { ResourceRecord } from "../../../dns/protocol/message.ts";
@@ -16,19 +16,24 @@ import { rightsIn } from "../../../steering/resource/rights.ts";
 import type { Rights } from "../../../steering/resource/types.ts";
 
 /**
- * For one signed request. The commit calls `guard` at each attempt, since the types of a name may change
- * between them. `reportDenial` logs the last result if that was a refusal, and gives it.
+ * Creates the checks of rights for one signed UPDATE. The commit calls `guard` at each attempt,
+ * because the types at a name may change between attempts. If the last attempt was denied,
+ * `reportDenial` logs the reason and returns it.
  */
 export function guardOf(context: TransferContext, asked: Asked, apex: string) {
   const id = askerOf(context, asked).key!;
-  const rights = context.wanted().keys.find((one) => one.id === id)?.rights;
+  const rights = context.wanted().keys.find((key) => key.id === id)?.rights;
   let reason: string | null = null;
+
   return {
     guard(view: UpdateView): string | null {
       if (rights) reason = whyDenied({ id, rights }, apex, asked.message.authorities, view);
       return reason;
     },
-    /** Otherwise a key for NS alone could make a child zone insecure. */
+    /**
+     * Deleting a DS needs the right to that type. Otherwise a key for NS alone could make a child
+     * zone insecure.
+     */
     mayDeleteDs(owner: Uint8Array): boolean {
       if (!rights) return true;
 
@@ -37,6 +42,7 @@ export function guardOf(context: TransferContext, asked: Asked, apex: string) {
     },
     reportDenial(): string | null {
       if (reason === null) return null;
+
       context.log.info({ zone: apex, key: id, from: addressOf(asked), reason }, "UPDATE refused");
       auditUpdate(context, asked, apex, reason);
       return reason;
@@ -60,7 +66,7 @@ export function auditUpdate(
   context.report({ kind: "update-audited", apex, ...sender, follower, denial, rrsets });
 }
 
-/** Why the key may not make these changes in the zone as it is; null if it may. */
+/** Returns why the key may not make these changes in the current zone, or null if it may. */
 export function whyDenied(
   key: { readonly id: string; readonly rights: Rights },
   zone: string,
@@ -69,7 +75,8 @@ export function whyDenied(
 ): string | null {
   const apex = nameFromText(zone)!;
   const rights = rightsIn(key.rights, apex);
-  // The others get NOTZONE.
+
+  // Names outside the zone are left to the UPDATE itself, which answers NOTZONE.
   const inZone = changes.filter(({ owner }) => isSubdomain(owner, apex));
   const denied = rights.firstDenied(inZone, (owner) => view.types(owner));
   if (denied !== null) return `The key ${key.id} may not change ${denied} in the zone ${zone}`;

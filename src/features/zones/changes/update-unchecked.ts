@@ -14,7 +14,10 @@ import { replyTo, type UnknownKeyHandler } from "../../../runtime/threads/transf
 import type { SlowJob } from "../../../runtime/threads/transfer/slow-jobs.ts";
 import { mayPass } from "../../../serving/transfer/access.ts";
 
-/** Anybody can name a key, and must not fill the connection to the cluster with that. */
+/**
+ * The most updates being forwarded at once. Any client can name a key, and must not be able to
+ * flood the connection to the cluster.
+ */
 const PASSING_MAX = 32;
 
 export function createUncheckedUpdates(context: TransferContext): UnknownKeyHandler {
@@ -34,7 +37,7 @@ export function createUncheckedUpdates(context: TransferContext): UnknownKeyHand
   };
 }
 
-/** Whether the zone would allow it if its signature were good. */
+/** Whether the request is an UPDATE that the zone would allow if its signature were valid. */
 function isAllowedUpdate(context: TransferContext, job: SlowJob, keyName: Uint8Array): boolean {
   const name = nameToText(lowerName(keyName));
   const key = context.wanted().absentKeys?.find((absent) => absent.name === name);

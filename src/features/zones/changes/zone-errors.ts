@@ -29,7 +29,9 @@ import {
 } from "./pending-change.ts";
 import type { StoredZone } from "./stored-zone.ts";
 
-/** no-new-error: returns the error that the zone would have after the change, or null. */
+/**
+ * Returns the error that the zone would have after the change, or null (invariant no-new-error).
+ */
 export function findZoneError(
   { zone, log }: ChangeContext,
   { stored, after, diff }: PendingChange,

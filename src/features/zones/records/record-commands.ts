@@ -26,7 +26,7 @@ const data: ArgumentRow = {
   doc: "Data of each record, as one argument. Names in it are absolute. Put `--` before data that begins with a hyphen.",
 };
 
-const changing = [
+const changeOptions = [
   {
     flags: "--ttl <seconds>",
     doc: "TTL of all records of the set. Default: its current TTL, or that of `zoneTemplate`.",
@@ -72,7 +72,7 @@ export const recordVerbs: readonly Verb[] = [
     summary: "replace the records of a name and type",
     doc: "Creates them if there are none.",
     arguments: [apex, name, type, data],
-    options: changing,
+    options: changeOptions,
     negative: "there is no such zone, or the change was refused",
     examples: [
       { line: "azimuth record set example.org www A 192.0.2.1 192.0.2.2", doc: "two addresses" },
@@ -84,7 +84,7 @@ export const recordVerbs: readonly Verb[] = [
     summary: "add records to a name and type",
     doc: "Adding a record that already exists is not an error.",
     arguments: [apex, name, type, data],
-    options: changing,
+    options: changeOptions,
     negative: "there is no such zone, or the change was refused",
     examples: [{ line: "azimuth record add example.org www A 192.0.2.3", doc: "one more address" }],
     run: lazy(async () => (await handlers()).runRecordAdd),

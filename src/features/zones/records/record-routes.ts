@@ -104,8 +104,8 @@ const setParams = {
   type: "Mnemonic of an RR type, or TYPEnnn.",
 };
 
-/** The fields that all routes for reading share. */
-const reading = { method: "GET", role: "read", rights: "read", tagOf: "own" } as const;
+/** The fields that all reading routes share. */
+const readRouteFields = { method: "GET", role: "read", rights: "read", tagOf: "own" } as const;
 
 /** The fields that all routes for changes share. */
 export const changing = {
@@ -128,7 +128,7 @@ export const changing = {
 
 export const recordRoutes: readonly RouteRow[] = [
   route({
-    ...reading,
+    ...readRouteFields,
     id: "listRecords",
     path: "/api/v1/zones/:zone/records",
     doc: "The records that are served, by name and type. Steered names are not listed.",
@@ -141,12 +141,12 @@ export const recordRoutes: readonly RouteRow[] = [
     handle(zones, { name, type, cursor, limit = LIMIT_DEFAULT }, { params }) {
       const zone = params["zone"] ?? "";
       const apex = apexIn(zone);
-      const found = apex && zones.records(apex, { name: name ?? null, type, cursor, limit });
-      if (!found) return problemReply(404, `There is no zone ${zone}.`);
+      const page = apex && zones.records(apex, { name: name ?? null, type, cursor, limit });
+      if (!page) return problemReply(404, `There is no zone ${zone}.`);
 
       const path = `/api/v1/zones/${encodeURIComponent(zone)}/records`;
-      const reply = partReply(found.sets, found.next, { path, limit, name, type });
-      return { ...reply, headers: { ...reply.headers, etag: `"${found.serial}"` } };
+      const reply = partReply(page.sets, page.next, { path, limit, name, type });
+      return { ...reply, headers: { ...reply.headers, etag: `"${page.serial}"` } };
     },
   }),
   route({
@@ -177,7 +177,7 @@ export const recordRoutes: readonly RouteRow[] = [
     canCreateOnly: true,
     body: dataShape.extend({ ttl: ttlOfSet }),
     handle: (zones, query, request, { ttl, data }) =>
-      withSet(request, (named, apex) =>
+      withSetParams(request, (named, apex) =>
         applyChanges({ zones, query, request }, [
           { ...named, ttl: ttl ?? chooseTtl(zones, apex, named), data },
         ]),
@@ -193,12 +193,12 @@ export const recordRoutes: readonly RouteRow[] = [
     params: setParams,
     canCreateOnly: true,
     handle: (zones, query, request) =>
-      withSet(request, (named) =>
+      withSetParams(request, (named) =>
         applyChanges({ zones, query, request }, [{ ...named, ttl: 0, data: [] }]),
       ),
   }),
   route({
-    ...reading,
+    ...readRouteFields,
     id: "getRecords",
     path: SET_PATH,
     doc: "The records of a name and type.",
@@ -209,14 +209,14 @@ export const recordRoutes: readonly RouteRow[] = [
       one("Problem", "There is no such zone, or it has no such records.", 404),
     ],
     handle: (zones, _, request) =>
-      withSet(request, (named, apex) => {
-        const found = zones.records(apex, { ...named, cursor: "", limit: 1 });
-        if (found === null) return problemReply(404, `There is no zone ${apex}`);
+      withSetParams(request, (named, apex) => {
+        const page = zones.records(apex, { ...named, cursor: "", limit: 1 });
+        if (page === null) return problemReply(404, `There is no zone ${apex}`);
 
-        const [set] = found.sets;
+        const [set] = page.sets;
         if (set === undefined)
           return problemReply(404, `${named.name} has no ${named.type} records.`);
-        return { ...jsonReply(set), headers: { etag: `"${found.serial}"` } };
+        return { ...jsonReply(set), headers: { etag: `"${page.serial}"` } };
       }),
   }),
   route({
@@ -229,7 +229,7 @@ export const recordRoutes: readonly RouteRow[] = [
     params: setParams,
     body: addBody,
     handle: (zones, query, request, body) =>
-      withSet(request, (named, apex) =>
+      withSetParams(request, (named, apex) =>
         addRecords({ zones, query, request }, apex, { ...named, ...body }),
       ),
   }),
@@ -243,7 +243,7 @@ export const recordRoutes: readonly RouteRow[] = [
     params: setParams,
     body: valuesBody,
     handle: (zones, query, request, { data }) =>
-      withSet(request, (named) =>
+      withSetParams(request, (named) =>
         applyChanges(
           { zones, query, request },
           [{ ...named, ttl: 0, data }],
@@ -271,7 +271,7 @@ type NameField = (index: number, field: string) => string;
 const plainField: NameField = (_, field) => field;
 
 /** Calls `handle` with the parameters of SET_PATH, if they are valid. */
-function withSet<R>(
+function withSetParams<R>(
   request: RouteRequest,
   handle: (named: NameAndType, apex: string) => R,
 ): R | Reply {

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A page of a zone's records for people: sorted by name, filtered, with the steered names.
+ * Searches the records of a zone for editors such as the console. It returns one page: sorted by
+ * name, filtered by text, name or type, and including the steered names.
  *
- * The table is ordered by hash, so each page takes one pass over all names. An index would make that
- * quicker, but cost memory and work while nobody looks.
+ * The table is ordered by hash, so each page takes one pass over all names. An index would be
+ * faster, but would cost memory and work even while no search runs.
  *
  * Invariant
- *   S1  The search yields after each shard, and the table may change meanwhile. No place in the table is
- *       kept across a yield. The rows are read at the end, so they are never older than `serial`.
+ *   S1  The search yields after each shard, and the table may change meanwhile. So no offset in the
+ *       table is kept across a yield. The rows are read at the end, so they are never older than
+ *       `serial`.
  */
 import { aliasOf, isHidden } from "../../../base/common/alias-id.ts";
 import { RRSET_FLAG_SIGNED, RRSET_FLAG_STEERED } from "../../../base/layout/gen/enums.ts";
@@ -29,14 +31,15 @@ import { createFirstNames, type FirstNames } from "./first-names.ts";
 import { createMatcher, type Matcher, type OwnerPlace } from "./record-match.ts";
 import { setOf } from "./records.ts";
 
-/** Names are in the zone, and in lower case. */
+/** The parameters of a search. All names are in the zone, and in lower case. */
 export interface Search {
   readonly apex: Uint8Array;
   readonly find: string;
   readonly name: Uint8Array | null;
   readonly type: number | null;
-  /** Also the records that signing makes. */
+  /** Includes the records that signing generates. */
   readonly dnssec: boolean;
+  /** The cursor: the last RRset of the previous page. */
   readonly after: SetKey | null;
   readonly limit: number;
 }
@@ -51,135 +54,168 @@ export interface Found {
 }
 
 const CHAIN_TYPES: readonly number[] = [Type.RRSIG, Type.NSEC, Type.NSEC3, Type.NSEC3PARAM];
-/** In an unsigned zone these are data of the operator. */
+/** In an unsigned zone these are ordinary records of the operator. */
 const KEY_TYPES: readonly number[] = [Type.DNSKEY, Type.CDS, Type.CDNSKEY];
 
-/** One version of the zone, with what is looked for in it. */
-interface Look {
+/** One version of the zone in the table, together with the filters of the search. */
+interface Scan {
   readonly views: TableViews;
+  /** The zone without the records that signing generates. */
   readonly source: ZoneHeader;
-  /** With `dnssec` the signed version; else `source`. */
+  /** The version to search: the signed one if DNSSEC records are requested, or else `source`. */
   readonly zone: ZoneHeader;
   readonly policies: readonly string[];
   readonly matcher: Matcher | null;
   readonly isWanted: (type: number) => boolean;
+  /** Whether signing generates the records of this type. */
   readonly isOfSigning: (type: number) => boolean;
-  /** The name that is looked at. */
+  /**
+   * The name being examined. `selectNode` overwrites it for each node, which avoids an allocation.
+   */
   readonly owner: OwnerPlace;
 }
 
-/** Null if the zone has no data. */
+/**
+ * Returns one page, or null if the zone has no data. It first selects the names of the page, and
+ * then reads their rows.
+ */
 export function* searchRecords(
   memory: Pick<Memory, "table" | "control">,
   search: Search,
 ): Generator<void, Found | null> {
   const { apex, name, after, limit } = search;
-  const current = createLooks(memory, search);
-  const start = current();
+  const currentScan = createScanSource(memory, search);
+  const start = currentScan();
   if (start === null) return null;
-  // The name of the cursor may have no row left, and one more name shows that there is another page.
-  const first = createFirstNames(apex, after?.owner ?? apex, limit + 2);
+
+  // Two extra names are needed: the name of the cursor may have no row left, and one more name
+  // shows that there is another page.
+  const pageNames = createFirstNames(apex, after?.owner ?? apex, limit + 2);
   const { shardRefs, denialRefs } = start.zone;
   const hasChain = start.isWanted(Type.NSEC3) || start.isWanted(Type.RRSIG);
-  const parts = name === null ? shardRefs.length + (hasChain ? denialRefs.length : 0) : 0;
-  for (let i = 0; i < parts; i += 1) {
-    const look = current();
-    if (look?.zone.shardBits !== start.zone.shardBits) return yield* searchRecords(memory, search);
-    if (i < shardRefs.length) searchShard(look, look.zone.shardRefs[i]!, first);
-    else searchChain(look, look.zone.denialRefs[i - shardRefs.length], first);
+  const partCount = name === null ? shardRefs.length + (hasChain ? denialRefs.length : 0) : 0;
+  for (let i = 0; i < partCount; i += 1) {
+    const scan = currentScan();
+    // The search starts again if the zone has been divided into other shards, or removed.
+    if (scan?.zone.shardBits !== start.zone.shardBits) return yield* searchRecords(memory, search);
+    if (i < shardRefs.length) searchShard(scan, scan.zone.shardRefs[i]!, pageNames);
+    else searchChain(scan, scan.zone.denialRefs[i - shardRefs.length], pageNames);
     yield;
   }
-  const names = name === null ? first.names() : [name];
-  const found = { serial: start.source.serial, rows: [] as RecordRow[] };
+
+  const names = name === null ? pageNames.names() : [name];
+  const page = { serial: start.source.serial, rows: [] as RecordRow[] };
   let last: SetKey | null = null;
   for (const owner of names) {
-    const look = current();
-    if (look === null) return null;
-    const passed = after !== null && equalName(owner, after.owner) ? rankOf(after.type) : -Infinity;
-    for (const [type, row] of rowsAt(look, owner).filter(([one]) => rankOf(one) > passed)) {
-      if (found.rows.length === limit) return { ...found, next: last };
-      found.rows.push(row);
+    const scan = currentScan();
+    if (scan === null) return null;
+    const cursorRank =
+      after !== null && equalName(owner, after.owner) ? rankType(after.type) : -Infinity;
+    for (const [type, row] of readRows(scan, owner).filter(
+      ([rowType]) => rankType(rowType) > cursorRank,
+    )) {
+      if (page.rows.length === limit) return { ...page, next: last };
+      page.rows.push(row);
       last = { owner, type };
     }
     yield;
   }
-  // Names have gone meanwhile, and others were left out for them.
-  const isCut = names.length === limit + 2;
-  return { ...found, next: isCut ? { owner: names.at(-1)!, type: Type.ANY } : null };
+
+  // If the list of names was full, some were deleted meanwhile and later names were left out. So
+  // another page follows.
+  const hasMoreNames = names.length === limit + 2;
+  return { ...page, next: hasMoreNames ? { owner: names.at(-1)!, type: Type.ANY } : null };
 }
 
-/** S1. The function gives the version in force. */
-function createLooks(
+/**
+ * Returns a function that gives the scan of the current version of the zone. It reads the table
+ * again after each publication (S1).
+ */
+function createScanSource(
   { table: views, control }: Pick<Memory, "table" | "control">,
   { apex, find, type: wanted, dnssec }: Search,
-): () => Look | null {
+): () => Scan | null {
   const matcher = find === "" ? null : createMatcher(find, apex);
-  const read = (): Look | null => {
+  const readScan = (): Scan | null => {
     const root = currentRoot(control);
     const served = servedZone(views, root, apex);
     if (served === null) return null;
+
     const isOfSigning = (type: number): boolean =>
       CHAIN_TYPES.includes(type) || (served.signed && KEY_TYPES.includes(type));
-    const isAsked = dnssec || (wanted !== null && isOfSigning(wanted));
+    const wantsSigned = dnssec || (wanted !== null && isOfSigning(wanted));
     const source = sourceOf(served);
-    const zone = isAsked ? served : source;
+    const zone = wantsSigned ? served : source;
     const isWanted = (type: number): boolean =>
       wanted === null ? dnssec || !isOfSigning(type) : type === wanted;
+
     const owner = { octets: views.u8, at: 0, size: 0 };
     const policies = policyIds(views, root, served.policies);
     return { views, source, zone, policies, matcher, isWanted, isOfSigning, owner };
   };
-  let [epoch, look] = [currentEpoch(control), read()];
+
+  let [epoch, scan] = [currentEpoch(control), readScan()];
   return () => {
-    if (epoch !== currentEpoch(control)) [epoch, look] = [currentEpoch(control), read()];
-    return look;
+    if (epoch !== currentEpoch(control)) [epoch, scan] = [currentEpoch(control), readScan()];
+    return scan;
   };
 }
 
-function searchShard(look: Look, shard: number, first: FirstNames): void {
-  const { views, owner } = look;
+/** Offers each matching name of one shard to `pageNames`. */
+function searchShard(scan: Scan, shard: number, pageNames: FirstNames): void {
+  const { views, owner } = scan;
   const count = views.u32[(shard + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SLOT_COUNT) >> 2]!;
   const slots = shard + layout.SEGMENT_SIZE + layout.ZONE_SHARD_SIZE;
   for (let i = 0; i < count; i += 1) {
     const target = views.u32[(slots + i * layout.SLOT_SIZE + layout.SLOT_TARGET) >> 2]!;
     if (target === 0) continue;
-    turnTo(look, shard + target);
-    if (first.wants(owner) && matchTypes(look, shard, shard + target, null)) first.take(owner);
+    selectNode(scan, shard + target);
+    if (pageNames.wants(owner) && matchTypes(scan, shard, shard + target, null))
+      pageNames.take(owner);
   }
 }
 
-function turnTo({ views, owner }: Look, node: number): void {
+function selectNode({ views, owner }: Scan, node: number): void {
   owner.at = labelsAt(views, node);
   owner.size = views.u8[node + layout.NODE_OWNER_SIZE]!;
 }
 
-/** The owners of NSEC3 records are no nodes. */
-function searchChain({ views, zone, matcher }: Look, ref: number | undefined, first: FirstNames) {
+/** Searches one part of the NSEC3 chain, whose owners are not nodes of the shards. */
+function searchChain(
+  { views, zone, matcher }: Scan,
+  ref: number | undefined,
+  pageNames: FirstNames,
+) {
   for (const { owner: name } of ref === undefined ? [] : readDenial(views, ref, zone.apex)) {
     const owner = { octets: name, at: 0, size: name.length - zone.apex.length };
-    if (first.wants(owner) && (matcher?.inName(owner) ?? true)) first.take(owner);
+    if (pageNames.wants(owner) && (matcher?.inName(owner) ?? true)) pageNames.take(owner);
   }
 }
 
-/** Whether the node that `look` is turned to has a set that matches. `types` gets all of those. */
-function matchTypes(look: Look, shard: number, node: number, types: Set<number> | null): boolean {
-  const { views, matcher, owner, isWanted } = look;
-  const isNamed = matcher === null || matcher.inName(owner);
+/**
+ * Whether the selected node has a matching RRset. If `types` is given, the type of each match is
+ * added to it.
+ */
+function matchTypes(scan: Scan, shard: number, node: number, types: Set<number> | null): boolean {
+  const { views, matcher, owner, isWanted } = scan;
+  const nameMatches = matcher === null || matcher.inName(owner);
   for (let i = 0; i < views.u8[node + layout.NODE_RRSET_COUNT]!; i += 1) {
     const ref = node + layout.NODE_SIZE + i * layout.RRSET_REF_SIZE;
     const flags = views.u16[(ref + layout.RRSET_REF_FLAGS) >> 1]!;
     const data = views.u32[(ref + layout.RRSET_REF_DATA) >> 2]!;
-    const policy = (flags & RRSET_FLAG_STEERED) === 0 ? null : look.policies[data]!;
+    const policy = (flags & RRSET_FLAG_STEERED) === 0 ? null : scan.policies[data]!;
     const isAlias = policy !== null && isHidden(policy);
     const type = isAlias ? Type.ALIAS : views.u16[(ref + layout.RRSET_REF_TYPE) >> 1]!;
-    // Signatures are found by their names alone: any short text is in some of them.
-    const isSignature = isNamed && (flags & RRSET_FLAG_SIGNED) !== 0 && isWanted(Type.RRSIG);
+
+    // Signatures match only by their owner name, because any short text occurs in some signature.
+    const isSignature = nameMatches && (flags & RRSET_FLAG_SIGNED) !== 0 && isWanted(Type.RRSIG);
     const isMatch =
       isWanted(type) &&
-      (isNamed ||
+      (nameMatches ||
         (policy === null
           ? matcher.inData(views, shard + data, owner)
           : matcher.inText(isAlias ? aliasOf(policy)!.target : policy)));
+
     if (!isMatch && !isSignature) continue;
     if (types === null) return true;
     if (isMatch) types.add(type);
@@ -188,42 +224,49 @@ function matchTypes(look: Look, shard: number, node: number, types: Set<number> 
   return (types?.size ?? 0) > 0;
 }
 
-/** The order of the types of a name. ANY stands for the end. */
-function rankOf(type: number): number {
+/**
+ * Ranks the types of a name for sorting: SOA, NS, and then by number. ANY, in a cursor, ranks after
+ * all of them.
+ */
+function rankType(type: number): number {
   if (type === Type.ANY) return Infinity;
   return type === Type.SOA ? -2 : type === Type.NS ? -1 : type;
 }
 
-function rowsAt(look: Look, owner: Uint8Array): (readonly [type: number, row: RecordRow])[] {
-  const { views, source, zone, policies, isOfSigning } = look;
+/** Reads the matching rows of one name, sorted by type. */
+function readRows(scan: Scan, owner: Uint8Array): (readonly [type: number, row: RecordRow])[] {
+  const { views, source, zone, policies, isOfSigning } = scan;
   const shard = zone.shardRefs[ownerShard(zone, owner)]!;
-  const at = findNode(views, shard, zone.apex, owner);
+  const node = findNode(views, shard, zone.apex, owner);
   const types = new Set<number>();
-  if (at !== 0) {
-    turnTo(look, at);
-    matchTypes(look, shard, at, types);
+  if (node !== 0) {
+    selectNode(scan, node);
+    matchTypes(scan, shard, node, types);
   }
-  const chain = nsec3At(views, zone, owner).filter(({ type }) => look.isWanted(type));
-  const [own, signed] = [source, zone].map((one) =>
-    wholeNode(views, { ...one, aliases: policies }, owner),
+
+  const chain = nsec3At(views, zone, owner).filter(({ type }) => scan.isWanted(type));
+  const [sourceNode, signedNode] = [source, zone].map((header) =>
+    wholeNode(views, { ...header, aliases: policies }, owner),
   );
-  const made = [...(signed?.rrsets.values() ?? []), ...(signed?.signatures ?? [])];
+  const signedSets = [...(signedNode?.rrsets.values() ?? []), ...(signedNode?.signatures ?? [])];
   const sets = [
-    ...[...(own?.rrsets.values() ?? [])].filter(({ type }) => !isOfSigning(type)),
-    ...made.filter(({ type }) => isOfSigning(type)),
+    ...[...(sourceNode?.rrsets.values() ?? [])].filter(({ type }) => !isOfSigning(type)),
+    ...signedSets.filter(({ type }) => isOfSigning(type)),
   ].filter(({ type }) => types.has(type));
-  // Signatures are one set for each type that they cover.
-  const rows = [...Map.groupBy([...sets, ...chain], ({ type }) => type)].map(([type, all]) => {
-    const set = { ...all[0]!, rdatas: all.flatMap(({ rdatas }) => rdatas) };
-    const more = isOfSigning(type) ? { bySigning: true } : { tag: baseOf(set) };
-    return [type, { ...setOf(set), ...more }] as const;
+
+  // The table has one RRSIG set for each covered type. They are joined into one row.
+  const rows = [...Map.groupBy([...sets, ...chain], ({ type }) => type)].map(([type, group]) => {
+    const set = { ...group[0]!, rdatas: group.flatMap(({ rdatas }) => rdatas) };
+    const extraFields = isOfSigning(type) ? { bySigning: true } : { tag: baseOf(set) };
+    return [type, { ...setOf(set), ...extraFields }] as const;
   });
-  const steered = (own?.steered ?? [])
+
+  const steered = (sourceNode?.steered ?? [])
     .filter(({ type }) => types.has(type))
     .map(({ type, policy }) => {
       const name = nameToText(owner);
       const row = { name, type: typeText(type), ttl: 0, data: [], policy: policies[policy]! };
       return [type, row] as const;
     });
-  return [...rows, ...steered].sort(([a], [b]) => rankOf(a) - rankOf(b));
+  return [...rows, ...steered].sort(([a], [b]) => rankType(a) - rankType(b));
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** RRsets as clients of the API write them: their shape, and their conversion to octets. */
+/**
+ * The schemas of RRsets in API requests, and the conversion of their text to wire format, with an
+ * error for each invalid field.
+ */
 import * as z from "zod";
 import { deferStrictObject } from "../../../base/common/deferred-object.ts";
 import {
@@ -48,26 +51,34 @@ interface ReadSets {
 }
 
 /**
- * `given` have valid names and types, and `apex` is in lower case. `fieldOf` names a part of one of
- * them as the request has it. With `isLenient`, likely mistakes are warnings and no errors.
+ * Parses the RRsets of a request, whose names and types are already valid. `apex` is in lower case.
+ * `nameField` returns the path of a field in the request, for messages. With `isLenient`, likely
+ * mistakes are warnings instead of errors.
  */
 export async function readSets(
-  given: readonly RecordSet[],
+  requestSets: readonly RecordSet[],
   apex: Uint8Array,
-  fieldOf: (index: number, field: string) => string,
+  nameField: (index: number, field: string) => string,
   isLenient = false,
 ): Promise<ReadSets | { readonly errors: readonly FieldError[] }> {
   const errors: FieldError[] = [];
   const warnings: FieldError[] = [];
   const sets = new Map<string, RRset>();
-  const into =
+  const reportTo =
     (list: FieldError[]): Report =>
     (index, field, detail) => {
-      list.push({ field: fieldOf(index, field), detail });
+      list.push({ field: nameField(index, field), detail });
     };
-  const reading = fillSets(given, apex, sets, into(errors), into(isLenient ? warnings : errors));
-  await inSlices(reading, () => {
-    if (errors.length > ERRORS_MAX) reading.return(undefined);
+
+  const steps = fillSets(
+    requestSets,
+    apex,
+    sets,
+    reportTo(errors),
+    reportTo(isLenient ? warnings : errors),
+  );
+  await inSlices(steps, () => {
+    if (errors.length > ERRORS_MAX) steps.return(undefined);
   });
   return errors.length > 0 ? { errors } : { sets: [...sets.values()], warnings };
 }
@@ -79,36 +90,41 @@ function* fillSets(
   changes: readonly RecordSet[],
   apex: Uint8Array,
   sets: Map<string, RRset>,
-  report: Report,
-  doubt: Report,
+  reportError: Report,
+  reportLikelyMistake: Report,
 ): Generator<void> {
   for (const [index, { name, type: typeWord, ttl, data }] of changes.entries()) {
     const owner = lowerName(nameFromText(name)!);
     const type = typeNumber(typeWord);
     const key = rrsetKey({ owner, type });
     // A deletion may be followed by the new set.
-    const before = sets.get(key)?.rdatas ?? [];
-    if (!isSubdomain(owner, apex)) report(index, "name", `is not in the zone ${nameToText(apex)}`);
-    // What is there under such a name can still be deleted.
-    else if (data.length > 0 && !isAscii(name)) doubt(index, "name", notAscii(name));
-    else if (data.length > 0 && hasOriginSign(name, owner)) doubt(index, "name", ORIGIN_SIGN);
-    if (before.length > 0) {
+    const earlierRdatas = sets.get(key)?.rdatas ?? [];
+
+    if (!isSubdomain(owner, apex))
+      reportError(index, "name", `is not in the zone ${nameToText(apex)}`);
+    // A name with a likely mistake can still be deleted, so only a change with data is checked.
+    else if (data.length > 0 && !isAscii(name)) reportLikelyMistake(index, "name", notAscii(name));
+    else if (data.length > 0 && hasOriginSign(name, owner))
+      reportLikelyMistake(index, "name", ORIGIN_SIGN);
+    if (earlierRdatas.length > 0) {
       const detail = `is given twice with the type ${typeText(type)}: put all its data into one change`;
-      (data.length === 0 ? report : doubt)(index, "name", detail);
+      (data.length === 0 ? reportError : reportLikelyMistake)(index, "name", detail);
     }
-    const rdatas = [...before];
+
+    const rdatas = [...earlierRdatas];
     for (const [i, text] of data.entries()) {
-      const read = readRecordData(type, text);
-      if ("error" in read) report(index, `data.${i}`, read.error);
-      else rdatas.push(read.rdata);
-      if ("doubt" in read) doubt(index, `data.${i}`, read.doubt!);
+      const parsed = readRecordData(type, text);
+      if ("error" in parsed) reportError(index, `data.${i}`, parsed.error);
+      else rdatas.push(parsed.rdata);
+      if ("doubt" in parsed) reportLikelyMistake(index, `data.${i}`, parsed.doubt!);
       yield;
     }
-    if (SINGLE_TYPES.has(type) && rdatas.some((one) => !equalRdata(type, one, rdatas[0]!))) {
-      report(index, "data", `must have one entry: a name has only one ${typeText(type)}`);
+
+    if (SINGLE_TYPES.has(type) && rdatas.some((rdata) => !equalRdata(type, rdata, rdatas[0]!))) {
+      reportError(index, "data", `must have one entry: a name has only one ${typeText(type)}`);
     }
     const size = rdatas.reduce((sum, { length }) => sum + RECORD_HEAD_SIZE + length, 0);
-    if (size > MESSAGE_SIZE_MAX) report(index, "data", "does not fit into a DNS message");
+    if (size > MESSAGE_SIZE_MAX) reportError(index, "data", "does not fit into a DNS message");
     sets.set(key, { owner, type, ttl, rdatas });
     yield;
   }

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the records of a zone in parts from the table in force.
+ * Reads the records of a zone from the served table for the API: as pages of RRsets, as a master
+ * file, or as a short description of their version.
  *
- * A zone may have millions of records, so only the shards of the requested part are read. The
- * records are ordered by shard, and by name within each shard. A cursor consists of the shard and
- * the last name and type of the previous part. If a zone has grown and was divided into other
- * shards, the order changes, and an old cursor starts from the beginning.
+ * A zone may have millions of records, so only the shards of the requested page are read. The
+ * records are ordered by shard, and by name within each shard. A cursor consists of the number of
+ * shard bits, the shard, and the last name and type of the previous page. If a zone has grown and
+ * was divided into other shards, the order changes, and an old cursor starts from the beginning.
  */
 
 import { createHash } from "node:crypto";
@@ -34,10 +35,12 @@ import { namesIn } from "../../../steering/resource/steered-names.ts";
 import type { SteeredNames, Zone } from "../../../steering/resource/types.ts";
 import type { RecordState } from "../schemas.ts";
 
-/** A part ends after so many names, however few of them have the type that is asked for. */
+/**
+ * A page that is filtered by type ends after this many names, even if few of them have that type.
+ */
 const FILTERED_NAMES_MAX = 10_000;
 
-/** Null if the zone has no data. */
+/** Returns one page of RRsets, or null if the zone has no data. */
 export function readRecords(
   { table, control }: Pick<Memory, "table" | "control">,
   zone: string,
@@ -45,9 +48,10 @@ export function readRecords(
 ): RecordPart | null {
   const header = sourceZone(table, currentRoot(control), nameFromText(zone)!);
   if (header === null) return null;
+
   const { serial, shardRefs, shardBits, apex } = header;
-  const wanted = type === undefined ? null : typeNumber(type);
-  const isWanted = (rrset: RRset): boolean => wanted === null || rrset.type === wanted;
+  const wantedType = type === undefined ? null : typeNumber(type);
+  const isWanted = (rrset: RRset): boolean => wantedType === null || rrset.type === wantedType;
   if (name !== null) {
     const node = zoneNode(table, header, lowerName(nameFromText(name)!));
     return {
@@ -56,21 +60,23 @@ export function readRecords(
       next: null,
     };
   }
+
   const [bits, shard, after = ""] = cursor.split(" ", 3);
-  const isKnown = Number(bits) === shardBits && cursor !== "";
+  const isCursorValid = Number(bits) === shardBits && cursor !== "";
   const sets: RecordSet[] = [];
-  const first = isKnown ? Number(shard) : 0;
-  let read = 0;
-  for (let i = first; i < shardRefs.length; i += 1) {
-    if (wanted !== null && read >= FILTERED_NAMES_MAX)
+  const firstShard = isCursorValid ? Number(shard) : 0;
+  let namesRead = 0;
+  for (let i = firstShard; i < shardRefs.length; i += 1) {
+    if (wantedType !== null && namesRead >= FILTERED_NAMES_MAX)
       return { serial, sets, next: `${shardBits} ${i} ` };
+
     const nodes = [...readShard(table, shardRefs[i]!, apex).values()];
-    read += nodes.length;
+    namesRead += nodes.length;
     const keyed = nodes
       .flatMap((node) => [...writtenNode(node, header.aliases).rrsets.values()])
       .filter(isWanted)
       .map((rrset) => ({ key: `${nameToText(rrset.owner)}/${rrset.type}`, rrset }))
-      .filter(({ key }) => !isKnown || i > first || key > after)
+      .filter(({ key }) => !isCursorValid || i > firstShard || key > after)
       .sort((a, b) => (a.key < b.key ? -1 : 1));
     for (const { key, rrset } of keyed) {
       sets.push(setOf(rrset));
@@ -80,7 +86,10 @@ export function readRecords(
   return { serial, sets, next: null };
 }
 
-/** Null if the zone has no data. */
+/**
+ * Describes the version of a zone's records, and why they are read-only if they are. Returns null
+ * if the zone has no data.
+ */
 export function recordState(
   { table, control }: Pick<Memory, "table" | "control">,
   zone: Zone,
@@ -88,16 +97,21 @@ export function recordState(
   const root = currentRoot(control);
   const served = servedZone(table, root, nameFromText(zone.apex)!);
   if (served === null) return null;
+
   const { serial, signed: isSignedElsewhere } = sourceOf(served);
   const policies = policyIds(table, root, served.policies).join();
   const digest = createHash("sha256").update(served.shardDigests).update(policies).digest("hex");
   const state = { serial, digest: digest.slice(0, 16), signed: served.signed };
+
   if (isSecondary(zone)) return { ...state, readOnly: "secondary" };
   if (zone.transfer.isProduced) return { ...state, readOnly: "catalog" };
   return isSignedElsewhere ? { ...state, readOnly: "signed-elsewhere" } : state;
 }
 
-/** The zone as it is now, as pieces of a master file that can be read later; null without data. */
+/**
+ * Copies the current zone, and returns it as pieces of a master file that can be read later.
+ * Returns null if the zone has no data.
+ */
 export function zoneFile(
   { table, control }: Pick<Memory, "table" | "control">,
   zone: string,
@@ -105,6 +119,7 @@ export function zoneFile(
 ): Iterable<string> | null {
   const header = sourceZone(table, currentRoot(control), nameFromText(zone)!);
   if (header === null) return null;
+
   requireRoom(measureZone(table, header).octets);
   const records = masterFile(zoneSoa(table, header), copiedRRsets(table, header));
   return (function* () {

@@ -24,7 +24,7 @@ import { domainName, typeName } from "./record-sets.ts";
 const route = routeOf(service);
 
 const LIMIT_DEFAULT = 100;
-/** The reply is made in one piece. */
+/** The reply is built without a pause, so its size is limited. */
 const LIMIT_MAX = 1000;
 
 const searchQuery = pageQuery.extend({
@@ -58,7 +58,7 @@ export const searchRoutes: readonly RouteRow[] = [
     query: searchQuery,
     replies: [list(recordRowDocument, "The sets. The header ETag has the serial."), NO_DATA],
     handle: (zones, query, request) =>
-      withApex(request, (zone) => searchReply(zones, zone, query, request)),
+      withApex(request, (zone) => answerSearch(zones, zone, query, request)),
   }),
   route({
     ...reading,
@@ -77,7 +77,7 @@ export const searchRoutes: readonly RouteRow[] = [
 
 const noZone = (zone: string): Reply => problemReply(404, `There is no zone ${zone}`);
 
-async function searchReply(
+async function answerSearch(
   zones: ZoneService,
   zone: string,
   { cursor, ...query }: z.infer<typeof searchQuery>,
@@ -87,8 +87,10 @@ async function searchReply(
   const name = query.name === undefined ? null : lowerName(nameFromText(query.name)!);
   if (name !== null && !isSubdomain(name, apex))
     return fieldReply("name", `is not in the zone ${zone}`);
-  const after = keyIn(cursor, apex);
+
+  const after = parseCursor(cursor, apex);
   if (after === null && cursor !== "") return fieldReply("cursor", "is not a cursor of this zone");
+
   const search = await zones.searchRecords({
     apex,
     name,
@@ -98,16 +100,20 @@ async function searchReply(
     type: query.type === undefined ? null : typeNumber(query.type),
     dnssec: query.dnssec === "true",
   });
-  const found = await finishInSlices(whileWanted(search, request));
-  if (found === null) return noZone(zone);
-  const next = found.next && `${found.next.type} ${nameToText(found.next.owner)}`;
+  const page = await finishInSlices(whileWanted(search, request));
+  if (page === null) return noZone(zone);
+
+  const next = page.next && `${page.next.type} ${nameToText(page.next.owner)}`;
   const path = `/api/v1/zones/${zone === "." ? "@" : encodeURIComponent(zone)}/search`;
-  const rows = found.rows.map((row) => forCaller(row, zone, request));
+  const rows = page.rows.map((row) => annotateRow(row, zone, request));
   const reply = partReply(rows, next, { path, ...query });
-  return { ...reply, headers: { ...reply.headers, etag: `"${found.serial}"` } };
+  return { ...reply, headers: { ...reply.headers, etag: `"${page.serial}"` } };
 }
 
-/** Somebody who types sends a search with each word, and drops the one before. */
+/**
+ * Runs `work` until the client disconnects, and then returns null. An editor sends a new search as
+ * the user types, and abandons the previous one.
+ */
 export function* whileWanted<T>(
   work: Generator<void, T>,
   { isGone }: Pick<RouteRequest, "isGone">,
@@ -120,13 +126,18 @@ export function* whileWanted<T>(
   return null;
 }
 
-function keyIn(cursor: string, apex: Uint8Array): SetKey | null {
+/**
+ * Parses a cursor of the form `<type number> <name>`. Returns null if it is malformed or outside
+ * the zone.
+ */
+function parseCursor(cursor: string, apex: Uint8Array): SetKey | null {
   const [, type, name = ""] = /^(\d{1,5}) (.+)$/.exec(cursor) ?? [];
   const owner = nameFromText(name);
   return owner && isSubdomain(owner, apex) ? { owner: lowerName(owner), type: Number(type) } : null;
 }
 
-function forCaller(row: RecordRow, zone: string, request: RouteRequest): RecordRow {
+/** Adds the Unicode form of the name, and marks a row that the caller may not change. */
+function annotateRow(row: RecordRow, zone: string, request: RouteRequest): RecordRow {
   const set = { owner: nameFromText(row.name)!, type: typeNumber(row.type) };
   const isDenied = refuseWrite(request, zone, [set]) !== null;
   return { ...row, unicode: unicodeOf(row.name), ...(isDenied && { denied: true }) };
