@@ -1,37 +1,49 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Things that are due at some time, sorted into ticks: a tick costs what is due in it, not what waits. */
+/**
+ * A timer queue for many items, such as the refreshes of secondary zones. Items are grouped by the
+ * tick in which they are due, so the cost of a tick depends only on its own items.
+ */
 
 export interface Agenda<T> {
-  /** Replaces the time of an item; null for never. A time that has passed means the next tick. */
+  /**
+   * Sets or replaces the time at which an item is due; null removes it. A time in the past means
+   * the next tick.
+   */
   set(item: T, at: number | null): void;
-  /** Removes and returns what is due, or will be within this tick. Times never go back. */
+  /**
+   * Removes and returns the items that are due by the end of the current tick. `now` must never
+   * decrease.
+   */
   take(now: number): T[];
 }
 
 export function createAgenda<T>(tickMs: number, startAt: number): Agenda<T> {
   const byTick = new Map<number, Set<T>>();
-  const tickOf = new Map<T, number>();
-  let next = Math.floor(startAt / tickMs);
+  const tickByItem = new Map<T, number>();
+  let nextTick = Math.floor(startAt / tickMs);
+
   const remove = (item: T): void => {
-    const tick = tickOf.get(item);
+    const tick = tickByItem.get(item);
     if (tick === undefined) return;
-    tickOf.delete(item);
+    tickByItem.delete(item);
     const items = byTick.get(tick)!;
     items.delete(item);
     if (items.size === 0) byTick.delete(tick);
   };
+
   return {
-    set(item, at) {
+    set(item, dueAt) {
       remove(item);
-      if (at === null) return;
-      const tick = Math.max(next, Math.floor(at / tickMs));
-      tickOf.set(item, tick);
+      if (dueAt === null) return;
+
+      const tick = Math.max(nextTick, Math.floor(dueAt / tickMs));
+      tickByItem.set(item, tick);
       byTick.set(tick, (byTick.get(tick) ?? new Set<T>()).add(item));
     },
     take(now) {
       const due: T[] = [];
-      for (; next * tickMs <= now; next += 1) {
-        for (const item of byTick.get(next) ?? []) due.push(item);
+      for (; nextTick * tickMs <= now; nextTick += 1) {
+        for (const item of byTick.get(nextTick) ?? []) due.push(item);
       }
       for (const item of due) remove(item);
       return due;

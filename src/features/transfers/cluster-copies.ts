@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Copies the file of a secondary zone from a voter to a server that has no version and gets none from
- * the primaries. src/cluster/thread/secondary-copies.ts carries the pieces.
+ * Copies the file of a secondary zone from a voter of the cluster to a server that has no version
+ * of the zone and cannot get one from the primaries. The file travels in pieces, which
+ * src/cluster/thread/secondary-copies.ts carries.
  *
  * Invariants
  *   same-expiry  A copy expires no later than its original, also if the clocks differ. So servers cannot
@@ -33,7 +34,10 @@ interface Piece {
   readonly leftMs: number;
 }
 
-/** The encoded piece of a zone whose file has the version of `timers`; null if it cannot be given. */
+/**
+ * Reads and encodes one piece of a zone's file, which holds the version that `timers` describes.
+ * Returns null if the zone has expired, or if the file is no longer the requested one.
+ */
 export function readCopyPiece(
   zone: WantedZone,
   timers: SavedZone,
@@ -59,24 +63,27 @@ export function readCopyPiece(
   }
 }
 
-/** Puts a copy in the place of the zone's file, and returns its timers. Null if no voter has one. */
+/**
+ * Fetches a copy, replaces the zone's file with it, and returns its timers. Returns null if no
+ * voter has a usable copy.
+ */
 export async function fetchCopy(
   context: TransferContext,
   zone: WantedZone,
   signal: AbortSignal,
 ): Promise<SavedZone | null> {
   const askedAt = Date.now();
-  const first = await fetchPiece(context, zone, { at: 0 });
-  if (first === null) return null;
+  const firstPiece = await fetchPiece(context, zone, { at: 0 });
+  if (firstPiece === null) return null;
 
-  const { fileId, fileSize, timers, leftMs } = first;
+  const { fileId, fileSize, timers, leftMs } = firstPiece;
   const expiresAt = Math.min(timers.expiresAt, askedAt + leftMs);
   if (expiresAt <= Date.now() || fileSize > FILE_SIZE_MAX) return null;
 
   const draft = draftOnDisk(zone.file);
   try {
     for (let at = 0; at < fileSize; ) {
-      const piece = at === 0 ? first : await fetchPiece(context, zone, { at, fileId });
+      const piece = at === 0 ? firstPiece : await fetchPiece(context, zone, { at, fileId });
       signal.throwIfAborted();
       if (piece?.fileId !== fileId || piece.octets.length === 0)
         throw new Error("the zone was replaced while it was copied");
@@ -87,8 +94,8 @@ export async function fetchCopy(
 
     const text = draft.finish();
     await draft.sync();
-    const wrong = await checkReceived(context, zone, text);
-    if (wrong !== null) throw new Error(wrong);
+    const rejection = await checkReceived(context, zone, text);
+    if (rejection !== null) throw new Error(rejection);
 
     await draft.commit(signal);
     signal.throwIfAborted();
@@ -106,7 +113,8 @@ async function fetchPiece(
   const encoded = await askCopy?.({ kind: "secondary-copy", apex, ...place });
   if (!(encoded instanceof Uint8Array)) return null;
 
-  // A relay could send the signed answer to another question.
+  // The piece must match the question, because a relay could return the signed answer to another
+  // one.
   const piece = decode(encoded) as Piece;
   const fits = piece.apex === apex && piece.at === place.at;
   return fits && piece.dropsSignatures === (dropsSignatures === true) ? piece : null;

@@ -1,19 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Puts received files in the place of their zones' files, in groups. A group waits for the disk twice, for its
- * texts and for its folder, and its zones are published together.
+ * Replaces the files of secondary zones with newly received ones, durably and in groups. A whole
+ * group waits for the disk only twice, for its files and for their folder, and its zones are
+ * published together.
  *
  * Invariants
- *   text-first  A file is renamed only when its text is on disk, so a power failure leaves one version whole.
- *   same-turn   Callers go on in the turn that has replaced their files, so no change of the configuration
- *               comes between.
+ *   text-first  A file is renamed only when its text is on disk, so a power failure leaves one whole version.
+ *   same-turn   Callers resume in the turn of the event loop that replaced their files, so no change of the
+ *               configuration comes in between.
  */
 import { createFileSync } from "../../runtime/dataplane/sync-files.ts";
 import { syncFolder } from "../../state/files/write-file.ts";
 
 export interface Commit {
-  /** The descriptor of the new file; null if that is on disk already. */
+  /** The descriptor of the new file; null if the file is already synced to disk. */
   readonly unsynced: number | null;
+  /** Renames the new file over the old one. */
   readonly replace: () => void;
 }
 
@@ -27,16 +29,22 @@ interface Group {
   readonly timer: NodeJS.Timeout;
 }
 
-/** While other zones are being received, a commit waits for them: so long, or until there are so many. */
+/**
+ * While other zones are being received, a commit waits for them for this long, or until the group
+ * has this size.
+ */
 const GROUP_MS_MAX = 200;
 const GROUP_SIZE_MAX = 192;
 
-/** By folder. */
+/** The group that is being collected, by folder. */
 const waiting = new Map<string, Group>();
 
 const syncFiles = createFileSync();
 
-/** Resolves when the file has its place, also after a power failure. `mayWait`: others follow. */
+/**
+ * Resolves when the file is replaced, and would survive a power failure. `mayWait` means that more
+ * commits will follow, so the group may wait for them.
+ */
 export function commitTogether(folder: string, commit: Commit, mayWait: boolean): Promise<void> {
   const begin = (): void => void commitWaiting(folder);
   const group = waiting.get(folder) ?? { commits: [], timer: setTimeout(begin, GROUP_MS_MAX) };
@@ -70,16 +78,19 @@ async function commitWaiting(folder: string): Promise<void> {
   }
 }
 
-/** text-first. Returns the commits whose texts are on disk, and rejects the others. */
+/**
+ * Syncs the new files to disk before any is renamed (text-first). Returns the commits for which
+ * that succeeded, and rejects the others.
+ */
 async function syncTexts(commits: readonly WaitingCommit[]): Promise<readonly WaitingCommit[]> {
-  const due = commits.filter(({ unsynced }) => unsynced !== null);
-  const results = await Promise.allSettled(syncFiles(due.map(({ unsynced }) => unsynced!)));
+  const toSync = commits.filter(({ unsynced }) => unsynced !== null);
+  const results = await Promise.allSettled(syncFiles(toSync.map(({ unsynced }) => unsynced!)));
 
   const failed = new Set<WaitingCommit>();
   for (const [i, result] of results.entries()) {
     if (result.status === "fulfilled") continue;
-    failed.add(due[i]!);
-    due[i]!.reject(result.reason);
+    failed.add(toSync[i]!);
+    toSync[i]!.reject(result.reason);
   }
   return commits.filter((commit) => !failed.has(commit));
 }

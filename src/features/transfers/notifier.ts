@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends NOTIFY to other servers (RFC 1996): src/serving/transfer/notify.ts with sockets and a clock.
+ * Sends NOTIFY to other servers (RFC 1996). src/serving/transfer/notify.ts plans the messages and
+ * their retries, as one task for each zone and server. This file adds the sockets and the clock.
  *
- * Each address has a socket of its own while anything is under way: datagrams for a dead neighbour
- * stay in the socket's buffer, and would block those for others. An answer is valid if its sender,
- * id and question match, and its signature if the server has a key. The first attempt goes to the
- * address of the server that answered last, and each further one to the next. A remote with `tls` is
- * reached through notify-tls.ts.
+ * Each address has a socket of its own while any NOTIFY is pending: datagrams for an unreachable
+ * host on the local network stay in the socket's buffer, and would block those for other hosts. An
+ * answer is valid if its sender, id and question match, and its signature too if the server has a
+ * key. The first attempt goes to the server's address that answered last, and each further one to
+ * the next address. A remote with `tls` is reached through notify-tls.ts.
  */
 
 import { randomInt } from "node:crypto";
@@ -30,22 +31,25 @@ import { createNotifyPlan, type NotifyTask } from "../../serving/transfer/notify
 import type { Remote, ZoneTransfer } from "../../steering/resource/types.ts";
 import { createTlsSender, isNotifiedOverTls } from "./notify-tls.ts";
 
-/** For each server. */
+/** The most unanswered messages to one server. */
 const IN_FLIGHT_MAX = 64;
 
 export interface Notifier {
-  /** A zone has a new serial, or is to be announced again. */
+  /** Notifies the secondaries of a zone, for a new serial or once more for the current one. */
   announce(apex: string, serial: number): void;
-  /** What is wanted has changed. */
+  /**
+   * Applies a change of the configuration: drops the tasks for zones and servers that were removed.
+   */
   wanted(changes: WantedChanges): void;
+  /** Returns the state of the last NOTIFY to each server of a zone. */
   resultsOf(apex: string): ZoneExchange["notified"];
   close(): void;
 }
 
-/** A question that waits for its answer. */
-interface Question {
+/** A NOTIFY that was sent, and waits for its answer. */
+interface SentNotify {
   readonly task: NotifyTask;
-  /** Number of the server's address that it went to. */
+  /** The index of the server's address to which it was sent. */
   readonly address: number;
   readonly apex: Uint8Array;
   readonly verifier: StreamVerifier | null;
@@ -54,35 +58,38 @@ interface Question {
 export function createNotifier(context: TransferContext): Notifier {
   const { count, log } = context;
   const plan = createNotifyPlan(IN_FLIGHT_MAX);
-  /** By address, port and id. */
-  const questions = new Map<string, Question>();
-  /** The key of the last question of each task. */
+  /** The unanswered messages, by address, port and message id. */
+  const pending = new Map<string, SentNotify>();
+  /** For each task, the key in `pending` of its last message. */
   const lastKeys = new WeakMap<NotifyTask, string>();
-  /** By server: the number of the address that answered last. */
-  const answering = new Map<string, number>();
+  /** By the id of a remote: the index of its address that answered last. */
+  const lastAnswering = new Map<string, number>();
   const nameServers = createNameServers(context, (apex, serial, id) => {
     plan.announce(apex, serial, [id], performance.now());
     runSoon();
   });
-  const remoteOf = (id: string) => nameServers.remoteOf(id) ?? context.remoteOf(id);
+  const findRemote = (id: string) => nameServers.remoteOf(id) ?? context.remoteOf(id);
   let timer: NodeJS.Timeout | undefined;
-  let queued = false;
-  let closed = false;
+  let isRunQueued = false;
+  let isClosed = false;
 
   const onAnswer = (octets: Uint8Array, host: string, port: number): void => {
     const message = readMessage(octets);
     if (!isMessage(message) || !message.qr || message.opcode !== Opcode.NOTIFY) return;
-    const key = keyOf(host, port, message.id);
-    const asked = questions.get(key);
-    // The answer for an older serial says nothing of the newer one.
-    if (asked === undefined || !plan.isCurrent(asked.task)) return;
+
+    const key = makeMessageKey(host, port, message.id);
+    const sent = pending.get(key);
+    // An answer for an older serial does not acknowledge the newer one.
+    if (sent === undefined || !plan.isCurrent(sent.task)) return;
+
     const [question] = message.questions;
-    if (question !== undefined && !equalName(question.name, asked.apex)) return;
+    if (question !== undefined && !equalName(question.name, sent.apex)) return;
     const now = Math.floor(Date.now() / 1000);
-    if (asked.verifier !== null && !asked.verifier.check(octets, now).good) return;
-    questions.delete(key);
-    const { apex, remote } = asked.task;
-    answering.set(remote, asked.address);
+    if (sent.verifier !== null && !sent.verifier.check(octets, now).good) return;
+
+    pending.delete(key);
+    const { apex, remote } = sent.task;
+    lastAnswering.set(remote, sent.address);
     count(message.rcode === 0 ? COUNTER_NOTIFY_ACKNOWLEDGED : COUNTER_NOTIFY_REFUSED);
     plan.answered(apex, remote, message.rcode);
     runSoon();
@@ -91,51 +98,61 @@ export function createNotifier(context: TransferContext): Notifier {
   const { socketFor, closeSockets } = createSockets(log, onAnswer);
   const sendOverTls = createTlsSender(log, onAnswer);
 
-  const ask = (task: NotifyTask): void => {
-    const remote = remoteOf(task.remote);
+  const sendNotify = (task: NotifyTask): void => {
+    const remote = findRemote(task.remote);
     if (remote === undefined) return;
-    const before = lastKeys.get(task) ?? "";
-    const failed = questions.get(before)?.address;
-    questions.delete(before);
-    const next = failed === undefined ? (answering.get(task.remote) ?? 0) : failed + 1;
-    const address = next % remote.addresses.length;
+
+    const previousKey = lastKeys.get(task) ?? "";
+    const failedAddress = pending.get(previousKey)?.address;
+    pending.delete(previousKey);
+    const nextAddress =
+      failedAddress === undefined ? (lastAnswering.get(task.remote) ?? 0) : failedAddress + 1;
+    const address = nextAddress % remote.addresses.length;
     const target = remote.addresses[address]!;
     const { host, port } = target;
+
     const apex = nameFromText(task.apex)!;
-    const id = freeId(questions, host, port);
-    const { octets, verifier } = compose(context, remote, apex, id);
-    const key = keyOf(host, port, id);
-    questions.set(key, { task, address, apex, verifier });
+    const id = pickUnusedId(pending, host, port);
+    const { octets, verifier } = composeNotify(context, remote, apex, id);
+    const key = makeMessageKey(host, port, id);
+    pending.set(key, { task, address, apex, verifier });
     lastKeys.set(task, key);
     count(COUNTER_NOTIFY_SENT);
 
-    const isWanted = () => !closed && questions.get(key)?.task === task;
+    const isWanted = () => !isClosed && pending.get(key)?.task === task;
     if (isNotifiedOverTls(remote, target))
       sendOverTls({ remote, address: target, octets, isWanted });
     else socketFor(host, remote.source).send(octets, port, host, () => {});
   };
 
-  const run = (): void => {
+  // Sends the messages that are due, drops those that have failed or are outdated, and sets the
+  // timer.
+  const runPlan = (): void => {
     clearTimeout(timer);
-    for (const task of plan.take(performance.now())) ask(task);
-    for (const [key, { task }] of questions) {
-      if (task.state === "failed" || !plan.isCurrent(task)) questions.delete(key);
+    for (const task of plan.take(performance.now())) sendNotify(task);
+
+    for (const [key, { task }] of pending) {
+      if (task.state === "failed" || !plan.isCurrent(task)) pending.delete(key);
       if (task.state !== "failed") continue;
       count(COUNTER_NOTIFY_FAILED);
       log.warn({ zone: task.apex, remote: task.remote }, "the secondary did not answer NOTIFY");
     }
-    const next = plan.nextAt();
-    if (next !== null) timer = setTimeout(run, Math.max(1, next - performance.now()));
+
+    const nextAt = plan.nextAt();
+    if (nextAt !== null) timer = setTimeout(runPlan, Math.max(1, nextAt - performance.now()));
     else closeSockets();
   };
 
-  /** Once for all that a turn brings: thousands of zones are announced in one at the start. */
+  /**
+   * Runs the plan once for all events of this turn of the event loop. At the start, thousands of
+   * zones are announced in one turn.
+   */
   const runSoon = (): void => {
-    if (queued) return;
-    queued = true;
+    if (isRunQueued) return;
+    isRunQueued = true;
     setImmediate(() => {
-      queued = false;
-      if (!closed) run();
+      isRunQueued = false;
+      if (!isClosed) runPlan();
     });
   };
 
@@ -149,12 +166,14 @@ export function createNotifier(context: TransferContext): Notifier {
     },
     wanted({ removed, put }) {
       for (const apex of removed) plan.retain(apex, []);
-      for (const { apex, transfer } of put) plan.retain(apex, transfer.notify, keptBy(transfer));
-      run();
+      for (const { apex, transfer } of put)
+        plan.retain(apex, transfer.notify, chooseRetainTest(transfer));
+      runPlan();
     },
-    resultsOf: (apex) => plan.tasksOf(apex).flatMap((one) => resultOf(one, remoteOf(one.remote))),
+    resultsOf: (apex) =>
+      plan.tasksOf(apex).flatMap((task) => describeTask(task, findRemote(task.remote))),
     close() {
-      closed = true;
+      isClosed = true;
       nameServers.close();
       clearTimeout(timer);
       closeSockets();
@@ -162,13 +181,15 @@ export function createNotifier(context: TransferContext): Notifier {
   };
 }
 
-function resultOf(task: NotifyTask, remote: Remote | undefined): ZoneExchange["notified"] {
+function describeTask(task: NotifyTask, remote: Remote | undefined): ZoneExchange["notified"] {
   const { state, serial, tries, rcode, sentAt } = task;
   const sentAtMs = tries === 0 ? null : Date.now() - (performance.now() - sentAt);
   return remote === undefined ? [] : [{ remote, state, serial, tries, rcode, sentAtMs }];
 }
 
-/** One socket for each address of a server and own address, opened when it is first needed. */
+/**
+ * Keeps one UDP socket for each pair of destination and source address, and opens it on first use.
+ */
 function createSockets(
   log: TransferContext["log"],
   onAnswer: (octets: Uint8Array, host: string, port: number) => void,
@@ -177,8 +198,9 @@ function createSockets(
   const socketFor = (host: string, source: string | null): Socket => {
     const type = host.includes(":") ? "udp6" : "udp4";
     const key = `${host} ${source ?? ""}`;
-    const known = sockets.get(key);
-    if (known !== undefined) return known;
+    const existing = sockets.get(key);
+    if (existing !== undefined) return existing;
+
     const socket = createSocket(type);
     socket.on("message", (octets, from) => onAnswer(octets, from.address, from.port));
     socket.on("error", (error) => {
@@ -200,21 +222,31 @@ function createSockets(
   return { socketFor, closeSockets };
 }
 
-/** The tasks of a zone that stay beside those of its `notify`. */
-const keptBy = ({ notifyNs }: ZoneTransfer) => notifyNs && isNameServer;
+/**
+ * With `notifyNs`, returns the test for the tasks to keep in addition to those of `notify`: the
+ * ones for the servers of the NS records.
+ */
+const chooseRetainTest = ({ notifyNs }: ZoneTransfer) => notifyNs && isNameServer;
 
-function freeId(questions: ReadonlyMap<string, Question>, host: string, port: number): number {
+function pickUnusedId(
+  pending: ReadonlyMap<string, SentNotify>,
+  host: string,
+  port: number,
+): number {
   let id = randomInt(65_536);
-  while (questions.has(keyOf(host, port, id))) id = randomInt(65_536);
+  while (pending.has(makeMessageKey(host, port, id))) id = randomInt(65_536);
   return id;
 }
 
-function keyOf(host: string, port: number, id: number): string {
+function makeMessageKey(host: string, port: number, id: number): string {
   return `${host} ${port} ${id}`;
 }
 
-/** A NOTIFY for a zone, signed if the server has a key (RFC 1996 §3.7, without the optional SOA). */
-function compose(
+/**
+ * Builds a NOTIFY for a zone, without the optional SOA (RFC 1996 §3.7). It is signed if the server
+ * has a key.
+ */
+function composeNotify(
   context: TransferContext,
   remote: Remote,
   apex: Uint8Array,
@@ -237,9 +269,10 @@ function compose(
     questions: [{ name: apex, type: Type.SOA, class: Class.IN }],
     edns: null,
   });
-  const row = context.wanted().keys.find((one) => one.id === remote.key);
-  if (row === undefined) return { octets, verifier: null };
-  const key = context.keyOf(nameFromText(row.name)!)!;
+
+  const configuredKey = context.wanted().keys.find((candidate) => candidate.id === remote.key);
+  if (configuredKey === undefined) return { octets, verifier: null };
+  const key = context.keyOf(nameFromText(configuredKey.name)!)!;
   const signed = signRequest(octets, key, Math.floor(Date.now() / 1000), tsigCrypto);
   return { octets: signed.octets, verifier: createVerifier(key, signed.mac, tsigCrypto) };
 }

@@ -3,8 +3,8 @@
  * Handles a received NOTIFY, which reports that a zone has changed (RFC 1996). It only causes a
  * query to the primaries, because its content may be forged.
  *
- * Every NOTIFY is answered, so an unlisted primary gets an error at once instead of after five
- * attempts.
+ * Every NOTIFY is answered, so a primary that is not configured gets an error at once, instead of
+ * timing out after five attempts.
  */
 
 import { composeMessage } from "../../dns/protocol/compose.ts";
@@ -27,26 +27,32 @@ export function createNotifyHandler(context: TransferContext, secondaries: Secon
       await refuse(Rcode.FORMERR);
       return;
     }
+
     const apex = nameToText(lowerName(question.name));
     const zone = context.zoneOf(apex);
     if (zone === undefined) {
       await refuse(Rcode.NOTAUTH);
       return;
     }
-    const primary = primaryOf(context, zone, asked);
-    const allowed = primary >= 0 || mayAsk(context, zone.transfer.allowNotify, asked);
+
+    const primaryIndex = findSendingPrimary(context, zone, asked);
+    const allowed = primaryIndex >= 0 || mayAsk(context, zone.transfer.allowNotify, asked);
     if (!allowed || zone.transfer.primaries.length === 0) {
       context.log.info({ zone: apex, from: addressOf(asked) }, "NOTIFY refused");
       await refuse(Rcode.REFUSED);
       return;
     }
-    secondaries.notified(apex, primary, serialOf(message));
-    await asked.reply(acknowledge(asked));
+
+    secondaries.notified(apex, primaryIndex, readAnnouncedSerial(message));
+    await asked.reply(composeAcknowledgement(asked));
   };
 }
 
-/** Which primary of the zone has sent it, with the key that it must have; −1 for none. */
-function primaryOf(context: TransferContext, zone: WantedZone, asked: Asked): number {
+/**
+ * Returns the index of the zone's primary that sent the request, or −1. The address must match, and
+ * the key too if that primary has one.
+ */
+function findSendingPrimary(context: TransferContext, zone: WantedZone, asked: Asked): number {
   const { key } = askerOf(context, asked);
   const from = addressOf(asked);
   return primariesOf(context, zone).findIndex(({ id, address }) => {
@@ -56,14 +62,17 @@ function primaryOf(context: TransferContext, zone: WantedZone, asked: Asked): nu
   });
 }
 
-/** The SOA that a NOTIFY may carry (§3.7). */
-function serialOf({ answers }: Message): number | null {
-  const soa = answers.find((one) => one.type === Type.SOA);
+/**
+ * Returns the serial of the optional SOA in a NOTIFY (RFC 1996 §3.7), or null. Valid SOA RDATA has
+ * at least 22 octets.
+ */
+function readAnnouncedSerial({ answers }: Message): number | null {
+  const soa = answers.find((record) => record.type === Type.SOA);
   return soa === undefined || soa.rdata.length < 22 ? null : soaSerial(soa.rdata);
 }
 
-/** §4.7: the request with QR, and nothing but the question. */
-function acknowledge({ message, edns }: Asked): Uint8Array {
+/** Builds the answer: the request with QR set, and only its question (RFC 1996 §4.7). */
+function composeAcknowledgement({ message, edns }: Asked): Uint8Array {
   return composeMessage({
     ...message,
     qr: true,

@@ -11,7 +11,10 @@ import { NOTIFY_WAIT_MS } from "../../serving/transfer/notify.ts";
 import type { ServerAddress } from "../../steering/resource/server-address.ts";
 import type { Remote } from "../../steering/resource/types.ts";
 
-/** For each server. They carry the 64 messages in flight before the first repeat, at round trips of up to 375 ms. */
+/**
+ * The most connections to one server. They carry the 64 messages in flight before the first retry,
+ * at round trips of up to 375 ms.
+ */
 const CONNECTIONS_MAX = 8;
 const DEADLINES = { connectMs: NOTIFY_WAIT_MS, idleMs: NOTIFY_WAIT_MS, wholeMs: NOTIFY_WAIT_MS };
 
@@ -25,8 +28,9 @@ export interface TlsNotify {
 
 interface Queue {
   readonly waiting: Set<TlsNotify>;
+  /** The number of running `sendWaiting` loops. Each sends one message at a time. */
   senders: number;
-  /** It is logged once, and not for each zone. */
+  /** The reason of the last failure, so that it is logged once and not for each zone. */
   lastFailure: string | null;
 }
 

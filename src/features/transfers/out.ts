@@ -2,20 +2,20 @@
 /**
  * Sends zones to other servers by AXFR and IXFR (RFC 5936, RFC 1995).
  *
- *   up to date          the SOA in force                              RFC 1995 §2
- *   the journal reaches  SOA, old SOA, what goes, SOA, what comes, SOA  §4, condensed into one step
- *   else                 SOA, everything else, SOA                     RFC 5936 §2.2
+ *   IXFR, client is up to date   the current SOA                          RFC 1995 §2
+ *   IXFR, journal has all steps  SOA, old SOA, removed, SOA, added, SOA   §4, condensed into one step
+ *   any other request            SOA, all other records, SOA              RFC 5936 §2.2
  *
- * Over UDP an IXFR that does not fit into one datagram is the SOA alone, and the client asks again
- * over TCP.
+ * Over UDP, an IXFR that does not fit into one datagram is answered with the SOA alone, and the
+ * client asks again over TCP.
  *
  * Invariants
  *   O1  A client that is not allowed to transfer a zone learns nothing about it, not even whether
  *       it exists.
- *   O2  Each client address has its own places (places.ts), and at most WAITING_PER_CLIENT
- *       transfers that wait for one. Further ones are REFUSED.
- *   O3  A transfer that is not read gives up its place until it is read again, because several
- *       secondaries may share an address.
+ *   O2  Each client address has its own places, the slots for running transfers (places.ts), and at
+ *       most WAITING_PER_CLIENT transfers that wait for one. Further ones are REFUSED.
+ *   O3  A transfer whose client stops reading gives up its place until the client reads again,
+ *       because several secondaries may share an address.
  */
 
 import { addressFromText } from "../../base/common/address.ts";
@@ -65,22 +65,35 @@ import type { SentLog } from "./sent-log.ts";
 import { createCopies } from "./zone-copies.ts";
 import type { ZoneVersions } from "./zone-versions.ts";
 
-/** Each holds a copy of its zone at most: memory, not work, is what bounds them. */
+/**
+ * The limits on running transfers. Memory bounds them, not work: each holds at most one copy of its
+ * zone.
+ */
 const RUNNING_PER_CLIENT = 32;
 const RUNNING_MAX = 128;
 const WAITING_PER_CLIENT = 512;
-/** Fewer than a reader may hand over. From there on a client may have only a few that wait. */
+/**
+ * This is fewer requests than a reader thread may hand over. When this many wait in all, a client
+ * may have only WAITING_FEW waiting.
+ */
 const WAITING_MAX = 768;
 const WAITING_FEW = 16;
-/** O3: a client that has not read for so long, milliseconds; and how many of them may keep a copy. */
+/**
+ * A client is stalled if it has not read for this many milliseconds. At most STALLED_MAX such
+ * transfers give up their place and keep their copy (O3).
+ */
 const STALLED_MS = 250;
 const STALLED_MAX = 128;
 
-/** RFC 8914 §4. */
+/** Extended DNS errors (RFC 8914 §4). */
 const EDE_PROHIBITED = 18;
 const EDE_NOT_SUPPORTED = 21;
 const EDE_NOT_READY = 14;
 
+/**
+ * Creates the handler of AXFR and IXFR requests. `expireLeft` returns the seconds until a secondary
+ * zone expires, or null for other zones.
+ */
 export function createOutgoing(
   context: TransferContext,
   versions: ZoneVersions,
@@ -90,37 +103,51 @@ export function createOutgoing(
   const { watch, memory, count, log } = context;
   const copies = createCopies(memory.table);
   const pack = nativePacker() ?? packShard;
-  const logged = new Set<string>();
+  const loggedRefusals = new Set<string>();
   const places = createPlaces(RUNNING_PER_CLIENT, RUNNING_MAX);
-  let stalled = 0;
-  const refuse = async (asked: Asked, rcode: number, extended: number | null): Promise<void> => {
+  let stalledCount = 0;
+
+  const refuse = async (
+    asked: Asked,
+    rcode: number,
+    extendedError: number | null,
+  ): Promise<void> => {
     count(COUNTER_TRANSFER_REFUSED);
-    if (extended !== null) note(sentLog, asked, refusalOf(rcode, extended), null);
-    await asked.refuse(rcode, extended);
+    if (extendedError !== null)
+      recordResult(sentLog, asked, classifyRefusal(rcode, extendedError), null);
+    await asked.refuse(rcode, extendedError);
   };
 
   const isBusyFor = (client: string): boolean =>
     places.waiting(client) >= (places.waiting() < WAITING_MAX ? WAITING_PER_CLIENT : WAITING_FEW);
 
-  /** O3. Waits until a client takes more. */
-  const taken = async (asked: Asked, sent: Promise<boolean>): Promise<boolean> => {
-    let isOut = false;
+  /**
+   * Waits until the client has accepted a message, and returns false if it has disconnected. A
+   * stalled transfer gives up its place meanwhile (O3).
+   */
+  const awaitDelivery = async (asked: Asked, sent: Promise<boolean>): Promise<boolean> => {
+    let hasLeftPlace = false;
     const timer = setTimeout(() => {
-      if (stalled >= STALLED_MAX) return;
-      isOut = true;
-      stalled += 1;
+      if (stalledCount >= STALLED_MAX) return;
+      hasLeftPlace = true;
+      stalledCount += 1;
       places.leave(addressOf(asked));
     }, STALLED_MS);
-    const isThere = await sent;
+
+    const isConnected = await sent;
     clearTimeout(timer);
-    if (!isOut) return isThere;
-    stalled -= 1;
+    if (!hasLeftPlace) return isConnected;
+
+    stalledCount -= 1;
     await places.enter(addressOf(asked), true);
-    return isThere;
+    return isConnected;
   };
 
-  /** Sends what is packed; a datagram has one message, or is not sent. False: it did not fit. */
-  const send = async (
+  /**
+   * Packs the records and sends the messages. Over UDP, it sends nothing and returns false if they
+   * do not fit into one message.
+   */
+  const sendMessages = async (
     asked: Asked,
     messages: (packer: Packer) => Iterable<Uint8Array>,
     soa: TransferRecord,
@@ -128,8 +155,10 @@ export function createOutgoing(
   ): Promise<boolean> => {
     const { message, room, job } = asked;
     const [question] = message.questions;
-    const expires = message.edns?.options.some(({ code }) => code === EdnsOption.EXPIRE) ?? false;
-    const opt = optOctets(asked.edns(), expires ? expireOf(soa) : null);
+    const wantsExpire =
+      message.edns?.options.some(({ code }) => code === EdnsOption.EXPIRE) ?? false;
+    const opt = optOctets(asked.edns(), wantsExpire ? chooseExpireSecs(soa) : null);
+
     const packer = createPacker({
       id: message.id,
       rd: message.rd,
@@ -138,25 +167,33 @@ export function createOutgoing(
       room,
       opt,
     });
-    for (const full of messages(packer)) {
+
+    for (const fullMessage of messages(packer)) {
       if (job.request.transport === TRANSPORT_UDP) return false;
-      if (!(await taken(asked, asked.reply(full, false)))) {
+      if (!(await awaitDelivery(asked, asked.reply(fullMessage, false)))) {
         count(COUNTER_TRANSFER_ABORTED);
-        note(sentLog, asked, "aborted", soa);
+        recordResult(sentLog, asked, "aborted", soa);
         return true;
       }
     }
+
     count(COUNTER_TRANSFER_RECORDS, packer.records());
-    note(sentLog, asked, result, soa);
+    recordResult(sentLog, asked, result, soa);
     await asked.reply(packer.end()!, true);
     return true;
   };
 
-  /** RFC 7314 §3: the remaining time on a secondary, the SOA's expire on a primary. */
-  const expireOf = (soa: TransferRecord): number =>
+  /**
+   * Returns the value of the EDNS option EXPIRE: the remaining time on a secondary, and the SOA's
+   * expire field on a primary (RFC 7314 §3).
+   */
+  const chooseExpireSecs = (soa: TransferRecord): number =>
     expireLeft(nameToText(soa.owner)) ?? get32(soa.rdata, soa.rdata.length - 8);
 
-  /** Null if the zone has no data, or its copy does not fit into memory. */
+  /**
+   * Takes a copy of the zone, which the caller must release. Returns null if the zone has no data,
+   * or the copy does not fit into memory.
+   */
   const takeCopy = (zone: string, apex: Uint8Array) => {
     try {
       return watch.read((root) => {
@@ -172,40 +209,43 @@ export function createOutgoing(
     }
   };
 
-  const sendWhole = async (asked: Asked, zone: WantedZone): Promise<void> => {
-    const held = takeCopy(zone.apex, lowerName(asked.message.questions[0]!.name));
-    if (held === null) return refuse(asked, Rcode.SERVFAIL, EDE_NOT_READY);
+  const sendAxfr = async (asked: Asked, zone: WantedZone): Promise<void> => {
+    const heldCopy = takeCopy(zone.apex, lowerName(asked.message.questions[0]!.name));
+    if (heldCopy === null) return refuse(asked, Rcode.SERVFAIL, EDE_NOT_READY);
+
     try {
-      const whole = wholeOf(held.copy, () =>
-        withAliases(held, zone.flattened, context.wanted().aliases),
+      const whole = assembleWholeZone(heldCopy.copy, () =>
+        withAliasAddresses(heldCopy, zone.flattened, context.wanted().aliases),
       );
       if (whole === null) return await refuse(asked, Rcode.SERVFAIL, EDE_NOT_READY);
       count(COUNTER_TRANSFER_AXFR);
-      await send(asked, (packer) => axfrMessages(whole, packer, pack), whole.soa, "axfr");
+      await sendMessages(asked, (packer) => axfrMessages(whole, packer, pack), whole.soa, "axfr");
     } finally {
-      held.release();
+      heldCopy.release();
     }
   };
 
   const sendSoa = async (asked: Asked, soa: TransferRecord): Promise<void> => {
     count(COUNTER_TRANSFER_SOA);
-    await send(asked, (packer) => packed([soa], packer), soa, "current");
+    await sendMessages(asked, (packer) => packed([soa], packer), soa, "current");
   };
 
-  const sendSteps = async (asked: Asked, zone: WantedZone, serial: number): Promise<void> => {
+  const answerIxfr = async (asked: Asked, zone: WantedZone, serial: number): Promise<void> => {
     const soa = soaInForce(context, lowerName(asked.message.questions[0]!.name), servedZone);
     if (soa === null) return refuse(asked, Rcode.SERVFAIL, EDE_NOT_READY);
     if (!serialNewer(soaSerial(soa.rdata), serial)) return sendSoa(asked, soa);
-    const steps = stepsFrom(versions, zone.apex, serial, soa);
-    const udp = asked.job.request.transport === TRANSPORT_UDP;
-    if (steps === null) return udp ? sendSoa(asked, soa) : sendWhole(asked, zone);
+
+    const steps = readJournalSteps(versions, zone.apex, serial, soa);
+    const isUdp = asked.job.request.transport === TRANSPORT_UDP;
+    if (steps === null) return isUdp ? sendSoa(asked, soa) : sendAxfr(asked, zone);
+
     count(COUNTER_TRANSFER_IXFR);
     const step = condense(steps);
     const messages = (packer: Packer) => packed(ixfrRecords(step), packer);
-    if (!(await send(asked, messages, soa, "ixfr"))) await sendSoa(asked, soa);
+    if (!(await sendMessages(asked, messages, soa, "ixfr"))) await sendSoa(asked, soa);
   };
 
-  /** The client sees only REFUSED, whatever is wrong with its certificate. */
+  /** Logs why a client's certificate was not accepted, because the client sees only REFUSED. */
   const logCertificateRefusal = (asked: Asked, { apex, transfer }: WantedZone): void => {
     const { transport, certificate } = asked.job.request;
     const names = transfer.allowTransfer.flatMap((rule) => rule.certificate ?? []);
@@ -214,18 +254,18 @@ export function createOutgoing(
     const reason = certificate
       ? `its certificate is for none of ${names.join(", ")}, or another condition of the rule fails`
       : "it has shown no valid client certificate from an authority of node.tls.clientCa";
-    // Any client can repeat this without end.
+    // Each reason is logged once, because any client can repeat the request without end.
     const key = `${apex} ${reason}`;
-    if (!logged.has(key))
+    if (!loggedRefusals.has(key))
       log.warn({ zone: apex, client: addressOf(asked), reason }, "transfer refused");
-    logged.add(key);
+    loggedRefusals.add(key);
   };
 
-  const serve = async (asked: Asked, zone: WantedZone): Promise<void> => {
-    if (asked.message.questions[0]!.type === Type.AXFR) return sendWhole(asked, zone);
-    const serial = clientSerial(asked.message);
+  const serveTransfer = async (asked: Asked, zone: WantedZone): Promise<void> => {
+    if (asked.message.questions[0]!.type === Type.AXFR) return sendAxfr(asked, zone);
+    const serial = readClientSerial(asked.message);
     if (serial === null) return refuse(asked, Rcode.FORMERR, null);
-    return sendSteps(asked, zone, serial);
+    return answerIxfr(asked, zone, serial);
   };
 
   return async (asked) => {
@@ -234,51 +274,61 @@ export function createOutgoing(
     if (message.questions.length !== 1 || message.answers.length > 0) {
       return refuse(asked, Rcode.FORMERR, null);
     }
+
     const apex = nameToText(lowerName(question!.name));
     const zone = context.zoneOf(apex);
     if (zone === undefined || question!.class !== 1) return refuse(asked, Rcode.NOTAUTH, null);
-    // RFC 9103 §7.2: TLS 1.3 or later.
+
+    // A transfer over TLS needs version 1.3 or later (RFC 9103 §7.2).
     const isOldTls = job.request.oldTls === true;
     if (isOldTls || !mayAsk(context, zone.transfer.allowTransfer, asked)) {
       logCertificateRefusal(asked, zone);
       return refuse(asked, Rcode.REFUSED, EDE_PROHIBITED);
     }
+
     if (zone.steered && zone.transfer.steered === "refuse") {
-      if (!logged.has(apex)) {
+      if (!loggedRefusals.has(apex)) {
         log.warn(
           { zone: apex },
           "transfer refused: the zone has steered names and is not configured with `transferSteered: flatten`",
         );
       }
-      logged.add(apex);
-      // The sender of a datagram may be forged.
+      loggedRefusals.add(apex);
+      // A request over UDP is not reported, because its sender may be forged.
       if (job.request.transport !== TRANSPORT_UDP)
         context.report({ kind: "steered-refused", apex, client: addressOf(asked) });
       return refuse(asked, Rcode.REFUSED, EDE_NOT_SUPPORTED);
     }
+
     // RFC 5936 §4.2: there is no AXFR over UDP.
     if (job.request.transport === TRANSPORT_UDP && question!.type === Type.AXFR) {
       return refuse(asked, Rcode.FORMERR, null);
     }
-    // A client that was quicker than the word of what was published is served from it all the same.
+
+    // The request may have arrived before the notice of the latest publication, so the journals are
+    // brought up to date first.
     versions.published();
     const client = addressOf(asked);
     if (isBusyFor(client)) {
       count(COUNTER_TRANSFER_BUSY);
       return refuse(asked, Rcode.REFUSED, EDE_NOT_READY);
     }
+
     await places.enter(client);
     try {
       if (job.isGone()) count(COUNTER_TRANSFER_ABORTED);
-      else await serve(asked, zone);
+      else await serveTransfer(asked, zone);
     } finally {
       places.leave(client);
     }
   };
 }
 
-/** The sender of a datagram may be forged, so those are left out. */
-function note(
+/**
+ * Records the result of a request in the log of sent transfers. Requests over UDP are left out,
+ * because their sender may be forged.
+ */
+function recordResult(
   log: SentLog,
   asked: Asked,
   result: SentTransfer["result"],
@@ -290,41 +340,48 @@ function note(
   log.note(apex, { client: addressOf(asked), atMs: Date.now(), result, serial });
 }
 
-function refusalOf(rcode: number, extended: number): SentTransfer["result"] {
-  if (extended === EDE_NOT_READY) return rcode === Rcode.SERVFAIL ? "no-data" : "busy";
-  return extended === EDE_PROHIBITED ? "not-allowed" : "steered";
+function classifyRefusal(rcode: number, extendedError: number): SentTransfer["result"] {
+  if (extendedError === EDE_NOT_READY) return rcode === Rcode.SERVFAIL ? "no-data" : "busy";
+  return extendedError === EDE_PROHIBITED ? "not-allowed" : "steered";
 }
 
-/** Null for a signed zone whose flattened RRsets are not signed yet: its chain would promise them. */
-function wholeOf({ views, zone }: ZoneCopy, flatten: () => Flattened): WholeZone | null {
+/**
+ * Collects the content of an AXFR. Steered names are sent flattened, that is, as fixed records.
+ * Returns null for a zone signed here whose flattened RRsets are not signed yet, because its NSEC
+ * or NSEC3 chain would claim that they exist.
+ */
+function assembleWholeZone({ views, zone }: ZoneCopy, flatten: () => Flattened): WholeZone | null {
   const soa = recordOf(zoneSoa(views, zone));
   if (!hasOwnSignatures(zone)) return { views, zone, soa, flattened: flatten() };
   return isWholeInTable(zone) ? { views, zone, soa, flattened: null } : null;
 }
 
 /**
- * A target without addresses does not stop the transfer. If its owner had no record then, a secondary
- * would deny the name, so that one gets the ALIAS itself. `ids`: of the zone's policies.
+ * Adds the addresses of ALIAS targets to the flattened records. A target without addresses does not
+ * stop the transfer. If its owner would then have no record at all, a secondary would deny the
+ * name, so the ALIAS record itself is sent. `ids` are the ids of the zone's policies.
  */
-function withAliases(
+function withAliasAddresses(
   { copy, ids }: { readonly copy: ZoneCopy; readonly ids: readonly string[] | undefined },
   flattened: Flattened,
   records: AliasRecords | undefined,
 ): Flattened {
   if (ids === undefined) return flattened;
+
   const added = new Map<string, readonly Omit<RRset, "owner">[]>();
-  const bare = new Set<string>();
+  const unresolvedOwners = new Set<string>();
   for (const { owner, type, policy } of aliasOwners(copy.views, copy.zone, ids)) {
-    const found = records?.get(policy);
-    if (found === undefined) {
-      bare.add(owner);
+    const resolved = records?.get(policy);
+    if (resolved === undefined) {
+      unresolvedOwners.add(owner);
       continue;
     }
-    const rdatas = found.addresses.map((address) => addressFromText(address)!);
+    const rdatas = resolved.addresses.map((address) => addressFromText(address)!);
     const others = added.get(owner) ?? lookUp(flattened, owner) ?? [];
-    added.set(owner, [...others, { type, ttl: found.ttl, rdatas }]);
+    added.set(owner, [...others, { type, ttl: resolved.ttl, rdatas }]);
   }
-  for (const owner of bare) {
+
+  for (const owner of unresolvedOwners) {
     if (added.has(owner) || lookUp(flattened, owner)?.length) continue;
     const { rrsets } = zoneNode(copy.views, { ...copy.zone, aliases: ids }, nameFromText(owner)!)!;
     if (rrsets.size === 1) added.set(owner, [...rrsets.values()]);
@@ -332,16 +389,22 @@ function withAliases(
   return withEntries(flattened, added);
 }
 
-/** The serial in the authority section of an IXFR (RFC 1995 §3); null if it is malformed. */
-function clientSerial({ questions, authorities }: Message): number | null {
+/**
+ * Returns the serial in the authority section of an IXFR request (RFC 1995 §3), or null if that is
+ * malformed.
+ */
+function readClientSerial({ questions, authorities }: Message): number | null {
   const [soa, ...more] = authorities as readonly ResourceRecord[];
   if (soa === undefined || more.length > 0 || soa.type !== Type.SOA) return null;
   if (!equalName(soa.owner, questions[0]!.name) || soa.rdata.length < 22) return null;
   return soaSerial(soa.rdata);
 }
 
-/** The steps from a serial to the version in force; null if the journal has not all of them. */
-function stepsFrom(
+/**
+ * Reads the steps from `serial` to the current version. Returns null if the journal lacks any of
+ * them.
+ */
+function readJournalSteps(
   versions: ZoneVersions,
   apex: string,
   serial: number,
@@ -350,7 +413,7 @@ function stepsFrom(
   const journal = versions.journalOf(apex);
   const entries = journal === null ? null : entriesFrom(journal.entries, serial);
   if (journal === null || entries === null || entries.length === 0) return null;
-  // What was published a moment ago may not be in the journal yet.
+  // A version that was published a moment ago may not be in the journal yet.
   if (entries.at(-1)!.to !== soaSerial(soa.rdata)) return null;
   return journal.read(entries);
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Limits how many jobs run at a time, for each peer separately. In a pool that all peers share, a
- * dead or slow one soon holds every place.
+ * A semaphore that limits the concurrent jobs of each peer separately. A place is the permit to run
+ * one job. In a pool that all peers shared, a dead or slow peer would soon hold every place.
  *
  * Invariants
  *   P1  A peer has at most `perPeer` places. Its other jobs wait, in the order of their arrival.
@@ -10,31 +10,39 @@
  */
 
 export interface Places {
-  /** Resolves when the peer has a place. `isUrgent` goes before the others that wait. */
+  /**
+   * Resolves when the peer has a place. An urgent job goes before the peer's other waiting jobs.
+   */
   enter(peer: string, isUrgent?: boolean): Promise<void>;
   /** Gives back a place of the peer. */
   leave(peer: string): void;
-  /** Jobs that wait: of this peer, or of all. */
+  /** Counts the waiting jobs of one peer, or of all peers. */
   waiting(peer?: string): number;
 }
 
+/** The jobs of one peer. */
 interface Lane {
   running: number;
-  /** The jobs that wait: those of `next` from its end, then `later`. `shift` would move all of them. */
+  /**
+   * The waiting jobs, as a queue of two stacks: `next` is popped from its end, and refilled from
+   * `later`. With one array, `shift` would move all entries.
+   */
   next: (() => void)[];
   later: (() => void)[];
 }
 
-const sizeOf = ({ next, later }: Lane): number => next.length + later.length;
+const countWaiting = ({ next, later }: Lane): number => next.length + later.length;
 
 export function createPlaces(perPeer: number, total: number): Places {
   const lanes = new Map<string, Lane>();
   let running = 0;
   let waiting = 0;
+
   const hasRoom = (lane: Lane): boolean =>
     lane.running === 0 || (lane.running < perPeer && running < total);
+
   const admit = (lane: Lane): void => {
-    while (sizeOf(lane) > 0 && hasRoom(lane)) {
+    while (countWaiting(lane) > 0 && hasRoom(lane)) {
       lane.running += 1;
       running += 1;
       waiting -= 1;
@@ -42,6 +50,7 @@ export function createPlaces(perPeer: number, total: number): Places {
       lane.next.pop()!();
     }
   };
+
   return {
     enter: (peer, isUrgent = false) =>
       new Promise((resolve) => {
@@ -60,7 +69,7 @@ export function createPlaces(perPeer: number, total: number): Places {
     },
     waiting(peer) {
       if (peer === undefined) return waiting;
-      return lanes.has(peer) ? sizeOf(lanes.get(peer)!) : 0;
+      return lanes.has(peer) ? countWaiting(lanes.get(peer)!) : 0;
     },
   };
 }

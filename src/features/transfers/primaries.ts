@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The servers from which a secondary zone is fetched. Each address of a remote is one of them,
- * because the addresses may be different machines with different versions.
+ * Lists the servers from which a secondary zone is fetched. Each address of a remote counts as a
+ * primary of its own, because the addresses may be different machines with different versions of
+ * the zone.
  */
 import type { WantedZone } from "../../runtime/dataplane/transfer-link.ts";
 import type { TransferContext } from "../../runtime/threads/transfer/context.ts";
@@ -14,7 +15,10 @@ export interface Primary {
   readonly address: ServerAddress | null;
 }
 
-/** In the order of the configuration, which gives them their numbers. */
+/**
+ * Lists the primaries in the order of the configuration. Other code refers to a primary by its
+ * index in this list.
+ */
 export function primariesOf(
   { remoteOf }: Pick<TransferContext, "remoteOf">,
   zone: WantedZone,

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Saves the versions and timers of secondary zones in the state folder. What cannot be written, as
- * on a full or read-only disk, stays in memory and is written later.
+ * Saves the versions and timers of secondary zones in the state folder. A version is the text of a
+ * zone file, and its timers record its serial, its last confirmation and its expiry. Data that
+ * cannot be written, as on a full or read-only disk, stays in memory and is written later.
  *
  * Invariants
  *   K1  Nothing here throws. A failed write is a warning, once for each zone until it is saved.
  *   K2  The timers of a version are written after its text, never without it.
- *   K3  A difference is appended only to the file as it was left here (zone-file.ts).
+ *   K3  A difference is appended only to a file that is unchanged since it was last written here
+ *       (zone-file.ts).
  */
 import { existsSync } from "node:fs";
 import { reasonOf } from "../../base/common/reason.ts";
@@ -24,71 +26,87 @@ import {
 import { writePieces } from "../../state/files/write-file.ts";
 import { appendableFile, appendDifference } from "./zone-file.ts";
 
-/** From a failed write to the next attempt. */
+/** The pause between a failed write and the next attempt. */
 const RETRY_MS = 5000;
-/** So many failures end an attempt: one zone may have a trouble of its own, but these have one disk. */
+/**
+ * An attempt ends after this many failures. One zone may fail for a reason of its own, but several
+ * point to the disk.
+ */
 const FAILURES_MAX = 3;
 /** How long one attempt may keep the thread from other work. */
 const WORK_MS_MAX = 100;
 
-type Where = Pick<WantedZone, "apex" | "file">;
+type ZoneLocation = Pick<WantedZone, "apex" | "file">;
 
 export interface SavedZones {
-  /** What is on disk; null if the timers or the text are missing. */
+  /** Reads the saved timers of a zone. Returns null if the timers or the text are missing. */
   read(file: string): SavedZone | null;
-  /** Saves timers. `text` is a new version that is not on disk; null if a new version is on disk. */
-  save(zone: Where, kept: SavedZone, text?: Uint8Array | null): void;
-  /** Whether the file of a zone takes differences, as far as that is known without writing one. */
+  /**
+   * Saves the timers. `text` is a new version that must be written too, null if a new version is
+   * already on disk, or undefined if the version is unchanged.
+   */
+  save(zone: ZoneLocation, kept: SavedZone, text?: Uint8Array | null): void;
+  /**
+   * Whether differences can be appended to the file of a zone, as far as is known without trying.
+   */
   takesDifferences(file: string): boolean;
   /** Saves a new version as a difference; false if it has to be saved as a whole. */
   append(file: string, difference: Difference): boolean;
   /** The text of the present version, if it is not on disk. */
   unsavedText(apex: string): Uint8Array | null;
-  /** Gives up what is not saved of a zone that is no secondary any more. */
+  /** Discards the unsaved data of a zone that is no longer a secondary. */
   drop(apex: string): void;
   /** Removes the files of a zone. If they cannot be removed, `read` ignores them. */
   forget(file: string): void;
-  /** Writes what is due. To be called now and then. */
+  /**
+   * Retries the failed writes; call it periodically. With `isLast` it does not wait for the end of
+   * the pause.
+   */
   retry(isLast?: boolean): void;
 }
 
 interface Unsaved {
   readonly file: string;
+  /** The timers. */
   readonly kept: SavedZone;
   text: Uint8Array | null;
 }
 
-/** A large zone on disk. */
+/** The file of a large zone, to which differences can be appended, and its current timers. */
 interface Appendable {
   readonly file: AppendableFile;
   timers: SavedZone;
 }
 
-/** `onTextSaved`: the file of this zone has the version that was in memory. */
+/** `onTextSaved` is called when a version that was held in memory has been written to its file. */
 export function createSavedZones(log: Log, onTextSaved: (apex: string) => void): SavedZones {
   const unsaved = new Map<string, Unsaved>();
+  // The files that could not be removed, and that `read` must ignore.
   const forgotten = new Set<string>();
   /** By file. */
   const appendable = new Map<string, Appendable>();
   let retryAt = 0;
 
-  /** Why it failed, or null. */
-  const write = (apex: string, one: Unsaved): string | null => {
+  /**
+   * Writes the text, if there is one, and then the timers (K2). Returns the reason for a failure,
+   * or null.
+   */
+  const writeZone = (apex: string, entry: Unsaved): string | null => {
     unsaved.delete(apex);
     try {
-      if (one.text !== null) {
-        writePieces(one.file, [one.text]);
-        one.text = null;
-        noteWhole(appendable, one.file, one.kept);
+      if (entry.text !== null) {
+        writePieces(entry.file, [entry.text]);
+        entry.text = null;
+        noteRewrittenFile(appendable, entry.file, entry.kept);
         onTextSaved(apex);
       }
-      const file = appendable.get(one.file)?.file;
-      writeSavedZone(one.file, file === undefined ? one.kept : { ...one.kept, file });
-      forgotten.delete(one.file);
+      const file = appendable.get(entry.file)?.file;
+      writeSavedZone(entry.file, file === undefined ? entry.kept : { ...entry.kept, file });
+      forgotten.delete(entry.file);
       return null;
     } catch (error) {
-      // At the end, so that the next attempt begins with other zones.
-      unsaved.set(apex, one);
+      // The zone goes to the end of the map, so that the next attempt begins with other zones.
+      unsaved.set(apex, entry);
       return reasonOf(error);
     }
   };
@@ -98,19 +116,21 @@ export function createSavedZones(log: Log, onTextSaved: (apex: string) => void):
       appendable.delete(file);
       return existsSync(file) && !forgotten.has(file) ? readTimers(appendable, file, log) : null;
     },
-    save({ apex, file }, kept, given) {
-      if (given === null) noteWhole(appendable, file, kept);
-      else if (given !== undefined) appendable.delete(file);
-      else if (appendable.has(file)) appendable.get(file)!.timers = kept;
-      const text = given === undefined ? (unsaved.get(apex)?.text ?? null) : given;
-      const one = { file, kept, text };
-      if (unsaved.has(apex)) return void unsaved.set(apex, one);
-      const reason = write(apex, one);
+    save({ apex, file }, timers, newText) {
+      if (newText === null) noteRewrittenFile(appendable, file, timers);
+      else if (newText !== undefined) appendable.delete(file);
+      else if (appendable.has(file)) appendable.get(file)!.timers = timers;
+
+      const text = newText === undefined ? (unsaved.get(apex)?.text ?? null) : newText;
+      const entry = { file, kept: timers, text };
+      if (unsaved.has(apex)) return void unsaved.set(apex, entry);
+
+      const reason = writeZone(apex, entry);
       if (reason === null) return;
       log.warn({ zone: apex, reason }, "the zone cannot be saved; it is kept in memory");
     },
     takesDifferences: (file) => appendable.has(file),
-    append: (file, difference) => append(appendable, file, difference),
+    append: (file, difference) => appendToFile(appendable, file, difference),
     unsavedText: (apex) => unsaved.get(apex)?.text ?? null,
     drop: (apex) => void unsaved.delete(apex),
     forget(file) {
@@ -123,9 +143,10 @@ export function createSavedZones(log: Log, onTextSaved: (apex: string) => void):
     retry(isLast = false) {
       const began = performance.now();
       if (unsaved.size === 0 || (began < retryAt && !isLast)) return;
+
       let failures = 0;
-      for (const [apex, one] of [...unsaved]) {
-        if (write(apex, one) === null) log.info({ zone: apex }, "the zone is saved again");
+      for (const [apex, entry] of [...unsaved]) {
+        if (writeZone(apex, entry) === null) log.info({ zone: apex }, "the zone is saved again");
         else failures += 1;
         if (failures === FAILURES_MAX || performance.now() - began > WORK_MS_MAX) break;
       }
@@ -137,12 +158,16 @@ export function createSavedZones(log: Log, onTextSaved: (apex: string) => void):
 function readTimers(appendable: Map<string, Appendable>, path: string, log: Log): SavedZone | null {
   const saved = readSavedZone(path, log);
   if (saved === null) return null;
+
   const { file, ...latest } = saved;
-  // The file lacks differences, as in a backup that was taken while one came. The serial in front of
-  // them has the zone fetched again.
-  const isCut = file?.base && sizeOf(path) < file.size;
-  const serial = isCut ? file.base.timers.serial : latest.serial;
-  // Written by a clock that was ahead, it counts from now.
+  // The file may be shorter than the timers record, as in a backup taken while a difference was
+  // appended. The serial from before the differences is then used, so that the zone is fetched
+  // again.
+  const isTruncated = file?.base && sizeOf(path) < file.size;
+  const serial = isTruncated ? file.base.timers.serial : latest.serial;
+
+  // If the timers were written by a clock that was ahead, they are moved back so that they count
+  // from now.
   const aheadMs = Math.max(0, latest.confirmedAt - Date.now());
   const [confirmedAt, expiresAt] = [latest.confirmedAt - aheadMs, latest.expiresAt - aheadMs];
   const timers = { ...latest, serial, confirmedAt, expiresAt };
@@ -150,19 +175,28 @@ function readTimers(appendable: Map<string, Appendable>, path: string, log: Log)
   return timers;
 }
 
-/** The file has been written as a whole. */
-function noteWhole(appendable: Map<string, Appendable>, path: string, timers: SavedZone): void {
+/** Notes, after a file was written as a whole, whether differences can be appended to it. */
+function noteRewrittenFile(
+  appendable: Map<string, Appendable>,
+  path: string,
+  timers: SavedZone,
+): void {
   const file = appendableFile(path);
   if (file === null) appendable.delete(path);
   else appendable.set(path, { file, timers });
 }
 
-function append(appendable: Map<string, Appendable>, path: string, one: Difference): boolean {
+function appendToFile(
+  appendable: Map<string, Appendable>,
+  path: string,
+  difference: Difference,
+): boolean {
   const before = appendable.get(path);
   if (before === undefined) return false;
+
   const { file, timers } = before;
   const base = file.base ?? { timers, size: file.size };
-  const after = appendDifference(path, { ...file, base }, one);
+  const after = appendDifference(path, { ...file, base }, difference);
   if (after !== null) appendable.set(path, { file: after, timers });
   return after !== null;
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Manages all secondary zones of this server: it carries out the actions of their state machines
- * (src/serving/transfer/secondary.ts).
+ * Keeps all secondary zones of this server up to date. Each zone has a state machine without I/O
+ * (src/serving/transfer/secondary.ts). This file feeds it with events (ticks, NOTIFY, results) and
+ * carries out its effects: SOA queries, transfers and expiry.
  *
  * A received zone becomes a master file in the state folder, which is checked, compiled and
  * published like any other. So a bad transfer is refused like a bad file, and after a restart the
@@ -9,12 +10,14 @@
  * that file, and put into the table without a compilation (transfer-in.ts).
  *
  * Invariants
- *   S1  Versions and confirmations count whether or not they can be saved (saved-zones.ts).
- *   S2  Steps are asked for only if the table has the version that was received last. It may still
- *       have the data of a former role of the zone, under the same serial.
- *   S3  Each address of a primary has places of its own, for transfers and for queries (places.ts).
- *   S4  A transfer of a zone that was removed, or that has other primaries now, is dropped. The
- *       version that it had stays. A zone with other changed settings continues as before.
+ *   S1  A received version or a confirmation by a primary takes effect even if it cannot be saved
+ *       (saved-zones.ts).
+ *   S2  An IXFR is requested only if the table has the version that was received last. The table
+ *       may still have the data of a former role of the zone, under the same serial.
+ *   S3  Each address of a primary has its own places (permits to run a job, see places.ts), for
+ *       transfers and for queries.
+ *   S4  A running transfer is dropped if its zone is removed or gets other primaries. The zone
+ *       keeps the version that it had. A change of other settings does not interrupt it.
  *   S5  A new version replaces the present one only after it has passed all zone checks
  *       (transfer-in.ts).
  *   S6  Intervals use the monotonic clock, so setting the system clock delays no refresh and no
@@ -67,69 +70,102 @@ import {
   transferIn,
 } from "./transfer-in.ts";
 
-/** S3. BIND sends ten transfers at a time, to all its clients together. */
+/**
+ * The concurrent transfers, and queries, to one primary address (S3). BIND sends ten transfers at a
+ * time, to all its clients together.
+ */
 const PLACES_PER_PRIMARY = 8;
-/** Each transfer may fill a socket's buffers, and the disk. */
+/** The concurrent transfers in all. Each may fill a socket's buffers, and the disk. */
 const TRANSFERS_MAX = 64;
 /**
- * So many small zones give their places back before they are checked and on disk. Then they are saved and
- * published in batches, and the primary does not wait for that.
+ * Up to this many small zones release their places before they are checked and on disk. They are
+ * then saved and published in batches, while the next transfers already run.
  */
 const CHECKS_MAX = 256;
 const QUERIES_MAX = 256;
-/** A voter takes 16 questions at a time from a follower, and from all behind a relay. */
+/**
+ * The concurrent copies from the cluster. A voter accepts 16 requests at a time from one follower,
+ * or from all followers behind one relay.
+ */
 const COPIES_MAX = 4;
 /** A server that has just started needs a few seconds to reach its cluster. */
 const FIRST_COPY_TRIES = 10;
 const COPY_PAUSE_MS = 1000;
 const TICK_MS = 500;
-/** So many zones are a burst for their primary when they are refreshed together. */
+/**
+ * From this many zones on, their refresh times are spread out, because refreshing them together
+ * would be a burst for their primary.
+ */
 const SPREAD_ZONES_MIN = 100;
-/** The primaries of a round confirm a zone one after the other; that is saved once. */
+/**
+ * A new expiry is saved only if it differs by this much. The primaries of one round confirm a zone
+ * one after the other, which should cause only one write.
+ */
 const SAVED_EXPIRY_SLACK_MS = 1000;
 
-/** S6: UNIX time as the clock had it when the thread began, and from there by the monotonic one. */
+/**
+ * The monotonic time in milliseconds, counted from the UNIX time at which the thread began (S6).
+ */
 const steadyNow = (): number => Math.round(performance.timeOrigin + performance.now());
-/** From this time to that of the clock as it is set now. */
-const setByMs = (): number => Date.now() - steadyNow();
+/** The offset from `steadyNow` to the system clock, which may have been set since. */
+const readClockOffsetMs = (): number => Date.now() - steadyNow();
 
 export interface Secondaries {
-  /** The configuration came into force; `wanted` of the context is new. */
+  /** Applies a change of the configuration. `wanted` of the context already has the new one. */
   wanted(changes: WantedChanges): void;
   /**
-   * A NOTIFY that may be heeded: `primary` is the number of the primary that sent it (primaries.ts),
-   * −1 for somebody else. Nothing if the zone is no secondary.
+   * Handles an authorized NOTIFY. `primary` is the index of the primary that sent it
+   * (primaries.ts), or −1 for another sender. No refresh starts if the zone is not a secondary.
    */
   notified(apex: string, primary: number, serial: number | null): void;
-  /** As `notified`, for what the cluster has passed on. It is not reported back. */
+  /**
+   * Handles the NOTIFY messages that another server of the cluster has passed on. Unlike those of
+   * `notified`, they are not reported back.
+   */
   wake(zones: NotifiedZones): void;
-  /** Forgets what was kept in these files, of zones that are wanted no more. */
+  /** Removes the saved files of zones that are no longer configured. */
   forget(files: readonly string[]): void;
-  /** An operator asks to look, or to fetch the whole zone. Nothing if it is no secondary. */
+  /**
+   * Starts a refresh for the operator, or an AXFR if `whole` is set. It does nothing if the zone is
+   * not a secondary.
+   */
   ask(apex: string, whole: boolean): void;
-  /** Seconds for which a secondary is good (RFC 7314 §3.2); null if the zone is none, or has no data. */
+  /**
+   * Returns the seconds until a secondary zone expires (RFC 7314 §3.2), or null if it is not a
+   * secondary or has no data.
+   */
   expireOf(apex: string): number | null;
-  /** S7: a piece of a zone for another server; null if there is no valid version on disk. */
+  /**
+   * Reads a piece of a zone's file for another server (S7). Returns null if there is no valid
+   * version on disk.
+   */
   readCopy(question: CopyQuestion): Uint8Array | null;
   close(): void;
 }
 
-interface Held {
+/** The state of one secondary zone. */
+interface ZoneEntry {
   zone: WantedZone;
   readonly primaries: readonly Primary[];
   machine: Secondary;
-  /** S2: the table was seen with a version of this secondary. */
+  /**
+   * The table is known to have had a version of this secondary zone, and not only data of a former
+   * role (S2).
+   */
   isServed: boolean;
-  /** A primary has confirmed it since this thread has it. */
+  /** A primary has confirmed the zone since this entry was created. */
   wasConfirmed: boolean;
   /** The expiry that was saved last. */
   savedUntil: number;
-  /** Primaries whose last request failed. */
+  /** The indexes of the primaries whose last request failed. */
   failing: readonly number[];
-  /** S4: one for each request under way. */
+  /** One controller for each running request, so that it can be dropped (S4). */
   readonly requests: Set<AbortController>;
   readonly edited: EditedVersion;
-  /** S7. `tried`: the last attempt has brought nothing. */
+  /**
+   * The state of the copy from the cluster (S7). `due`: attempts are running. `tried`: they have
+   * ended.
+   */
   copy: "untried" | "due" | "tried";
   /** Resolves when the running copy has ended. */
   copying: Promise<string | null> | null;
@@ -138,38 +174,43 @@ interface Held {
 interface State {
   readonly context: TransferContext;
   readonly keyById: (id: string) => TsigKey | null;
-  readonly zones: Map<string, Held>;
-  /** Zones whose status the control thread does not have. */
+  readonly zones: Map<string, ZoneEntry>;
+  /** The zones whose status has yet to be sent to the control thread. */
   readonly changed: Set<string>;
-  /** Serials of the NOTIFY messages since the last tick, by apex; null for none, or for several. */
+  /**
+   * The serials of the NOTIFY messages since the last tick, by apex. Null if they had no serial, or
+   * different ones.
+   */
   readonly notified: Map<string, number | null>;
   /** When each zone needs a tick. */
-  readonly agenda: Agenda<Held>;
+  readonly agenda: Agenda<ZoneEntry>;
+  /** The versions and timers in the state folder. */
   readonly kept: SavedZones;
   readonly transfers: Places;
   readonly queries: Places;
   readonly copies: Places;
-  /** Primaries that have answered a request, and those of the others that have failed since the last tick. */
+  /** The primaries that have answered a request, as JSON. */
   readonly answered: Set<string>;
+  /** The primaries that have never answered, and have failed since the last tick. */
   readonly unreachable: Set<string>;
-  /** Transfers that have given their places back, and wait for their checks or for the disk. */
+  /** The transfers that have released their places, and wait for their checks or for the disk. */
   readonly checking: Set<AbortSignal>;
 }
 
-type Request = Extract<SecondaryEffect, { readonly primary: number }>;
+type PrimaryRequest = Extract<SecondaryEffect, { readonly primary: number }>;
 
 export function createSecondaries(
   context: TransferContext,
   keyById: State["keyById"],
 ): Secondaries {
-  const s: State = {
+  const state: State = {
     context,
     keyById,
     zones: new Map(),
     changed: new Set(),
     notified: new Map(),
     agenda: createAgenda(TICK_MS, steadyNow()),
-    kept: createSavedZones(context.log, (apex) => reportVersion(s, apex)),
+    kept: createSavedZones(context.log, (apex) => reportVersion(state, apex)),
     transfers: createPlaces(PLACES_PER_PRIMARY, TRANSFERS_MAX),
     queries: createPlaces(PLACES_PER_PRIMARY, QUERIES_MAX),
     copies: createPlaces(COPIES_MAX, COPIES_MAX),
@@ -177,33 +218,34 @@ export function createSecondaries(
     unreachable: new Set(),
     checking: new Set(),
   };
-  const { zones, kept } = s;
+  const { zones, kept } = state;
   const dispatch = (apex: string, result: TransferEnd): void => {
-    const held = zones.get(apex);
-    if (held !== undefined) step(s, held, result);
+    const entry = zones.get(apex);
+    if (entry !== undefined) stepZone(state, entry, result);
   };
+
   const timer = setInterval(() => {
-    for (const held of s.agenda.take(steadyNow())) step(s, held, { kind: "tick" });
+    for (const entry of state.agenda.take(steadyNow())) stepZone(state, entry, { kind: "tick" });
     kept.retry();
-    copyWaitingZones(s);
-    reportNotified(s);
-    reportStatus(s);
+    copyWaitingZones(state);
+    reportNotified(state);
+    reportStatus(state);
   }, TICK_MS);
 
   return {
     wanted({ removed, put }) {
-      const others = put.filter((zone) => !isSecondary(zone)).map(apexOf);
-      for (const apex of [...removed, ...others]) {
-        abandon(s, apex);
+      const nonSecondaries = put.filter((zone) => !isSecondary(zone)).map(apexOf);
+      for (const apex of [...removed, ...nonSecondaries]) {
+        abandonZone(state, apex);
         kept.drop(apex);
       }
-      for (const zone of put.filter(isSecondary)) take(s, zone);
-      reportStatus(s);
+      for (const zone of put.filter(isSecondary)) addOrUpdateZone(state, zone);
+      reportStatus(state);
     },
     notified(apex, primary, serial) {
       // The other servers may lack a version that this one has, so a known serial is reported too.
-      const isOther = s.notified.has(apex) && s.notified.get(apex) !== serial;
-      s.notified.set(apex, isOther ? null : serial);
+      const isOther = state.notified.has(apex) && state.notified.get(apex) !== serial;
+      state.notified.set(apex, isOther ? null : serial);
       dispatch(apex, { kind: "notified", primary, serial });
     },
     wake(notified) {
@@ -215,49 +257,63 @@ export function createSecondaries(
     },
     ask: (apex, whole) => dispatch(apex, { kind: "asked", whole }),
     expireOf(apex) {
-      const at = zones.get(apex)?.machine.expiresAt ?? null;
-      return at === null ? null : Math.max(0, Math.floor((at - steadyNow()) / 1000));
+      const expiresAt = zones.get(apex)?.machine.expiresAt ?? null;
+      return expiresAt === null ? null : Math.max(0, Math.floor((expiresAt - steadyNow()) / 1000));
     },
     readCopy(question) {
-      const held = zones.get(question.apex);
-      if (held === undefined || held.machine.insists) return null;
-      const timers = kept.unsavedText(question.apex) === null ? readTimers(held.machine) : null;
-      return timers && readCopyPiece(held.zone, timers, question);
+      const entry = zones.get(question.apex);
+      if (entry === undefined || entry.machine.insists) return null;
+      const timers =
+        kept.unsavedText(question.apex) === null ? machineToTimers(entry.machine) : null;
+      return timers && readCopyPiece(entry.zone, timers, question);
     },
     close() {
       clearInterval(timer);
-      for (const apex of zones.keys()) abandon(s, apex);
+      for (const apex of zones.keys()) abandonZone(state, apex);
       kept.retry(true);
     },
   };
 }
 
-/** S4. */
-function take(s: State, zone: WantedZone): void {
-  const { context, zones } = s;
+/**
+ * Adds a secondary zone, or applies its new settings. A zone with other primaries gets a new entry,
+ * which drops its running requests (S4).
+ */
+function addOrUpdateZone(state: State, zone: WantedZone): void {
+  const { context, zones } = state;
   const { apex } = zone;
   const primaries = primariesOf(context, zone);
-  const known = zones.get(apex);
-  const before = known?.zone.file === zone.file ? known : undefined;
-  // A version from before a start may have signatures too.
+  const existing = zones.get(apex);
+  const before = existing?.zone.file === zone.file ? existing : undefined;
+
+  // A change of `dropsSignatures` needs an AXFR. So does a new entry with that option, because a
+  // version saved before the start may have signatures.
   let needsWhole = zone.dropsSignatures !== before?.zone.dropsSignatures;
-  let held = before;
-  if (held === undefined || JSON.stringify(held.primaries) !== JSON.stringify(primaries)) {
-    needsWhole ||= held?.machine.insists === true;
-    const machine = createSecondary(primaries.length, before?.machine ?? firstData(s, zone));
-    abandon(s, apex);
-    held = createHeld(zone, primaries, machine);
-    if (s.kept.takesDifferences(zone.file)) void catchUp(s, held);
+  let entry = before;
+  if (entry === undefined || JSON.stringify(entry.primaries) !== JSON.stringify(primaries)) {
+    needsWhole ||= entry?.machine.insists === true;
+    const machine = createSecondary(
+      primaries.length,
+      before?.machine ?? readInitialData(state, zone),
+    );
+    abandonZone(state, apex);
+    entry = createZoneEntry(zone, primaries, machine);
+    if (state.kept.takesDifferences(zone.file)) void reportIfTableDiffers(state, entry);
   }
-  held.zone = zone;
-  zones.set(apex, held);
-  s.changed.add(apex);
-  // The control thread may be a new one.
-  if (s.kept.unsavedText(apex) !== null) reportVersion(s, apex);
-  step(s, held, { kind: needsWhole ? "outdated" : "tick" });
+
+  entry.zone = zone;
+  zones.set(apex, entry);
+  state.changed.add(apex);
+  // The control thread may have been restarted, and then lacks a version that is only in memory.
+  if (state.kept.unsavedText(apex) !== null) reportVersion(state, apex);
+  stepZone(state, entry, { kind: needsWhole ? "outdated" : "tick" });
 }
 
-function createHeld(zone: WantedZone, primaries: readonly Primary[], machine: Secondary): Held {
+function createZoneEntry(
+  zone: WantedZone,
+  primaries: readonly Primary[],
+  machine: Secondary,
+): ZoneEntry {
   return {
     zone,
     primaries,
@@ -274,292 +330,372 @@ function createHeld(zone: WantedZone, primaries: readonly Primary[], machine: Se
 }
 
 /**
- * Nothing but a report makes a difference in the file known. That report is lost with this thread, and
- * in an upgrade the earlier server may append after the file was compiled here.
+ * Reports the saved version again if the table has another serial. The control thread learns of an
+ * appended difference only by a report. That report is lost if this thread ends, and during an
+ * upgrade the old server may append after the new one has compiled the file.
  */
-async function catchUp(s: State, held: Held): Promise<void> {
-  const { apex } = held.zone;
+async function reportIfTableDiffers(state: State, entry: ZoneEntry): Promise<void> {
+  const { apex } = entry.zone;
   const differs = (): boolean => {
-    const soa = soaInForce(s.context, nameFromText(apex)!, sourceZone);
-    return soa !== null && soaSerial(soa.rdata) !== held.machine.serial;
+    const soa = soaInForce(state.context, nameFromText(apex)!, sourceZone);
+    return soa !== null && soaSerial(soa.rdata) !== entry.machine.serial;
   };
+
   if (!differs()) return;
-  await s.context.isServed(apex);
-  if (s.zones.get(apex) === held && differs()) reportVersion(s, apex);
+  await state.context.isServed(apex);
+  if (state.zones.get(apex) === entry && differs()) reportVersion(state, apex);
 }
 
-/** S4. Its connections are closed, so that a silent primary holds neither places nor the thread. */
-function abandon({ zones, changed, agenda }: State, apex: string): void {
-  const held = zones.get(apex);
-  if (held === undefined) return;
-  for (const request of held.requests) request.abort();
-  agenda.set(held, null);
+/**
+ * Removes the entry of a zone and aborts its requests (S4), so that a silent primary blocks neither
+ * places nor the thread.
+ */
+function abandonZone({ zones, changed, agenda }: State, apex: string): void {
+  const entry = zones.get(apex);
+  if (entry === undefined) return;
+
+  for (const request of entry.requests) request.abort();
+  agenda.set(entry, null);
   zones.delete(apex);
   changed.add(apex);
 }
 
-function firstData({ context, kept }: State, zone: WantedZone): SecondaryData {
+/**
+ * Returns the data with which the state machine of a new entry starts: the saved timers, if there
+ * are any.
+ */
+function readInitialData({ context, kept }: State, zone: WantedZone): SecondaryData {
   const saved = kept.read(zone.file);
-  if (saved !== null) return convertTimers(saved);
+  if (saved !== null) return timersToMachineData(saved);
+
   // The data of a former role is served until the first transfer, but not beyond its expire time.
   const soa = soaInForce(context, nameFromText(zone.apex)!, sourceZone);
   const expiresAt = soa === null ? null : expiryOf(steadyNow(), timesOf(soa.rdata), null, null);
   return { serial: null, times: null, confirmedAt: null, expiresAt };
 }
 
-function step(s: State, held: Held, result: TransferEnd): void {
-  const { context } = s;
-  const { apex } = held.zone;
-  const before = held.machine;
-  const timed = { ...result, now: steadyNow(), chance: Math.random() };
-  const { secondary, effects } = stepSecondary(before, timed);
-  const isFirst = !held.wasConfirmed && secondary.outcome === "confirmed";
-  held.wasConfirmed ||= isFirst;
-  const isSpread = isFirst && s.zones.size >= SPREAD_ZONES_MIN;
-  held.machine = isSpread ? spreadRefresh(secondary, timed) : secondary;
-  s.agenda.set(held, dueAt(held.machine));
+/**
+ * Passes an event to the state machine of a zone, schedules its next tick, saves what has changed,
+ * and carries out the effects.
+ */
+function stepZone(state: State, entry: ZoneEntry, event: TransferEnd): void {
+  const before = entry.machine;
+  const timedEvent = { ...event, now: steadyNow(), chance: Math.random() };
+  const { secondary, effects } = stepSecondary(before, timedEvent);
+
+  const isFirstConfirmation = !entry.wasConfirmed && secondary.outcome === "confirmed";
+  entry.wasConfirmed ||= isFirstConfirmation;
+  const spreadsRefresh = isFirstConfirmation && state.zones.size >= SPREAD_ZONES_MIN;
+  entry.machine = spreadsRefresh ? spreadRefresh(secondary, timedEvent) : secondary;
+  state.agenda.set(entry, dueAt(entry.machine));
   if (secondary === before) return;
-  s.changed.add(apex);
-  if (result.kind === "received") {
-    const { edit, text = null } = result;
-    if (edit === undefined) held.isServed = false;
-    save(s, held, edit === undefined ? text : undefined);
-    context.log.info({ zone: apex, serial: result.serial }, "zone received");
-    if (edit === undefined) reportVersion(s, apex);
-    else context.report({ kind: "zone-written", apex, edit });
+
+  state.changed.add(entry.zone.apex);
+  if (event.kind === "received") {
+    acceptVersion(state, entry, event);
   } else if (secondary.expiresAt !== before.expiresAt) {
-    if (Math.abs(secondary.expiresAt! - held.savedUntil) >= SAVED_EXPIRY_SLACK_MS) save(s, held);
+    const movedMs = Math.abs(secondary.expiresAt! - entry.savedUntil);
+    if (movedMs >= SAVED_EXPIRY_SLACK_MS) saveZone(state, entry);
   }
-  for (const effect of effects) {
-    if ("primary" in effect) {
-      carryOut(s, held, effect).catch((error: unknown) => {
-        context.log.error({ zone: apex, err: error }, "a request to a primary failed");
-      });
-      continue;
-    }
-    const expired = effect.kind === "expired";
-    context.log.warn({ zone: apex }, expired ? "zone has expired" : "zone is valid again");
-    context.report({ kind: "zone-expired", apex, expired });
-  }
+
+  for (const effect of effects) applyEffect(state, entry, effect);
 }
 
-/** A restart counts the time to expiry from the last confirmation (transfer/secondary.ts B2). */
-function save({ kept }: State, held: Held, text?: Uint8Array | null): void {
-  const timers = readTimers(held.machine);
+/**
+ * Saves a received version, and reports it to the control thread. An `edit` is a difference that is
+ * already appended to the zone's file, and needs no compilation.
+ */
+function acceptVersion(
+  state: State,
+  entry: ZoneEntry,
+  { edit, text, serial }: Extract<TransferEnd, { readonly kind: "received" }>,
+): void {
+  const { context } = state;
+  const { apex } = entry.zone;
+  if (edit === undefined) entry.isServed = false;
+  saveZone(state, entry, edit === undefined ? (text ?? null) : undefined);
+
+  context.log.info({ zone: apex, serial }, "zone received");
+  if (edit === undefined) reportVersion(state, apex);
+  else context.report({ kind: "zone-written", apex, edit });
+}
+
+/** Starts a request to a primary, or reports that the zone has expired or is valid again. */
+function applyEffect(state: State, entry: ZoneEntry, effect: SecondaryEffect): void {
+  const { context } = state;
+  const { apex } = entry.zone;
+  if ("primary" in effect) {
+    runRequest(state, entry, effect).catch((error: unknown) => {
+      context.log.error({ zone: apex, err: error }, "a request to a primary failed");
+    });
+    return;
+  }
+
+  const expired = effect.kind === "expired";
+  context.log.warn({ zone: apex }, expired ? "zone has expired" : "zone is valid again");
+  context.report({ kind: "zone-expired", apex, expired });
+}
+
+/**
+ * Saves the timers, so that a restart counts the time to expiry from the last confirmation (B2 in
+ * src/serving/transfer/secondary.ts). `text` is as in `SavedZones.save`.
+ */
+function saveZone({ kept }: State, entry: ZoneEntry, text?: Uint8Array | null): void {
+  const timers = machineToTimers(entry.machine);
   if (timers === null) return;
-  held.savedUntil = held.machine.expiresAt!;
-  kept.save(held.zone, timers, text);
+  entry.savedUntil = entry.machine.expiresAt!;
+  kept.save(entry.zone, timers, text);
 }
 
-/** S6: in UNIX time. Null without a version. */
-function readTimers({ serial, times, confirmedAt, expiresAt }: Secondary): SavedZone | null {
+/** Returns the timers of a state machine in UNIX time (S6), or null if it has no version. */
+function machineToTimers({ serial, times, confirmedAt, expiresAt }: Secondary): SavedZone | null {
   if (serial === null || times === null || confirmedAt === null || expiresAt === null) return null;
-  const setBy = setByMs();
-  return { serial, times, confirmedAt: confirmedAt + setBy, expiresAt: expiresAt + setBy };
+  const offsetMs = readClockOffsetMs();
+  return { serial, times, confirmedAt: confirmedAt + offsetMs, expiresAt: expiresAt + offsetMs };
 }
 
-/** S6: the reverse of `readTimers`. */
-function convertTimers(saved: SavedZone): SecondaryData {
-  const setBy = setByMs();
-  return { ...saved, confirmedAt: saved.confirmedAt - setBy, expiresAt: saved.expiresAt - setBy };
+/** Converts saved timers from UNIX time to the monotonic clock (S6). */
+function timersToMachineData(saved: SavedZone): SecondaryData {
+  const offsetMs = readClockOffsetMs();
+  return {
+    ...saved,
+    confirmedAt: saved.confirmedAt - offsetMs,
+    expiresAt: saved.expiresAt - offsetMs,
+  };
 }
 
-/** Has the present version compiled: from memory if it is not on disk. */
+/**
+ * Asks the control thread to compile the current version. A version that is not on disk is sent
+ * along.
+ */
 function reportVersion({ context, kept }: State, apex: string): void {
   const unsaved = kept.unsavedText(apex);
   const report = { kind: "zone-written", apex } as const;
   context.report(unsaved === null ? report : { ...report, unsaved });
 }
 
-/** S3, S4. */
-async function carryOut(s: State, held: Held, request: Request): Promise<void> {
-  const isWanted = (): boolean => s.zones.get(held.zone.apex) === held;
-  const places = request.kind === "transfer" ? s.transfers : s.queries;
-  const peer = JSON.stringify(held.primaries[request.primary]);
+/**
+ * Runs a SOA query or a transfer as soon as its primary has a free place (S3), and passes the
+ * result to the state machine. The result is dropped if the entry was replaced meanwhile (S4).
+ */
+async function runRequest(state: State, entry: ZoneEntry, request: PrimaryRequest): Promise<void> {
+  const isWanted = (): boolean => state.zones.get(entry.zone.apex) === entry;
+  const places = request.kind === "transfer" ? state.transfers : state.queries;
+  const peer = JSON.stringify(entry.primaries[request.primary]);
   await places.enter(peer);
-  if (held.copying !== null) await held.copying;
+  if (entry.copying !== null) await entry.copying;
+
   const abort = new AbortController();
-  held.requests.add(abort);
+  entry.requests.add(abort);
   const onFetched = (): void => {
-    if (s.checking.size >= CHECKS_MAX) return;
-    s.checking.add(abort.signal);
+    if (state.checking.size >= CHECKS_MAX) return;
+    state.checking.add(abort.signal);
     places.leave(peer);
   };
-  // A transfer that still has its place would hold up those that it waits for.
-  const hasBacklog = (): boolean => s.checking.has(abort.signal) && places.waiting(peer) > 0;
+  // A transfer may wait to be saved together with the next ones only if it has released its place.
+  // Otherwise it would block them.
+  const hasBacklog = (): boolean => state.checking.has(abort.signal) && places.waiting(peer) > 0;
+
   try {
     if (!isWanted()) return;
-    const result = await send(s, held, request, abort.signal, { onFetched, hasBacklog }).catch(
-      (error: unknown) => failure(request, reasonOf(error)),
-    );
-    if (!isWanted()) return;
-    logFailure(s, held, request.primary, result);
-    step(s, held, result);
+    const result = await sendRequest(state, entry, request, abort.signal, {
+      onFetched,
+      hasBacklog,
+    }).catch((error: unknown) => makeFailureEvent(request, reasonOf(error)));
 
-    if (!held.failing.includes(request.primary)) s.answered.add(peer);
-    else if (!s.answered.has(peer)) s.unreachable.add(peer);
-    if (isStranded(held)) void copyFromCluster(s, held);
+    if (!isWanted()) return;
+    trackFailure(state, entry, request.primary, result);
+    stepZone(state, entry, result);
+
+    if (!entry.failing.includes(request.primary)) state.answered.add(peer);
+    else if (!state.answered.has(peer)) state.unreachable.add(peer);
+    if (isUnavailable(entry)) void copyFromCluster(state, entry);
   } finally {
-    held.requests.delete(abort);
-    if (!s.checking.delete(abort.signal)) places.leave(peer);
+    entry.requests.delete(abort);
+    if (!state.checking.delete(abort.signal)) places.leave(peer);
   }
 }
 
-/** S7. A silent primary fails for a few zones at a time, and thousands may wait behind them. */
-function copyWaitingZones(s: State): void {
-  if (s.unreachable.size === 0 || s.context.askCopy === undefined) return;
+/**
+ * Starts a copy for each zone without a version whose primaries are all unreachable (S7). Requests
+ * to a silent primary time out only a few at a time, and thousands of zones may be queued behind
+ * them.
+ */
+function copyWaitingZones(state: State): void {
+  if (state.unreachable.size === 0 || state.context.askCopy === undefined) return;
 
   const isUnreachable = (primary: Primary): boolean => {
     const peer = JSON.stringify(primary);
-    return s.unreachable.has(peer) && !s.answered.has(peer);
+    return state.unreachable.has(peer) && !state.answered.has(peer);
   };
-  for (const held of s.zones.values()) {
-    const isWaiting = held.machine.serial === null && held.copy === "untried";
-    if (isWaiting && held.primaries.every(isUnreachable)) void copyFromCluster(s, held);
+  for (const entry of state.zones.values()) {
+    const isWaiting = entry.machine.serial === null && entry.copy === "untried";
+    if (isWaiting && entry.primaries.every(isUnreachable)) void copyFromCluster(state, entry);
   }
-  s.unreachable.clear();
+  state.unreachable.clear();
 }
 
-/** S7. Never rejects. */
-async function copyFromCluster(s: State, held: Held): Promise<void> {
-  if (s.context.askCopy === undefined || held.copy === "due") return;
-  const { apex } = held.zone;
-  const tries = held.copy === "untried" ? FIRST_COPY_TRIES : 1;
-  held.copy = "due";
+/** Copies a zone from the cluster, with retries on the first occasion (S7). It never rejects. */
+async function copyFromCluster(state: State, entry: ZoneEntry): Promise<void> {
+  if (state.context.askCopy === undefined || entry.copy === "due") return;
+  const { apex } = entry.zone;
+  const tries = entry.copy === "untried" ? FIRST_COPY_TRIES : 1;
+  entry.copy = "due";
 
-  let reason = await tryCopy(s, held);
+  let reason = await tryCopy(state, entry);
   for (let tried = 1; reason !== null && tried < tries; tried += 1) {
     await pause(COPY_PAUSE_MS, null, { ref: false });
-    reason = await tryCopy(s, held);
+    reason = await tryCopy(state, entry);
   }
 
-  held.copy = "tried";
-  if (s.zones.get(apex) !== held) return;
-  s.changed.add(apex);
+  entry.copy = "tried";
+  if (state.zones.get(apex) !== entry) return;
+  state.changed.add(apex);
   if (reason !== null)
-    s.context.log.warn({ zone: apex, reason }, "the zone could not be copied from the cluster");
+    state.context.log.warn({ zone: apex, reason }, "the zone could not be copied from the cluster");
 }
 
-/** Why it has failed; null also if no voter has the zone, or no copy is needed any more. */
-async function tryCopy(s: State, held: Held): Promise<string | null> {
-  await s.copies.enter("cluster");
+/**
+ * Makes one attempt to copy. Returns the reason for a failure. Null means success, or that no voter
+ * has the zone, or that no copy is needed any more.
+ */
+async function tryCopy(state: State, entry: ZoneEntry): Promise<string | null> {
+  await state.copies.enter("cluster");
   try {
-    const isLacking = s.zones.get(held.zone.apex) === held && held.machine.serial === null;
-    const isTransferring = held.machine.transfer !== null && held.requests.size > 0;
+    const isLacking = state.zones.get(entry.zone.apex) === entry && entry.machine.serial === null;
+    const isTransferring = entry.machine.transfer !== null && entry.requests.size > 0;
     if (!isLacking) return null;
     if (isTransferring) return "a transfer is running";
 
-    held.copying = installCopy(s, held).then(() => null, reasonOf);
-    return await held.copying;
+    entry.copying = installCopy(state, entry).then(() => null, reasonOf);
+    return await entry.copying;
   } finally {
-    held.copying = null;
-    s.copies.leave("cluster");
+    entry.copying = null;
+    state.copies.leave("cluster");
   }
 }
 
-/** The zone then begins anew, as after a restart with a saved version. */
-async function installCopy(s: State, before: Held): Promise<void> {
+/** Fetches a copy, and gives the zone a new entry, as after a restart with a saved version. */
+async function installCopy(state: State, before: ZoneEntry): Promise<void> {
   const abort = new AbortController();
   before.requests.add(abort);
-  const timers = await fetchCopy(s.context, before.zone, abort.signal).finally(() =>
+  const timers = await fetchCopy(state.context, before.zone, abort.signal).finally(() =>
     before.requests.delete(abort),
   );
   if (timers === null) return;
 
   const { zone, primaries } = before;
   const { apex } = zone;
-  const machine = createSecondary(primaries.length, convertTimers(timers));
-  const held = createHeld(zone, primaries, machine);
-  abandon(s, apex);
-  s.zones.set(apex, held);
+  const machine = createSecondary(primaries.length, timersToMachineData(timers));
+  const entry = createZoneEntry(zone, primaries, machine);
+  abandonZone(state, apex);
+  state.zones.set(apex, entry);
 
-  save(s, held, null);
-  s.context.log.info({ zone: apex, serial: timers.serial }, "zone copied from the cluster");
-  reportVersion(s, apex);
-  step(s, held, { kind: "tick" });
+  saveZone(state, entry, null);
+  state.context.log.info({ zone: apex, serial: timers.serial }, "zone copied from the cluster");
+  reportVersion(state, apex);
+  stepZone(state, entry, { kind: "tick" });
 }
 
-function failure({ kind, primary }: Request, reason: string): TransferEnd {
+function makeFailureEvent({ kind, primary }: PrimaryRequest, reason: string): TransferEnd {
   return kind === "transfer" ? { kind: "failed", reason } : { kind: "no-soa", primary, reason };
 }
 
-async function send(
-  s: State,
-  held: Held,
-  request: Request,
+async function sendRequest(
+  state: State,
+  entry: ZoneEntry,
+  request: PrimaryRequest,
   signal: AbortSignal,
   queue: Pick<IncomingTransfer, "onFetched" | "hasBacklog">,
 ): Promise<TransferEnd> {
-  const { zone } = held;
+  const { zone } = entry;
   const { primary } = request;
-  const server = serverOf(s, held.primaries[primary]!, signal);
-  if (typeof server === "string") return failure(request, server);
+  const server = resolvePrimary(state, entry.primaries[primary]!, signal);
+  if (typeof server === "string") return makeFailureEvent(request, server);
+
   if (request.kind === "ask-soa") {
     const answer = await askSoa(server, nameFromText(zone.apex)!);
-    if (answer.kind === "failed") return failure(request, answer.reason);
+    if (answer.kind === "failed") return makeFailureEvent(request, answer.reason);
     return { kind: "soa", primary, serial: answer.serial, left: answer.left };
   }
-  const have = request.whole ? null : await baseOfSteps(s.context, held);
-  const isUnsaved = s.kept.unsavedText(zone.apex) !== null;
-  return transferIn(s.context, {
+
+  const baseSoa = request.whole ? null : await findIxfrBase(state.context, entry);
+  const isUnsaved = state.kept.unsavedText(zone.apex) !== null;
+  return transferIn(state.context, {
     server,
     zone,
-    have,
+    have: baseSoa,
     isUnsaved,
-    kept: s.kept,
-    edited: held.edited,
+    kept: state.kept,
+    edited: entry.edited,
     ...queue,
   });
 }
 
-/** S2. The SOA in force; null if the whole zone is needed. */
-async function baseOfSteps(context: TransferContext, held: Held): Promise<TransferRecord | null> {
-  const { apex } = held.zone;
-  const present = (): TransferRecord | null => {
-    const soa = held.isServed ? soaInForce(context, nameFromText(apex)!, sourceZone) : null;
-    return soa !== null && soaSerial(soa.rdata) === held.machine.serial ? soa : null;
+/**
+ * Returns the served SOA from which an IXFR can start, or null if the whole zone is needed (S2).
+ */
+async function findIxfrBase(
+  context: TransferContext,
+  entry: ZoneEntry,
+): Promise<TransferRecord | null> {
+  const { apex } = entry.zone;
+  const readMatchingSoa = (): TransferRecord | null => {
+    const soa = entry.isServed ? soaInForce(context, nameFromText(apex)!, sourceZone) : null;
+    return soa !== null && soaSerial(soa.rdata) === entry.machine.serial ? soa : null;
   };
-  if (present() === null) held.isServed = (await context.isServed(apex)) === true;
-  return present();
+  if (readMatchingSoa() === null) entry.isServed = (await context.isServed(apex)) === true;
+  return readMatchingSoa();
 }
 
-/** Why it cannot be asked, in words. */
-function serverOf(
+/** Returns the address and key for a request to a primary, or the reason why it cannot be asked. */
+function resolvePrimary(
   { context, keyById }: State,
   { id, address }: Primary,
   signal: AbortSignal,
 ): ZoneServer | string {
-  const whole = context.remoteOf(id);
-  if (whole === undefined || address === null) return `the remote ${id} does not exist`;
-  const remote = { ...whole, addresses: [address] };
+  const configured = context.remoteOf(id);
+  if (configured === undefined || address === null) return `the remote ${id} does not exist`;
+
+  const remote = { ...configured, addresses: [address] };
   if (remote.key === null) return { remote, key: null, signal };
   const key = keyById(remote.key);
-  // Without its key a server is not asked at all: an unsigned answer is not what was wanted.
+  // A primary whose key has no secret is not asked at all, because its answer could not be
+  // verified.
   return key === null ? `key ${remote.key} has no secret` : { remote, key, signal };
 }
 
-/** While other primaries confirm the zone, the trouble of one is logged only when it begins. */
-function logFailure({ context }: State, held: Held, number: number, result: TransferEnd): void {
-  const { serial: have, expiresAt, outcome } = held.machine;
-  const about = { zone: held.zone.apex, primary: held.primaries[number]!.id };
-  const isOlder = result.kind === "soa" && have !== null && isBehind(result.serial, have);
-  const isKnown = held.failing.includes(number);
-  held.failing = held.failing.filter((one) => one !== number);
+/**
+ * Updates the list of failing primaries, and logs a failure or an older serial. While other
+ * primaries confirm the zone, a failing SOA query is logged only the first time.
+ */
+function trackFailure(
+  { context }: State,
+  entry: ZoneEntry,
+  primaryIndex: number,
+  result: TransferEnd,
+): void {
+  const { serial: ownSerial, expiresAt, outcome } = entry.machine;
+  const logFields = { zone: entry.zone.apex, primary: entry.primaries[primaryIndex]!.id };
+  const isOlder = result.kind === "soa" && ownSerial !== null && isBehind(result.serial, ownSerial);
+
+  const wasFailing = entry.failing.includes(primaryIndex);
+  entry.failing = entry.failing.filter((index) => index !== primaryIndex);
   if (result.kind === "failed" || result.kind === "no-soa") {
-    held.failing = [...held.failing, number];
-    if (result.kind === "no-soa" && outcome === "confirmed" && isKnown) return;
-    context.log.warn({ ...about, reason: result.reason }, "transfer failed");
-  } else if (isOlder && outcome !== "confirmed" && !held.machine.expired) {
+    entry.failing = [...entry.failing, primaryIndex];
+    if (result.kind === "no-soa" && outcome === "confirmed" && wasFailing) return;
+    context.log.warn({ ...logFields, reason: result.reason }, "transfer failed");
+  } else if (isOlder && outcome !== "confirmed" && !entry.machine.expired) {
     const expires = expiresAt === null ? null : new Date(expiresAt).toISOString();
     context.log.warn(
-      { ...about, serial: result.serial, have, expires },
+      { ...logFields, serial: result.serial, have: ownSerial, expires },
       "the primary has an older serial than this server, so nothing is fetched until the zone expires",
     );
   }
 }
 
-function isBehind(serial: number, have: number): boolean {
-  return serial !== have && !serialNewer(serial, have);
+function isBehind(serial: number, ownSerial: number): boolean {
+  return serial !== ownSerial && !serialNewer(serial, ownSerial);
 }
 
 function reportNotified({ context, notified }: State): void {
@@ -570,32 +706,33 @@ function reportNotified({ context, notified }: State): void {
 /** Sends the status of the zones in `changed`, and empties it. */
 function reportStatus({ context, zones, changed }: State): void {
   if (changed.size === 0) return;
-  const list = [...changed].flatMap((apex) => zones.get(apex) ?? []).map(statusOf);
+  const list = [...changed].flatMap((apex) => zones.get(apex) ?? []).map(buildStatus);
   const removed = [...changed].filter((apex) => !zones.has(apex));
   changed.clear();
   context.report({ kind: "secondaries", list, removed });
 }
 
-/** It has no version, and the last request to each primary has failed. */
-function isStranded({ machine, failing, primaries }: Held): boolean {
+/** Whether the zone has no version, and the last request to each primary has failed. */
+function isUnavailable({ machine, failing, primaries }: ZoneEntry): boolean {
   return machine.serial === null && failing.length === primaries.length;
 }
 
-function statusOf(held: Held): SecondaryStatus {
-  const { zone, primaries, machine } = held;
+function buildStatus(entry: ZoneEntry): SecondaryStatus {
+  const { zone, primaries, machine } = entry;
   const { serial, expired, lastError, confirmedAt, nextAt, expiresAt } = machine;
-  const setBy = setByMs();
-  const shown = (at: number): number => (at === 0 ? 0 : at + setBy);
+  const offsetMs = readClockOffsetMs();
+  const toUnixTime = (steadyMs: number): number => (steadyMs === 0 ? 0 : steadyMs + offsetMs);
+
   return {
     apex: zone.apex,
     serial,
     busy: busyWith(machine),
     expired,
     lastError,
-    ...(isStranded(held) && held.copy !== "due" && { isUnavailable: true }),
-    nextAt: shown(nextAt),
+    ...(isUnavailable(entry) && entry.copy !== "due" && { isUnavailable: true }),
+    nextAt: toUnixTime(nextAt),
     primary: primaries[machine.transfer?.primary ?? machine.primary]!.id,
-    confirmedAt: confirmedAt === null ? null : shown(confirmedAt),
-    expiresAt: expiresAt === null ? null : shown(expiresAt),
+    confirmedAt: confirmedAt === null ? null : toUnixTime(confirmedAt),
+    expiresAt: expiresAt === null ? null : toUnixTime(expiresAt),
   };
 }

@@ -1,14 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The last transfer of each zone to each client, for the operator. It is bounded, and lost with the thread. */
+/**
+ * Remembers the result of the last transfer request of each client for each zone, so that the
+ * operator can see it. The log is bounded, and kept only in the memory of the thread.
+ */
 import type { SentTransfer } from "../../runtime/dataplane/transfer-link.ts";
 
 export const CLIENTS_MAX = 16;
-/** Of one generation. Two are kept, so the oldest zones go together and at no cost. */
+/**
+ * The most zones in one generation of the log. Two generations are kept, so the oldest zones are
+ * dropped together and at no cost.
+ */
 export const ZONES_MAX = 5000;
 
 export interface SentLog {
   note(apex: string, transfer: SentTransfer): void;
-  /** The latest first. */
+  /** Returns the last transfer to each client of the zone, the latest first. */
   of(apex: string): readonly SentTransfer[];
 }
 
@@ -21,10 +27,12 @@ export function createSentLog(): SentLog {
     note(apex, transfer) {
       const list = [transfer, ...of(apex).filter(({ client }) => client !== transfer.client)];
       if (list.length > CLIENTS_MAX) {
-        // Strangers must not push out the secondaries.
-        const refused = list.findLastIndex(({ result }) => result === "not-allowed");
-        list.splice(refused, 1);
+        // Unauthorized clients must not push out the secondaries, so the oldest of them goes first.
+        // Without one, the index is −1, which drops the oldest entry.
+        const refusedIndex = list.findLastIndex(({ result }) => result === "not-allowed");
+        list.splice(refusedIndex, 1);
       }
+
       if (recent.size >= ZONES_MAX && !recent.has(apex)) [older, recent] = [recent, new Map()];
       recent.set(apex, list);
     },

@@ -1,21 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * One incoming transfer: fetches a zone or its differences. Differences of a large zone are put into
- * the version in the table, and appended to its file. Otherwise the new version is written as a master
- * file, and checked.
+ * Runs one incoming transfer, which fetches a whole zone (AXFR) or its differences (IXFR). A step
+ * is the difference between two consecutive serials. For a large zone the steps become an edit:
+ * they are applied to the version in the table, and appended to its file. In all other cases the
+ * new version is written as a draft of its master file, and checked.
  *
  * Invariants
  *   T1  Steps are applied to the version in the table, if they begin with that version. Otherwise
  *       the transfer fails.
  *   T2  A new version replaces the present one only after it has passed all zone checks. So a
  *       restart, with or without a saved table, serves the last valid version (received.ts).
- *   T3  If the disk does not take the text, the zone is fetched once more, into memory.
+ *   T3  If the text cannot be written to disk, the zone is fetched once more, into memory.
  *   T4  An edited version is reported only when its difference is on disk.
- *   T5  A transfer that ends with a reused connection is repeated at once on a new one: a primary may
- *       limit the age of connections.
- *   T6  Differences that do not fit into memory are replaced by the whole zone, which takes less for each record.
- *   T7  So are differences to a version in which steering may cover records. The table lacks those records, so a
- *       text that is made from it would lose them.
+ *   T5  A transfer that is cut short on a reused connection is repeated at once on a new one,
+ *       because a primary may limit the age of connections.
+ *   T6  If the differences do not fit into memory, the whole zone is fetched instead, which needs
+ *       less memory for each record.
+ *   T7  The whole zone is also fetched if steered names may cover (hide) records of the version.
+ *       The table lacks those records, so a text that is made from it would lose them.
  */
 
 import { sameOctets } from "../../base/common/octets.ts";
@@ -55,45 +57,60 @@ import { beginWholeZone, type WholeZone } from "./whole-zone.ts";
 import { DiskError, draftInMemory, draftOnDisk, type ZoneDraft } from "./zone-draft.ts";
 
 export interface IncomingTransfer {
-  /** After its signal nothing of the transfer is kept. */
+  /** The primary. Once its `signal` is aborted, nothing of the transfer is kept. */
   readonly server: ZoneServer;
   readonly zone: WantedZone;
-  /** The SOA of the version that steps are asked for; null for the whole zone. */
+  /** The SOA of the version from which an IXFR is requested; null for an AXFR. */
   readonly have: TransferRecord | null;
-  /** The disk did not take the last version. */
+  /** The last version could not be written to disk, so this one is received into memory. */
   readonly isUnsaved: boolean;
   readonly kept: Pick<SavedZones, "takesDifferences" | "append">;
-  /** Stays with the zone from one transfer to the next. */
+  /** Data that is kept with the zone from one transfer to the next. */
   readonly edited: EditedVersion;
-  /** A small zone is written, and only waits for its check and for the disk. */
+  /**
+   * Called when a small zone is completely written, and only waits for its check and for the disk.
+   */
   readonly onFetched: () => void;
   /** Whether other zones wait for a transfer from the same primary. */
   readonly hasBacklog: () => boolean;
 }
 
-/** Records. Hundreds of such zones may wait for their checks. */
+/** The most records of a small zone. Hundreds of such zones may wait for their checks. */
 const SMALL_ZONE_MAX = 1000;
 
-/** What the last edit has learned of the version that it made. */
+/**
+ * What earlier transfers have found out about the current version, so that the next one need not
+ * compute it again.
+ */
 export interface EditedVersion {
+  /**
+   * The shard digests of the version that the last edit made, and the counts of child names that
+   * the next edit can reuse.
+   */
   last: { readonly digests: Uint8Array; readonly children: Children } | null;
-  /** T7. Steered names that are known to cover no record of the present version. */
+  /** Steered names that are known to cover no record of the current version (T7). */
   harmlessSteering?: WantedZone["steeredNames"];
 }
 
-/** `text` is that of a received version which is not in the zone's file. */
+/**
+ * The result of a transfer. `text` is a received version that is not in the zone's file. `edit` is
+ * set if the differences were appended to that file.
+ */
 export type TransferEnd = SecondaryReport & {
   readonly text?: Uint8Array;
   readonly edit?: ReceivedEdit;
 };
 
-/** Never rejects. */
+/**
+ * Runs a transfer, and repeats it in another way where the invariants ask for that. It never
+ * rejects.
+ */
 export async function transferIn(
   context: TransferContext,
   job: IncomingTransfer,
 ): Promise<TransferEnd> {
   if (job.zone.dropsSignatures && verifiesZonemd(job.zone))
-    return failed(
+    return makeFailure(
       "a ZONEMD cannot be verified with replaceSignatures, which drops records that it covers",
     );
 
@@ -103,7 +120,7 @@ export async function transferIn(
     const draft = job.isUnsaved ? draftInMemory() : draftOnDisk(job.zone.file);
     const whole = beginWholeZone(context, job.zone, draft);
     try {
-      return await receive(context, job, { draft, whole, work, onProgress });
+      return await receiveAndCommit(context, job, { draft, whole, work, onProgress });
     } finally {
       draft.discard();
       whole.release();
@@ -111,22 +128,22 @@ export async function transferIn(
   };
 
   try {
-    const end = await runStoppable(
+    const result = await runStoppable(
       { stage: "intake", need: 0, signal: job.server.signal },
       attempt,
     );
-    // T7
-    if (end.kind === "needs-whole") return transferIn(context, { ...job, have: null });
-    if (end.kind !== "cut-short") return end;
-    // T5
+    // Steered names may cover records, so the differences are not enough (T7).
+    if (result.kind === "needs-whole") return transferIn(context, { ...job, have: null });
+    if (result.kind !== "cut-short") return result;
+    // The primary has closed a reused connection (T5).
     return transferIn(context, { ...job, server: { ...job.server, needsNewConnection: true } });
   } catch (error) {
-    // T3
+    // The disk has failed, so the zone is received into memory (T3).
     if (error instanceof DiskError) return transferIn(context, { ...job, isUnsaved: true });
-    if (findRefusal(error) === null) return failed(reasonOf(error));
-    // T6
+    if (findRefusal(error) === null) return makeFailure(reasonOf(error));
+    // The memory budget has refused the differences, but the whole zone may fit (T6).
     if (progress.hasSteps) return transferIn(context, { ...job, have: null });
-    return failed(`the transfer was given up: ${reasonOf(error)}`);
+    return makeFailure(`the transfer was given up: ${reasonOf(error)}`);
   }
 }
 
@@ -139,7 +156,7 @@ interface Attempt {
   readonly onProgress: OnProgress;
 }
 
-/** Returns the function that tells the budget of memory how large the transfer has become. */
+/** Returns the function that reports the growing size of the transfer to the memory budget. */
 function createProgress(
   apex: string,
   work: RunningWork,
@@ -149,7 +166,7 @@ function createProgress(
 
   return (receiver) => {
     progress.hasSteps = receiver.steps.length > 0;
-    // The second record tells which kind of transfer it is.
+    // The second record shows whether the answer is incremental or a whole zone.
     if (!isNamed && receiver.records > 1) {
       const input = String(soaSerial(receiver.newest!.rdata));
       const name = {
@@ -166,11 +183,15 @@ function createProgress(
   };
 }
 
-function failed(reason: string): TransferEnd {
+function makeFailure(reason: string): TransferEnd {
   return { kind: "failed", reason };
 }
 
-async function receive(
+/**
+ * Makes one attempt: fetches the zone or its steps, checks the new version, and replaces the zone's
+ * file.
+ */
+async function receiveAndCommit(
   context: TransferContext,
   job: IncomingTransfer,
   { draft, whole, work, onProgress }: Attempt,
@@ -180,58 +201,75 @@ async function receive(
   let soa: Uint8Array | null = null;
   const isKept = ({ type }: TransferRecord) => !(zone.dropsSignatures && SIGNER_TYPES.has(type));
   const isCovered = createCoverTest(zone);
-  let hasCovered = false;
-  const take = (record: TransferRecord): void => {
+  let hasCoveredRecords = false;
+
+  const onRecord = (record: TransferRecord): void => {
     if (!isKept(record)) return;
-    hasCovered ||= isCovered(record);
+    hasCoveredRecords ||= isCovered(record);
     soa ??= record.rdata;
     whole.write(record);
   };
-  // More than the table holds is never served: a message has hardly more than its records take there.
+
+  // A zone larger than the table can never be served. Its messages are hardly larger than its
+  // records in the table, so twice that size is a safe limit.
   const octetsMax = Math.min(CLIENT_LIMITS.octetsMax, 2 * context.memory.table.u8.length);
-  // Each record of a steered zone has to pass `isCovered`.
+  // The fast path for runs of records is off for a steered zone, each of whose records must be
+  // tested by `isCovered`.
   const readRun = zone.steeredNames === undefined ? whole.readRun : undefined;
   const limits = { ...CLIENT_LIMITS, octetsMax, onProgress, readRun };
-  const receipt = await fetchZone({ ...server, signal: work.signal }, apex, have, take, limits);
+
+  const receipt = await fetchZone({ ...server, signal: work.signal }, apex, have, onRecord, limits);
   work.signal.throwIfAborted();
   if (receipt.kind === "failed")
-    return receipt.isCutShort ? { kind: "cut-short" } : failed(receipt.reason);
-  if (receipt.kind === "more") return failed("the transfer ended early");
-  const left = receipt.left ?? null;
-  if (receipt.kind === "current") return { kind: "current", left };
+    return receipt.isCutShort ? { kind: "cut-short" } : makeFailure(receipt.reason);
+  if (receipt.kind === "more") return makeFailure("the transfer ended early");
+
+  const expireSecsLeft = receipt.left ?? null;
+  if (receipt.kind === "current") return { kind: "current", left: expireSecsLeft };
   if (receipt.kind === "steps") {
     const addsCovered = receipt.steps.some(({ added }) => added.some(isCovered));
     if (addsCovered || mayLackRecords(context, job)) return { kind: "needs-whole" };
   }
 
-  const kept = (step: TransferStep): TransferStep => {
+  const dropUnwanted = (step: TransferStep): TransferStep => {
     return { ...step, removed: step.removed.filter(isKept), added: step.added.filter(isKept) };
   };
   const applied =
-    receipt.kind === "steps" ? applySteps(context, job, receipt.steps.map(kept), draft) : null;
+    receipt.kind === "steps"
+      ? applySteps(context, job, receipt.steps.map(dropUnwanted), draft)
+      : null;
   soa = applied?.soa ?? soa;
-  if (soa === null) return failed("the differences (IXFR) do not match the version on this server");
-  const end = { kind: "received", serial: soaSerial(soa), times: timesOf(soa), left } as const;
-  if (applied?.edit) return { ...end, edit: applied.edit };
+  if (soa === null)
+    return makeFailure("the differences (IXFR) do not match the version on this server");
+  const received = {
+    kind: "received",
+    serial: soaSerial(soa),
+    times: timesOf(soa),
+    left: expireSecsLeft,
+  } as const;
+  if (applied?.edit) return { ...received, edit: applied.edit };
 
   const value = whole.end();
   const text = draft.finish();
   const isSmall = typeof text === "string" && applied === null && whole.count() <= SMALL_ZONE_MAX;
   if (isSmall) job.onFetched();
-  // The check need not wait for the disk. Both use the file, so both end before it can be discarded.
-  // One of many zones goes to disk with the others instead, when it is committed.
+
+  // The check need not wait for the disk. Both use the file, so both must end before it can be
+  // discarded. If more zones are waiting, the file is synced later instead, together with theirs.
   const synced = job.hasBacklog() ? null : draft.sync();
   const checked = checkReceived(context, zone, text, value);
   await Promise.allSettled([synced, checked]);
   await synced;
-  const wrong = await checked;
+
+  const rejection = await checked;
   server.signal?.throwIfAborted();
-  if (wrong !== null) return failed(wrong);
-  if (hasCovered) job.edited.harmlessSteering = undefined;
+  if (rejection !== null) return makeFailure(rejection);
+
+  if (hasCoveredRecords) job.edited.harmlessSteering = undefined;
   await draft.commit(server.signal, job.hasBacklog());
   server.signal?.throwIfAborted();
-  if (applied === null && !hasCovered) job.edited.harmlessSteering = zone.steeredNames;
-  return typeof text === "string" ? end : { ...end, text };
+  if (applied === null && !hasCoveredRecords) job.edited.harmlessSteering = zone.steeredNames;
+  return typeof text === "string" ? received : { ...received, text };
 }
 
 /** Returns a test for the records that the steered names of a zone cover. */
@@ -242,7 +280,10 @@ function createCoverTest({ steeredNames }: WantedZone): (record: TransferRecord)
   return ({ owner, type }) => isCoveredBySteering(typesOf(lowerName(owner)), type);
 }
 
-/** T7. The table decides whether the zone is steered, since it follows the configuration with a delay. */
+/**
+ * Whether the table may lack records that steered names cover (T7). It reads the table and not the
+ * configuration, because the table follows the configuration with a delay.
+ */
 function mayLackRecords(
   { memory: { table }, watch }: TransferContext,
   { zone, edited }: IncomingTransfer,
@@ -254,19 +295,20 @@ function mayLackRecords(
   return watch.read((root) => (sourceZone(table, root, apex)?.policies.length ?? 0) > 0);
 }
 
-/** Of the RDATA of a SOA. */
+/** Reads refresh, retry and expire from SOA RDATA, whose last 20 octets begin with the serial. */
 export function timesOf(rdata: Uint8Array): SoaTimes {
-  const at = rdata.length - 20;
+  const serialOffset = rdata.length - 20;
   return {
-    refreshSecs: get32(rdata, at + 4),
-    retrySecs: get32(rdata, at + 8),
-    expireSecs: get32(rdata, at + 12),
+    refreshSecs: get32(rdata, serialOffset + 4),
+    retrySecs: get32(rdata, serialOffset + 8),
+    expireSecs: get32(rdata, serialOffset + 12),
   };
 }
 
 /**
- * T1. Gives the RDATA of the SOA that the steps lead to; null for none. Without an edit that version
- * is in the draft.
+ * Applies the steps to the version in the table (T1). Returns the RDATA of the new SOA, or null if
+ * the steps do not fit that version. If no edit is returned, the new version has been written to
+ * the draft.
  */
 function applySteps(
   { memory: { table }, watch }: TransferContext,
@@ -278,11 +320,15 @@ function applySteps(
     const header = sourceZone(table, root, nameFromText(job.zone.apex)!);
     if (header === null) return null;
     const diff = diffOfSteps(viewForSteps(table, header), steps);
-    const soa = diff?.added.find((one) => one.type === Type.SOA);
+
+    const soa = diff?.added.find((rrset) => rrset.type === Type.SOA);
     if (diff === null || soa === undefined) return null;
-    // The table has left out the records of the new chain that earlier steps have brought.
+
+    // The steps switch to a new NSEC3 chain. Earlier steps may have brought records of that chain,
+    // which the table has left out.
     const isNewChain = diff.added.some(({ type }) => type === Type.NSEC3PARAM);
     if (isNewChain && header.denialFlag === ZONE_FLAG_NSEC3) return null;
+
     const edit = editAndAppend(job, table, header, diff);
     if (edit === null) {
       const pieces = masterFile(soa, patchRRsets(zoneRRsets(table, header), diff));
@@ -292,7 +338,11 @@ function applySteps(
   });
 }
 
-/** T4. Null if the version has to be written and checked as a whole, as always with `strict` or a ZONEMD to verify. */
+/**
+ * Builds the edit of the table, and appends the difference to the zone's file (T4). Returns null if
+ * the version has to be written and checked as a whole, as always with `strict` or a ZONEMD to
+ * verify.
+ */
 function editAndAppend(
   { zone, kept, edited, isUnsaved }: IncomingTransfer,
   views: TableViews,
@@ -304,11 +354,12 @@ function editAndAppend(
 
   const { shardDigests, denialDigests, serial } = header;
   const { last } = edited;
-  const isLast = last !== null && sameOctets(last.digests, shardDigests);
-  const children = isLast ? last.children : { counts: null };
+  const followsLastEdit = last !== null && sameOctets(last.digests, shardDigests);
+  const children = followsLastEdit ? last.children : { counts: null };
   const steered = zone.steeredNames === undefined ? [] : steeredIndex(zone.steeredNames);
   const edit = editByDiff({ views, header, diff, steered, children, digest: sha256 });
   if (edit === null) return null;
+
   const { built, changes } = edit;
   edited.last = { digests: built.shards.digests, children };
   if (!kept.append(zone.file, { from: serial, to: built.serial, changes })) return null;

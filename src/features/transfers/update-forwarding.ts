@@ -35,14 +35,14 @@ import { dropJob, type SlowJob } from "../../runtime/threads/transfer/slow-jobs.
 import { mayPass } from "../../serving/transfer/access.ts";
 import { type Primary, primariesOf } from "./primaries.ts";
 
-/** Each has a connection to a primary. */
+/** The most updates being forwarded at once. Each has a connection to a primary. */
 export const FORWARDED_MAX = 100;
 const CONNECT_MS = 2000;
-/** For a primary that is not the last one to be tried. */
+/** The time to wait for the reply of a primary that is not the last one to be tried. */
 const REPLY_MS = 5000;
-/** For all primaries together. One of ours may need this long to serve a change. */
+/** The time for all primaries together. An Azimuth primary may need this long to serve a change. */
 const WHOLE_MS = 30_000;
-/** So long a primary that has not replied is tried after the others. */
+/** For this long, a primary that has not replied is tried after the others. */
 const DEMOTED_MS = 60_000;
 /** Extended error (RFC 8914 §4.19). */
 const PROHIBITED = 18;
@@ -50,7 +50,10 @@ const PROHIBITED = 18;
 const FLAG_TC = 0x02;
 
 export interface UpdateForwarding {
-  /** Passes updates that are not to be forwarded to `otherwise`. */
+  /**
+   * Returns a handler that forwards updates, and passes those that are not to be forwarded to
+   * `otherwise`.
+   */
   handle(otherwise: Handler): Handler;
   readonly handleUnknownKey: UnknownKeyHandler;
 }
@@ -59,12 +62,12 @@ interface State {
   readonly context: TransferContext;
   /** Digests of the requests under way. */
   readonly running: Set<string>;
-  /** Primaries that have not replied of late, as JSON. */
+  /** The primaries that have recently failed to reply, as JSON. */
   readonly demoted: Set<string>;
 }
 
 export function createUpdateForwarding(context: TransferContext): UpdateForwarding {
-  const s: State = { context, running: new Set(), demoted: new Set() };
+  const state: State = { context, running: new Set(), demoted: new Set() };
 
   return {
     handle: (otherwise) => async (asked) => {
@@ -72,7 +75,7 @@ export function createUpdateForwarding(context: TransferContext): UpdateForwardi
       const zone = findForwardingZone(context, message);
       if (zone === undefined) return otherwise(asked);
 
-      // known sender
+      // An unsigned update needs a rule that names its address (known sender).
       const rules = listRules(zone).filter(({ prefix }) => key !== null || prefix !== null);
       if (!mayPass(rules, askerOf(context, asked))) {
         context.log.info({ zone: zone.apex, from: addressOf(asked) }, "UPDATE refused");
@@ -81,7 +84,7 @@ export function createUpdateForwarding(context: TransferContext): UpdateForwardi
       if (key === null && job.request.transport === TRANSPORT_UDP)
         return void (await asked.refuse(Rcode.REFUSED, PROHIBITED, "sign the update, or use TCP"));
 
-      if (!(await forward(s, zone, job, message))) await asked.refuse(Rcode.SERVFAIL);
+      if (!(await forwardUpdate(state, zone, job, message))) await asked.refuse(Rcode.SERVFAIL);
     },
     async handleUnknownKey(job) {
       const { octets } = job.request;
@@ -91,7 +94,7 @@ export function createUpdateForwarding(context: TransferContext): UpdateForwardi
       const zone = findForwardingZone(context, message);
       if (zone === undefined || !mayPass(listRules(zone), describeClient(job, null))) return false;
 
-      if (!(await forward(s, zone, job, message)))
+      if (!(await forwardUpdate(state, zone, job, message)))
         await job.send(replyTo(octets, Rcode.SERVFAIL), true);
       return true;
     },
@@ -111,8 +114,8 @@ function findForwardingZone(
   return forwards ? zone : undefined;
 }
 
-/** It keeps the RCODE, since nsupdate ignores TC. */
-function truncate(reply: Uint8Array): Uint8Array {
+/** Makes an empty reply with TC set. It keeps the RCODE, because nsupdate ignores TC. */
+function truncateReply(reply: Uint8Array): Uint8Array {
   const short = replyTo(reply, readRcode(reply));
   short[2]! |= FLAG_TC;
   return short;
@@ -120,39 +123,53 @@ function truncate(reply: Uint8Array): Uint8Array {
 
 const readRcode = (reply: Uint8Array): number => reply[3]! & 0x0f;
 
-/** False if there is no reply of a primary, and the client still waits for one. */
-async function forward(
-  s: State,
+/**
+ * Forwards the update, and sends the reply to the client. Returns false if no primary has replied,
+ * so that the caller must answer.
+ */
+async function forwardUpdate(
+  state: State,
   zone: WantedZone,
   job: SlowJob,
   { edns }: Message,
 ): Promise<boolean> {
-  const { context, running } = s;
+  const { context, running } = state;
   const isDatagram = job.request.transport === TRANSPORT_UDP;
   const digest = hash("sha256", job.request.octets);
 
-  // no loops. A repeated datagram is answered by the reply to the first one.
+  // A request that is under way is not forwarded again (no loops). A repeated datagram is answered
+  // by the reply to the first one.
   if (running.has(digest) && isDatagram) return dropJob(job).then(() => true);
   if (running.has(digest) || running.size >= FORWARDED_MAX) return false;
 
   running.add(digest);
-  const reply = await askPrimaries(s, zone, job).finally(() => running.delete(digest));
+  const reply = await askPrimaries(state, zone, job).finally(() => running.delete(digest));
   if (reply === null) return false;
 
-  const room = Math.max(UDP_PLAIN_SIZE_MAX, Math.min(edns?.payload ?? 0, context.udpSizeMax));
-  await job.send(isDatagram && reply.length > room ? truncate(reply) : reply, true);
+  const replySizeMax = Math.max(
+    UDP_PLAIN_SIZE_MAX,
+    Math.min(edns?.payload ?? 0, context.udpSizeMax),
+  );
+  await job.send(isDatagram && reply.length > replySizeMax ? truncateReply(reply) : reply, true);
   return true;
 }
 
-/** As a client does (RFC 2136 §4.6), it goes on to the next primary after SERVFAIL and NOTIMP too. */
-async function askPrimaries(s: State, zone: WantedZone, job: SlowJob): Promise<Uint8Array | null> {
-  const { context, demoted } = s;
+/**
+ * Tries the primaries in turn, and returns the last reply. Like a client (RFC 2136 §4.6), it also
+ * goes on to the next one after SERVFAIL or NOTIMP.
+ */
+async function askPrimaries(
+  state: State,
+  zone: WantedZone,
+  job: SlowJob,
+): Promise<Uint8Array | null> {
+  const { context, demoted } = state;
   const rank = (primary: Primary): number => Number(demoted.has(JSON.stringify(primary)));
   const primaries = primariesOf(context, zone).toSorted((a, b) => rank(a) - rank(b));
   const endsAt = performance.now() + WHOLE_MS;
-  const about = { zone: zone.apex, from: addressOf({ job }) };
+  const logFields = { zone: zone.apex, from: addressOf({ job }) };
 
-  let last: Uint8Array | null = null;
+  let lastReply: Uint8Array | null = null;
   for (const primary of primaries) {
     const leftMs = endsAt - performance.now();
     if (leftMs <= 0 || job.isGone()) break;
@@ -160,16 +177,16 @@ async function askPrimaries(s: State, zone: WantedZone, job: SlowJob): Promise<U
     const waitMs = primary === primaries.at(-1) ? leftMs : Math.min(REPLY_MS, leftMs);
     const reply = await askPrimary(context, primary, job.request.octets, waitMs);
     if (typeof reply === "string") {
-      demote(s, primary, reply);
+      demote(state, primary, reply);
       continue;
     }
 
-    last = reply;
+    lastReply = reply;
     const rcode = readRcode(reply);
-    context.log.info({ ...about, primary: primary.id, rcode }, "UPDATE forwarded");
+    context.log.info({ ...logFields, primary: primary.id, rcode }, "UPDATE forwarded");
     if (rcode !== Rcode.SERVFAIL && rcode !== Rcode.NOTIMP) break;
   }
-  return last;
+  return lastReply;
 }
 
 function demote({ context, demoted }: State, primary: Primary, reason: string): void {
@@ -181,7 +198,7 @@ function demote({ context, demoted }: State, primary: Primary, reason: string): 
   setTimeout(() => demoted.delete(id), DEMOTED_MS).unref();
 }
 
-/** The reply, or why there is none. */
+/** Returns the reply of one primary, or the reason why there is none. */
 async function askPrimary(
   context: TransferContext,
   { id, address }: Primary,

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The text of a zone while it is received: in a file beside that of the zone, or in memory. */
+/**
+ * A draft holds the text of a zone while it is received: in a temporary file beside the zone's
+ * file, or in memory if the disk fails. The zone's file is replaced only when the draft is
+ * committed.
+ */
 import { dirname } from "node:path";
 import { reasonOf } from "../../base/common/reason.ts";
 import { FILE_SIZE_MAX } from "../../base/system/file.ts";
@@ -16,22 +20,23 @@ export interface ZoneDraft {
   /** Forces a finished file to disk ahead of its commit. Nothing else may be called until it has ended. */
   sync(): Promise<void>;
   /**
-   * Forces a finished file to disk and puts it in the place of the zone's file, unless the signal comes first.
-   * `mayWait`: others follow.
+   * Forces a finished file to disk and replaces the zone's file with it, unless `signal` is aborted
+   * first. `mayWait` means that more commits will follow, and this one may wait for them.
    */
   commit(signal?: AbortSignal, mayWait?: boolean): Promise<void>;
-  /** Removes what was not committed. Never throws. */
+  /** Removes the draft unless it was committed. Never throws. */
   discard(): void;
 }
 
-/** What a draft on disk throws. */
+/** The error that a draft on disk throws when a file operation fails. */
 export class DiskError extends Error {}
 
-/** The file is created by the first piece. */
+/** Creates a draft in a temporary file, which is opened on first use. */
 export function draftOnDisk(file: string): ZoneDraft {
   let writer: FileWriter | null = null;
   let isSynced = false;
   const open = (): FileWriter => (writer ??= beginFile(file));
+
   return {
     write(piece) {
       try {
@@ -66,7 +71,10 @@ function failOnDisk(error: unknown): never {
   throw new DiskError(reasonOf(error), { cause: error });
 }
 
-/** Its text is in shared memory, so that the threads that compile it need no copy. */
+/**
+ * Creates a draft in memory. The finished text is in shared memory, so that the threads that
+ * compile it need no copy.
+ */
 export function draftInMemory(): ZoneDraft {
   let buffer = Buffer.alloc(0);
   let size = 0;
@@ -77,6 +85,7 @@ export function draftInMemory(): ZoneDraft {
       if (needed > buffer.length) {
         buffer = Buffer.concat([buffer.subarray(0, size)], Math.min(2 * needed, FILE_SIZE_MAX));
       }
+
       if (typeof piece === "string") buffer.write(piece, size, "latin1");
       else buffer.set(piece, size);
       size = needed;

@@ -3,10 +3,12 @@
  * Appends differences to the file of a large secondary zone (format: src/dns/zone/appended.ts).
  *
  * Invariants
- *   F1  Only a file with the size and time with which it was left gets a difference. So none follows
- *       the rest of a failed write, or stands in a file that somebody else has written.
- *   F2  Differences take at most half the size of the text in front of them. So a start reads little
- *       more than the zone, and each octet of a change causes at most two more in whole versions.
+ *   F1  A difference is appended only if the file still has the size and modification time of the
+ *       last write. So none follows the remains of a failed write, or goes into a file that another
+ *       program has written.
+ *   F2  The differences take at most half the size of the zone text before them. So a start reads
+ *       little more than the zone, and each octet of a change causes at most two more octets in
+ *       rewrites of the whole file.
  */
 import {
   appendFileSync,
@@ -24,7 +26,10 @@ import type { AppendableFile } from "../../state/files/saved-zone.ts";
 
 const DIFFERENCES_SHARE_MAX = 1 / 2;
 
-/** A file that has just been written as a whole; null if it is small, or not there. */
+/**
+ * Notes the size and time of a file that has just been written as a whole. Returns null if it is
+ * missing, or too small for differences.
+ */
 export function appendableFile(path: string): AppendableFile | null {
   try {
     const { size, mtimeMs } = statSync(path);
@@ -34,7 +39,10 @@ export function appendableFile(path: string): AppendableFile | null {
   }
 }
 
-/** The file once the difference is on disk; null if the zone has to be written as a whole. */
+/**
+ * Appends a difference durably, and returns the new size and time of the file. Returns null if the
+ * zone has to be written as a whole.
+ */
 export function appendDifference(
   path: string,
   { size, modifiedMs, base }: AppendableFile,
@@ -44,11 +52,13 @@ export function appendDifference(
   const end = size + text.length;
   const endMax = Math.min(FILE_SIZE_MAX, (base?.size ?? size) * (1 + DIFFERENCES_SHARE_MAX));
   if (!(end <= endMax)) return null;
+
   try {
     const fd = openSync(path, constants.O_WRONLY | constants.O_APPEND);
     try {
       const before = fstatSync(fd);
       if (before.size !== size || before.mtimeMs !== modifiedMs) return null;
+
       appendFileSync(fd, text);
       fdatasyncSync(fd);
       const after = fstatSync(fd);
@@ -57,7 +67,7 @@ export function appendDifference(
       closeSync(fd);
     }
   } catch {
-    // The write of the whole zone reports the reason.
+    // The caller then writes the whole zone, which reports the reason if it fails too.
     return null;
   }
 }

@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Follows each publication: for each zone that is transferred or announced, appends the difference
- * from the previous version to its journal, and passes a new serial to `onSerial`.
+ * Maintains the journals for IXFR, and detects new serials for NOTIFY. After each publication of
+ * the table, it compares each changed zone that allows transfers or sends NOTIFY with its previous
+ * version. It appends the difference to the zone's journal, and passes a new serial to `onSerial`.
  *
  * Invariants
  *   V1  A journal leads to the version in force, byte for byte, or it is empty. It begins again
  *       after a change without a newer serial, after a change that this thread has missed, and
  *       after one that is too large.
  *   V2  `onSerial` is called when a zone is first seen with data, and whenever its serial differs.
- *   V3  Of a zone that has never changed only the serial is kept: there may be a million.
+ *   V3  For a zone that has never changed only the serial is kept, because there may be a million
+ *       zones.
  *   V4  No difference begins at a serial that has had two contents, since a secondary may have either.
  */
 
@@ -44,17 +46,17 @@ import {
   type ZoneJournal,
 } from "../../state/files/journal-file.ts";
 
-/** A secondary that was away for so many edits fetches the whole zone. */
+/** The limits of one journal. A secondary that has missed more changes fetches the whole zone. */
 const JOURNAL_BOUNDS: JournalBounds = { octetsMax: 16 * 1024 * 1024, versionsMax: 256 };
 
 export interface ZoneVersions {
-  /** What is wanted has changed. */
+  /** Applies a change of the configuration. */
   wanted(changes: WantedChanges): void;
-  /** Something may have been published. */
+  /** Processes the publications since the last call, if there were any. */
   published(): void;
   /** The journal of a zone; null if it keeps none. */
   journalOf(apex: string): ZoneJournal | null;
-  /** The serial that was seen last; null before, or without data. */
+  /** Returns the serial that was seen last, or null if the zone has not been seen with data. */
   serialOf(apex: string): number | null;
 }
 
@@ -62,16 +64,20 @@ interface State {
   readonly context: TransferContext;
   readonly folder: string;
   readonly onSerial: (apex: string, serial: number) => void;
-  /** By apex, for all zones that are followed: of the version that was seen last; null before. */
+  /**
+   * The serial that was seen last, by apex, for every tracked zone. It is null until the zone is
+   * seen with data.
+   */
   readonly serials: Map<string, number | null>;
-  /** V3: those that have a file, or have had one. */
+  /** The journals that have a file, or have had one (V3). */
   readonly journals: Map<string, ZoneJournal>;
   /**
-   * By apex: the mark of a later version that has the same records as the end of its journal. Variants
-   * come and go in a signed zone without a change of what is transferred.
+   * By apex: the mark (digest) of a later version that has the same records as the last version in
+   * the journal. In a signed zone, the signed variants of steered answers come and go without
+   * changing what is transferred.
    */
   readonly sameAsEnd: Map<string, Uint8Array>;
-  /** V4: the apexes whose records have changed under their present serial. */
+  /** The apexes whose records have changed without a new serial (V4). */
   readonly ambiguous: Set<string>;
 }
 
@@ -81,7 +87,7 @@ export function createZoneVersions(
 ): ZoneVersions {
   const { watch, memory } = context;
   const folder = join(context.stateFolder, JOURNAL_FOLDER);
-  const s: State = {
+  const state: State = {
     context,
     folder,
     onSerial,
@@ -90,29 +96,31 @@ export function createZoneVersions(
     sameAsEnd: new Map(),
     ambiguous: new Set(),
   };
-  const { serials } = s;
+  const { serials } = state;
 
-  const checkChanged = (before: number, now: number): void => {
-    for (const name of changedZones(memory.table, before, now)) {
+  const checkChanged = (oldRoot: number, newRoot: number): void => {
+    for (const name of changedZones(memory.table, oldRoot, newRoot)) {
       const apex = nameToText(name);
-      if (serials.has(apex)) compare(s, apex, before, now);
+      if (serials.has(apex)) compareVersions(state, apex, oldRoot, newRoot);
     }
   };
 
-  const checkNew = (root: number, among: readonly WantedZone[]): void => {
-    for (const { apex } of among) if (serials.get(apex) === null) compare(s, apex, 0, root);
+  const checkNew = (root: number, zones: readonly WantedZone[]): void => {
+    for (const { apex } of zones)
+      if (serials.get(apex) === null) compareVersions(state, apex, 0, root);
   };
 
   return {
     wanted({ removed, put, isWhole }) {
       for (const apex of removed) {
-        dropJournal(s, apex);
+        dropJournal(state, apex);
         serials.delete(apex);
       }
+
       const hasFiles = existsSync(folder);
-      for (const zone of put) take(s, zone, hasFiles);
-      if (isWhole) sweepJournals(folder, [...s.journals.keys()]);
-      // New zones are seen for the first time: with the root in force, as at the start.
+      for (const zone of put) trackZone(state, zone, hasFiles);
+      if (isWhole) sweepJournals(folder, [...state.journals.keys()]);
+      // New zones are read from the current table, as at the start.
       if (serials.size > 0) watch.read((root) => checkNew(root, put));
     },
     published() {
@@ -120,19 +128,23 @@ export function createZoneVersions(
       else watch.advance(checkChanged);
     },
     serialOf: (apex) => serials.get(apex) ?? null,
-    journalOf: (apex) => journalOf(s, apex),
+    journalOf: (apex) => findJournal(state, apex),
   };
 }
 
-/** Keeps what a zone needs now; the journal of one that needs none any more is removed. */
-function take(s: State, zone: WantedZone, hasFiles: boolean): void {
-  const { serials, journals, folder } = s;
+/**
+ * Starts or stops tracking a zone, as its settings require. Its journal is opened if it has a file,
+ * or removed if it is no longer needed.
+ */
+function trackZone(state: State, zone: WantedZone, hasFiles: boolean): void {
+  const { serials, journals, folder } = state;
   const { apex } = zone;
-  if (!concerns(zone)) serials.delete(apex);
+  if (!isTransferredOrNotified(zone)) serials.delete(apex);
   else if (!serials.has(apex)) serials.set(apex, null);
-  if (!keepsJournal(zone)) dropJournal(s, apex);
+
+  if (!keepsJournal(zone)) dropJournal(state, apex);
   else if (hasFiles && !journals.has(apex) && existsSync(journalPath(folder, apex))) {
-    journals.set(apex, journalFor(s.context, folder, apex));
+    journals.set(apex, openZoneJournal(state.context, folder, apex));
   }
 }
 
@@ -143,75 +155,103 @@ function dropJournal({ journals, sameAsEnd, ambiguous }: State, apex: string): v
   journals.delete(apex);
 }
 
-/** An empty one if the zone has not changed yet; null if it keeps none. */
-function journalOf({ context, folder, journals }: State, apex: string): ZoneJournal | null {
+/**
+ * Returns the journal of a zone, which is empty if the zone has not changed yet, or null if it
+ * keeps none.
+ */
+function findJournal({ context, folder, journals }: State, apex: string): ZoneJournal | null {
   const zone = context.zoneOf(apex);
   if (zone === undefined || !keepsJournal(zone)) return null;
-  return journals.get(apex) ?? journalFor(context, folder, apex);
+  return journals.get(apex) ?? openZoneJournal(context, folder, apex);
 }
 
-function compare(s: State, apex: string, before: number, now: number): void {
-  const { table } = s.context.memory;
+/**
+ * Compares a zone in two versions of the table, updates its journal, and reports a new serial (V2).
+ * An `oldRoot` of 0 means that there is no earlier version.
+ */
+function compareVersions(state: State, apex: string, oldRoot: number, newRoot: number): void {
+  const { table } = state.context.memory;
   const name = nameFromText(apex)!;
-  const ref = findZoneHeader(table, now, name);
-  const refBefore = findZoneHeader(table, before, name);
-  const seen = s.serials.get(apex) ?? null;
-  // A zone without data has no serial; what it had goes on when it is back.
-  if (ref === 0 || (ref === refBefore && seen !== null) || !hasData(table, ref)) return;
-  const journal = s.journals.get(apex);
-  if (seen !== null && refBefore !== 0 && hasData(table, refBefore)) {
-    follow(s, apex, readZoneHeader(table, refBefore), readZoneHeader(table, ref));
-  } else if (journal !== undefined && !leadsTo(s, apex, journal, readZoneHeader(table, ref))) {
-    restart(s, apex);
+  const ref = findZoneHeader(table, newRoot, name);
+  const refBefore = findZoneHeader(table, oldRoot, name);
+  const lastSerial = state.serials.get(apex) ?? null;
+
+  // A zone without data has no serial. Its last serial and its journal are kept until it has data
+  // again.
+  if (ref === 0 || (ref === refBefore && lastSerial !== null) || !hasData(table, ref)) return;
+
+  const journal = state.journals.get(apex);
+  if (lastSerial !== null && refBefore !== 0 && hasData(table, refBefore)) {
+    extendJournal(state, apex, readZoneHeader(table, refBefore), readZoneHeader(table, ref));
+  } else if (
+    journal !== undefined &&
+    !journalEndsAt(state, apex, journal, readZoneHeader(table, ref))
+  ) {
+    restartJournal(state, apex);
   }
+
   const serial = headerWord(table, ref, ZONE_SERIAL);
-  s.serials.set(apex, serial);
-  if (seen !== serial) s.onSerial(apex, serial);
+  state.serials.set(apex, serial);
+  if (lastSerial !== serial) state.onSerial(apex, serial);
 }
 
-function follow(s: State, apex: string, old: ZoneHeader, now: ZoneHeader): void {
-  const journal = sameOctets(markOf(old), markOf(now)) ? null : journalOf(s, apex);
+/**
+ * Appends the step between two versions to the journal, or empties the journal if no valid step
+ * exists (V1, V4).
+ */
+function extendJournal(state: State, apex: string, old: ZoneHeader, current: ZoneHeader): void {
+  const journal = sameOctets(computeMark(old), computeMark(current))
+    ? null
+    : findJournal(state, apex);
   if (journal === null) return;
-  const { table } = s.context.memory;
-  // Unless they are signed, steered names and hints change where the table does not.
-  const goesOn = isWholeInTable(old) && isWholeInTable(now) && leadsTo(s, apex, journal, old);
-  const mayBeSame =
-    now.serial === old.serial && hasOwnSignatures(now) && journal.entries.length > 0;
-  if (goesOn && mayBeSame && haveSameRecords(table, old, now)) {
-    s.sameAsEnd.set(apex, markOf(now));
-    return;
-  }
-  s.sameAsEnd.delete(apex);
 
-  if (now.serial === old.serial && goesOn && !haveSameRecords(table, old, now))
-    s.ambiguous.add(apex);
-  const wasAmbiguous = now.serial !== old.serial && s.ambiguous.delete(apex);
-  const hasStep = goesOn && !wasAmbiguous && serialNewer(now.serial, old.serial);
-  const step = hasStep ? differenceOf(table, old, now) : null;
-  if (step === null) {
-    restart(s, apex);
+  const { table } = state.context.memory;
+  // The records of steered names and hints can change without a change of the table, unless they
+  // are signed. A journal cannot follow such a zone.
+  const canContinue =
+    isWholeInTable(old) && isWholeInTable(current) && journalEndsAt(state, apex, journal, old);
+  const mayBeSame =
+    current.serial === old.serial && hasOwnSignatures(current) && journal.entries.length > 0;
+  if (canContinue && mayBeSame && haveSameRecords(table, old, current)) {
+    state.sameAsEnd.set(apex, computeMark(current));
     return;
   }
-  s.journals.set(apex, journal);
-  journal.append(step, markOf(now));
-  s.context.count(COUNTER_JOURNAL_APPENDED);
+  state.sameAsEnd.delete(apex);
+
+  if (current.serial === old.serial && canContinue && !haveSameRecords(table, old, current))
+    state.ambiguous.add(apex);
+  const wasAmbiguous = current.serial !== old.serial && state.ambiguous.delete(apex);
+  const hasStep = canContinue && !wasAmbiguous && serialNewer(current.serial, old.serial);
+  const step = hasStep ? differenceOf(table, old, current) : null;
+  if (step === null) {
+    restartJournal(state, apex);
+    return;
+  }
+
+  state.journals.set(apex, journal);
+  journal.append(step, computeMark(current));
+  state.context.count(COUNTER_JOURNAL_APPENDED);
 }
 
-function restart({ context, journals }: State, apex: string): void {
+function restartJournal({ context, journals }: State, apex: string): void {
   const journal = journals.get(apex);
   if (journal === undefined || journal.entries.length === 0) return;
   context.count(COUNTER_JOURNAL_RESTARTED);
   journal.restart();
 }
 
-function journalFor({ count, log }: TransferContext, folder: string, apex: string): ZoneJournal {
+function openZoneJournal(
+  { count, log }: TransferContext,
+  folder: string,
+  apex: string,
+): ZoneJournal {
   return openJournal(journalPath(folder, apex), JOURNAL_BOUNDS, (reason) => {
     count(COUNTER_JOURNAL_DAMAGED);
     log.warn({ zone: apex }, `journal: ${reason}`);
   });
 }
 
-function concerns({ transfer }: WantedZone): boolean {
+function isTransferredOrNotified({ transfer }: WantedZone): boolean {
   const { allowTransfer, notify, notifyNs } = transfer;
   return allowTransfer.length > 0 || notify.length > 0 || notifyNs !== undefined;
 }
@@ -221,7 +261,7 @@ function keepsJournal({ transfer, steered }: WantedZone): boolean {
 }
 
 /** Whether a journal is empty or ends with this version (V1). */
-function leadsTo(
+function journalEndsAt(
   { sameAsEnd }: State,
   apex: string,
   journal: ZoneJournal,
@@ -229,10 +269,12 @@ function leadsTo(
 ): boolean {
   const last = journal.entries.at(-1);
   if (last === undefined) return true;
-  return last.to === header.serial && sameOctets(sameAsEnd.get(apex) ?? last.mark, markOf(header));
+  return (
+    last.to === header.serial && sameOctets(sameAsEnd.get(apex) ?? last.mark, computeMark(header))
+  );
 }
 
-/** Equal for versions whose records are equal. */
-function markOf({ shardDigests, denialDigests }: ZoneHeader): Uint8Array {
+/** Computes the mark of a version: a short digest that is equal for versions with equal records. */
+function computeMark({ shardDigests, denialDigests }: ZoneHeader): Uint8Array {
   return sha256(Buffer.concat([shardDigests, denialDigests])).subarray(0, MARK_SIZE);
 }
