@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Notices that the store was lost, by a file beside it. A catalog that is made anew then lacks the zones of
- * the API, and secondaries would delete what may be the last copies. So it waits for the operator.
+ * Detects that the store was lost, by comparing it with a file in the state folder that lists the
+ * produced catalogs. A catalog that is rebuilt after such a loss would lack the zones that were
+ * created by API, and secondaries would delete what may be their last copies. So the catalog is
+ * held back until the operator confirms the loss.
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import { sameValue } from "../../base/common/same-value.ts";
@@ -20,46 +22,54 @@ const file = stateFile(FILE_NAME, {
 });
 
 export interface LossGuard {
-  /** The store had this catalog, and has no trace of it now. */
+  /** Whether the store once had this catalog, and has no row of it now. */
   isLost(apex: string): boolean;
-  /** Zones or catalogs have changed. */
+  /** Updates the file after zones or catalogs have changed. */
   update(): void;
-  /** The operator accepts the loss. */
+  /** Forgets the lost catalogs, because the operator accepts the loss. */
   confirm(): void;
 }
 
 export function openLossGuard({ stateFolder, store, log }: Host): LossGuard {
-  const read = file.read(stateFolder);
-  logProblem(log, FILE_NAME, read);
-  let known = read.value ?? [];
+  const loaded = file.read(stateFolder);
+  logProblem(log, FILE_NAME, loaded);
+  let recorded = loaded.value ?? [];
+
   const save = (apexes: readonly string[]): void => {
-    if (sameValue(apexes, known)) return;
-    known = apexes;
+    if (sameValue(apexes, recorded)) return;
+    recorded = apexes;
     try {
       file.write(stateFolder, { catalogs: apexes.map((apex) => ({ apex })) });
     } catch (error) {
       log.error({ reason: reasonOf(error) }, `${FILE_NAME} cannot be written`);
     }
   };
-  const look = (): { readonly lost: readonly string[]; readonly kept: readonly string[] } => {
+
+  // `lost` are the recorded catalogs that the store lacks. `kept` are the catalogs of the store
+  // that should be recorded.
+  const compareWithStore = (): {
+    readonly lost: readonly string[];
+    readonly kept: readonly string[];
+  } => {
     try {
       const states = readStates(store.reader);
       const hasZones = store.reader.list(ZONES_SCOPE, "", { after: "", limit: 1 }).length > 0;
       const produced = [...states].flatMap(([apex, { phase }]) =>
         phase === "removed" ? [] : apex,
       );
-      return { lost: known.filter((apex) => !states.has(apex)), kept: hasZones ? produced : [] };
+      return { lost: recorded.filter((apex) => !states.has(apex)), kept: hasZones ? produced : [] };
     } catch {
-      // The store reports that it cannot be read, and no catalog changes meanwhile.
-      return { lost: [], kept: known };
+      // The store reports its own read errors, and no catalog changes meanwhile.
+      return { lost: [], kept: recorded };
     }
   };
+
   return {
-    isLost: (apex) => known.includes(apex) && look().lost.includes(apex),
+    isLost: (apex) => recorded.includes(apex) && compareWithStore().lost.includes(apex),
     update() {
-      const { lost, kept } = look();
+      const { lost, kept } = compareWithStore();
       save([...lost, ...kept]);
     },
-    confirm: () => save(look().kept),
+    confirm: () => save(compareWithStore().kept),
   };
 }

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the produced catalogs up to date, and serves those that are complete.
+ * Produces the catalog zones (RFC 9432) of this server. It commits the transactions that keep their
+ * records in the store up to date, and adds each catalog to the served zones once its records are
+ * complete.
  *
- * They list the zones of the files and of the API, on which all servers agree. Members of received
- * catalogs are left out: each server learns those by itself, and one that is behind would remove them.
+ * A catalog lists the zones of the files and of the API, on which all servers agree. Members of
+ * received catalogs are left out: each server learns those by itself, and one that is behind would
+ * remove them.
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -17,10 +20,10 @@ import { apexOf, zoneAt, zoneChanges } from "../../steering/resource/changes.ts"
 import type { DesiredState, ProducedCatalog, Zone } from "../../steering/resource/types.ts";
 import { openLossGuard } from "./loss.ts";
 
-/** From a failure to the next attempt. Milliseconds. */
+/** The pause between a failure and the next attempt. Milliseconds. */
 const RETRY_MS = 2000;
 
-const HELD =
+const HELD_BACK_TEXT =
   "is held back: the store was lost, so the catalog would lack the zones that were made by API, and secondaries would delete them. Restore a backup, or add these zones again and confirm with `azimuth reload`";
 
 export const service = defineService("catalogs", (host): Service => {
@@ -28,10 +31,12 @@ export const service = defineService("catalogs", (host): Service => {
   const loss = openLossGuard(host);
   const producer = createProducer(Date.now, loss.isLost);
   const writer = createWriter(host, producer);
-  const served = createServed(host);
-  const own = (): DesiredState => storedZones.extend(configuration.state.loaded.state);
-  const held = (): string[] =>
+  const served = createServedCatalogs(host);
+
+  const readOwnState = (): DesiredState => storedZones.extend(configuration.state.loaded.state);
+  const listHeldBack = (): string[] =>
     (configuration.state.loaded.state.catalogs ?? []).map(({ apex }) => apex).filter(loss.isLost);
+
   host.composer.use("produced catalogs", {
     extend: served.extend,
     read(changes) {
@@ -41,17 +46,19 @@ export const service = defineService("catalogs", (host): Service => {
       return true;
     },
   });
+
   return {
     configured() {
-      producer.want(own());
-      // Without any catalog there is only one to be removed, at most.
-      if (own().catalogs === undefined && !served.hasRows()) return;
+      producer.want(readOwnState());
+      // Without a configured catalog, there is work only if rows of an earlier one must be removed.
+      if (readOwnState().catalogs === undefined && !served.hasRows()) return;
       loss.update();
       writer.wake();
-      for (const catalog of held()) host.log.warn({ catalog }, `a catalog ${HELD}`);
+      for (const catalog of listHeldBack())
+        host.log.warn({ catalog }, `a catalog ${HELD_BACK_TEXT}`);
     },
     confirmed() {
-      if (held().length === 0) return;
+      if (listHeldBack().length === 0) return;
       loss.confirm();
       writer.wake();
     },
@@ -62,63 +69,72 @@ export const service = defineService("catalogs", (host): Service => {
     },
     warnings() {
       const { catalogs = [] } = configuration.state.loaded.state;
-      const taken = catalogs.filter(({ apex }) => zoneAt(own(), apex) !== undefined);
-      const texts = taken.map(
+      const clashing = catalogs.filter(({ apex }) => zoneAt(readOwnState(), apex) !== undefined);
+      const texts = clashing.map(
         ({ apex }) => `the catalog ${apex} is not produced: a zone has the same name`,
       );
       return [
         ...texts,
-        ...held().map((apex) => `the catalog ${apex} ${HELD}`),
+        ...listHeldBack().map((apex) => `the catalog ${apex} ${HELD_BACK_TEXT}`),
         ...writer.troubles(),
       ];
     },
   };
 });
 
-function createServed({ store }: Host) {
+/** Adds the complete catalogs to the desired state, as zones that are served from the store. */
+function createServedCatalogs({ store }: Host) {
   let complete = new Set<string>();
   let hasRows = false;
-  /** The zone of each complete catalog of `of`. */
+  /** A cache of the zones of the complete catalogs, for the list `of`. */
   let ready: { readonly of: readonly ProducedCatalog[]; readonly zones: readonly Zone[] } | null;
+  // A cache of the last input and result of `extend`.
   let last: { readonly given: DesiredState; readonly state: DesiredState } | null = null;
-  const read = (): void => {
+
+  const readPhases = (): void => {
     ready = null;
     try {
       const states = [...readStates(store.reader)];
       complete = new Set(states.flatMap(([apex, { phase }]) => (phase === "complete" ? apex : [])));
       hasRows = states.some(([, { phase }]) => phase !== "removed");
     } catch {
-      // The store reports that, and all its rows count as changed when it can be read again.
+      // The store reports the error itself. When it can be read again, all its rows count as
+      // changed.
     }
   };
-  read();
+
+  readPhases();
+
   const extend = (given: DesiredState): DesiredState => {
     const { catalogs } = given;
     if (catalogs === undefined) return given;
     if (ready?.of !== catalogs) {
       ready = {
         of: catalogs,
-        zones: catalogs.filter(({ apex }) => complete.has(apex)).map(zoneOf),
+        zones: catalogs.filter(({ apex }) => complete.has(apex)).map(catalogToZone),
       };
       last = null;
     }
+
     if (last?.given === given) return last.state;
-    // As a change of the last list, so that nobody has to compare all zones with those before.
+
+    // The result is built as a change of the last list, so that its users need not compare all
+    // zones with the previous ones.
     const { removed = [], put = [] } = last === null ? {} : zoneChanges(last.given, given);
-    const free = ready.zones.filter(({ apex }) => zoneAt(given, apex) === undefined);
-    const changes = { removed, put: [...put, ...free] };
+    const catalogZones = ready.zones.filter(({ apex }) => zoneAt(given, apex) === undefined);
+    const changes = { removed, put: [...put, ...catalogZones] };
     const zones = withChanges((last?.state ?? given).zones, changes, apexOf);
     last = { given, state: { ...given, zones } };
     return last.state;
   };
-  return { read, extend, hasRows: () => hasRows };
+  return { read: readPhases, extend, hasRows: () => hasRows };
 }
 
-function zoneOf({ apex, transfer }: ProducedCatalog): Zone {
+function catalogToZone({ apex, transfer }: ProducedCatalog): Zone {
   return { apex, file: "", steered: [], transfer, isFromStore: true };
 }
 
-/** Commits the producer's changes, one at a time. */
+/** Commits the producer's changes, one at a time. A follower never writes. */
 function createWriter(host: Host, producer: Producer) {
   const { store, configuration, log } = host;
   const { cluster } = host.data.node;
@@ -132,21 +148,23 @@ function createWriter(host: Host, producer: Producer) {
     const { revision } = configuration.state.loaded;
     return { transaction: cluster ? { ...change, revision: revision! } : change };
   };
-  const write = async (): Promise<void> => {
+
+  const commitAllChanges = async (): Promise<void> => {
     // Until a cluster has a revision, each of its servers may have other zones.
     while (!isStopped && !(cluster && configuration.state.loaded.revision === undefined)) {
       store.poll();
-      const found = producer.next(store.reader);
-      if (found === "done") return;
-      const result = found === "more" ? await nextTurn() : await store.commit(prepare);
+      const nextChange = producer.next(store.reader);
+      if (nextChange === "done") return;
+      const result = nextChange === "more" ? await nextTurn() : await store.commit(prepare);
       if (result?.kind === "unavailable") throw new Error(result.reason);
     }
   };
+
   const run = async (): Promise<void> => {
-    // Not within `configured`: a poll may lead there again.
+    // The work must not run within `configured`, because a poll of the store may call that again.
     await nextTurn();
     try {
-      await write();
+      await commitAllChanges();
       trouble = null;
     } catch (error) {
       const reason = reasonOf(error);
@@ -155,11 +173,13 @@ function createWriter(host: Host, producer: Producer) {
     }
     isRunning = false;
   };
+
   const wake = (): void => {
     if (isRunning) return;
     isRunning = true;
     void run();
   };
+
   return {
     wake,
     retry: () => void (trouble !== null && host.now() > trouble.at + RETRY_MS && wake()),
