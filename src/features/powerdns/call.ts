@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What every operation gets, and how it finds its zone. */
+/**
+ * The argument that every operation of the PowerDNS API gets, with helpers that read the zone, the
+ * body and the query parameters of its request.
+ */
 
 import type { Host } from "../../reconciler/service-host/service.ts";
 import type { Problem, Reply } from "../../runtime/http/problem.ts";
@@ -15,7 +18,7 @@ export interface Call {
   readonly request: RouteRequest;
   /** The parsed body. */
   readonly document: () => Promise<Fields>;
-  /** Gets what the audit log should show of the body. */
+  /** The operation adds the fields here that the audit log should show of the body. */
   readonly audited: Record<string, unknown>;
 }
 
@@ -25,8 +28,9 @@ export function requireRight(refusal: Reply | null): void {
 }
 
 /**
- * The zone of the path. For a caller without rights in it there is none: certbot tries the parents of
- * a name until one is a zone, and goes on only after a 404.
+ * Returns the zone that the path names, and checks the caller's rights. A zone that the caller may
+ * not read gives 404 and not 403, because certbot tries the parents of a name until one is a zone,
+ * and goes on only after a 404.
  */
 export function zoneOf({ zones, request }: Call, need: "read" | "manage" = "read"): ZoneResource {
   const apex = nameOfId(request.params["id"] ?? "");
@@ -36,7 +40,10 @@ export function zoneOf({ zones, request }: Call, need: "read" | "manage" = "read
   return zone;
 }
 
-/** A body that may have a secret. The parser quotes the text at an error, and the audit log would keep that. */
+/**
+ * Parses a body that may contain a secret. The parser's error message is replaced, because it
+ * quotes the text, and the audit log would keep that.
+ */
 export function secretDocument({ document }: Call): Promise<Fields> {
   return document().catch((error: unknown) => {
     throw error instanceof Refusal
@@ -45,7 +52,7 @@ export function secretDocument({ document }: Call): Promise<Fields> {
   });
 }
 
-/** A forwarded zone has no records here. */
+/** Forwarded zones are hidden from this API, because they have no records on this server. */
 export const isShown = ({ role }: ZoneResource): boolean => role !== "forward";
 
 export function parameterOf({ request }: Call, name: string): string | undefined {

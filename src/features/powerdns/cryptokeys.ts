@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The keys of a zone. Their ids are their tags. No reply has a private key. */
+/**
+ * The `cryptokeys` operations of the PowerDNS API. They list the DNSSEC keys of a zone, with their
+ * key tags as ids, and never return a private key. Azimuth manages the keys itself, so creating the
+ * first key turns signing on, and deleting the only KSK or CSK turns it off. operations.ts
+ * registers each export under its name.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import { nameFromText } from "../../dns/protocol/names.ts";
 import type { Reply } from "../../runtime/http/problem.ts";
@@ -25,7 +30,10 @@ import { dnssecFor, isSigned, keyStateOf } from "./signing.ts";
 /** SHA-1 must not be used for new DS records (RFC 8624 §3.3). */
 const DIGEST_TYPES = [2, 4] as const;
 
-/** The keys that Azimuth makes: their size in bits, and a second name that PowerDNS has. */
+/**
+ * The algorithms of the keys that Azimuth generates, each with its size in bits and its other name
+ * in PowerDNS.
+ */
 const NEW_KEYS: readonly (readonly [keyof typeof SIGNING_ALGORITHMS, number, string?])[] = [
   ["ecdsap256sha256", 256, "ecdsa256"],
   ["ecdsap384sha384", 384, "ecdsa384"],
@@ -34,11 +42,14 @@ const NEW_KEYS: readonly (readonly [keyof typeof SIGNING_ALGORITHMS, number, str
   ["rsasha256", 2048],
   ["rsasha512", 2048],
 ];
-/** A signer first asks the parent for its DS. Milliseconds. */
+/**
+ * How long `createKey` waits for the key, because the signer first asks the parent zone for its DS.
+ * Milliseconds.
+ */
 const KEY_WAIT_MS = 10_000;
 const MANAGED = "Azimuth manages the keys: use `azimuth dnssec roll`, or set `dnssec` of the zone";
 
-function bitsOf(key: ZoneKey): number {
+function measureKeyBits(key: ZoneKey): number {
   const algorithm = algorithmOf(key.algorithm);
   if (algorithm.kind === "rsa") return publicKeyObject(key).asymmetricKeyDetails!.modulusLength!;
   return algorithm.kind === "ec"
@@ -46,15 +57,17 @@ function bitsOf(key: ZoneKey): number {
     : { ed25519: 256, ed448: 456 }[algorithm.kind];
 }
 
-function keysOf(call: Call) {
+function listKeyDocuments(call: Call) {
   const { zone } = zoneOf(call);
   const state = keyStateOf(call.host, zone);
-  // The keys go on signing until the DS is gone. A client that saw them would delete them in every run.
+  // After `dnssec: off` the keys go on signing until the DS is gone. They are hidden, because a
+  // client that saw them would delete them in every run.
   if (state === null || zoneAt(call.host.configuration.desired(), zone)?.dnssec === "off")
     return [];
+
   return state.keys.map((key, i) => {
     const dnskey = dnskeyOf(key);
-    // Clients pass each DS on to the registrar, so there is none while it would do harm.
+    // Clients pass each DS on to the registrar, so a key has none until it is safe to publish one.
     const types = specOf(state).keys[i]!.isForParent ? DIGEST_TYPES : [];
     const ds = types.map((type) =>
       dsText(dsRdata(nameFromText(zone)!, dnskey, type, digest)).toLowerCase(),
@@ -62,7 +75,7 @@ function keysOf(call: Call) {
     return {
       active: signs(key),
       algorithm: algorithmOf(key.algorithm).name,
-      bits: bitsOf(key),
+      bits: measureKeyBits(key),
       dnskey: dnskeyText(dnskey),
       ...(key.role !== "zsk" && { ds }),
       flags: flagsOf(dnskey),
@@ -74,27 +87,33 @@ function keysOf(call: Call) {
   });
 }
 
-export const listKeys = (call: Call): Reply => documentReply(keysOf(call));
+export const listKeys = (call: Call): Reply => documentReply(listKeyDocuments(call));
 
-function keyOf(call: Call) {
-  const wanted = call.request.params["key"] ?? "";
-  const key = keysOf(call).find(({ id }) => `${id}` === wanted);
-  if (key === undefined) throw new Refusal(`The zone has no key ${quoted(wanted)}`, 404);
+function requireKeyDocument(call: Call) {
+  const wantedId = call.request.params["key"] ?? "";
+  const key = listKeyDocuments(call).find(({ id }) => `${id}` === wantedId);
+  if (key === undefined) throw new Refusal(`The zone has no key ${quoted(wantedId)}`, 404);
   return key;
 }
 
-export const getKey = (call: Call): Reply => documentReply(keyOf(call));
+export const getKey = (call: Call): Reply => documentReply(requireKeyDocument(call));
 
-/** The first key of a zone stands for "sign it". */
+/**
+ * Turns signing on for a zone without keys, and replies with the KSK or CSK that the signer
+ * generates.
+ */
 export async function createKey(call: Call): Promise<Reply> {
   const { host } = call;
   const { zone } = zoneOf(call, "manage");
   const algorithm = readNewKey(await secretDocument(call));
-  if (keysOf(call).length > 0) throw new Refusal(`The zone is signed already. ${MANAGED}`);
-  // Otherwise it waits for its keys under a policy of its own.
+  if (listKeyDocuments(call).length > 0)
+    throw new Refusal(`The zone is signed already. ${MANAGED}`);
+
+  // A zone that is already set to be signed keeps its signing policy, and only waits for its keys.
   if (!isSigned(host, zone)) await setDnssec(call, zone, dnssecFor(host, algorithm));
+
   for (const until = host.now() + KEY_WAIT_MS; host.now() < until; await pause(20)) {
-    const key = keysOf(call).find(({ keytype }) => keytype !== "zsk");
+    const key = listKeyDocuments(call).find(({ keytype }) => keytype !== "zsk");
     if (key !== undefined) return documentReply(key, 201);
   }
   throw new Refusal(
@@ -103,7 +122,9 @@ export async function createKey(call: Call): Promise<Reply> {
   );
 }
 
-/** The number of the algorithm; null for any. */
+/**
+ * Validates the request for a new key. Returns the number of its algorithm, or null if any will do.
+ */
 function readNewKey(document: Fields): number | null {
   if (!/^[kzc]sk$/.test(textAt(document["keytype"], "keytype")))
     throw new Refusal("keytype: must be ksk, zsk or csk");
@@ -116,22 +137,28 @@ function readNewKey(document: Fields): number | null {
   ) {
     throw new Refusal(`A new key must be active and published. ${MANAGED}`);
   }
+
   const bits = countAt(document["bits"] ?? 0, "bits", 65_535);
-  const word = `${document["algorithm"] || ""}`.toLowerCase();
-  if (word === "" && bits === 0) return null;
-  const found = NEW_KEYS.find(
+  const algorithmName = `${document["algorithm"] || ""}`.toLowerCase();
+  if (algorithmName === "" && bits === 0) return null;
+
+  const match = NEW_KEYS.find(
     ([name, size, short]) =>
-      ["", name, short, `${SIGNING_ALGORITHMS[name]}`].includes(word) && [0, size].includes(bits),
+      ["", name, short, `${SIGNING_ALGORITHMS[name]}`].includes(algorithmName) &&
+      [0, size].includes(bits),
   );
-  if (found !== undefined) return SIGNING_ALGORITHMS[found[0]];
+  if (match !== undefined) return SIGNING_ALGORITHMS[match[0]];
+
   const known = NEW_KEYS.map(([name, size]) => `${name} (${size} bits)`).join(", ");
   throw new Refusal(`algorithm: must be one of ${known}`);
 }
 
-/** Tools that keep a state send it again. */
+/**
+ * Accepts only a request that changes nothing. Tools that keep their own state send such requests.
+ */
 export async function changeKey(call: Call): Promise<Reply> {
   zoneOf(call, "manage");
-  const [key, document] = [keyOf(call), await secretDocument(call)];
+  const [key, document] = [requireKeyDocument(call), await secretDocument(call)];
   for (const field of ["active", "published"] as const) {
     const wanted = flagAt(document[field], field) ?? key[field];
     if (wanted !== key[field]) throw new Refusal(`${field}: cannot be changed. ${MANAGED}`);
@@ -139,11 +166,13 @@ export async function changeKey(call: Call): Promise<Reply> {
   return NO_CONTENT;
 }
 
-/** The deletion of the only key that a DS can name stands for "stop signing". */
+/**
+ * Turns signing off. That is allowed only for the last key that a DS can refer to, a KSK or CSK.
+ */
 export async function deleteKey(call: Call): Promise<Reply> {
   const { zone } = zoneOf(call, "manage");
-  const { id } = keyOf(call);
-  if (keysOf(call).some((one) => one.keytype !== "zsk" && one.id !== id)) {
+  const { id } = requireKeyDocument(call);
+  if (listKeyDocuments(call).some((key) => key.keytype !== "zsk" && key.id !== id)) {
     throw new Refusal(`The zone needs this key. ${MANAGED}`);
   }
   await setDnssec(call, zone, "off");

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Moves dynamic records that an earlier release has given a map each into shared maps. Any voter may be the first.
+ * Migrates the geographic maps of octoDNS dynamic records (see steering.ts). Earlier releases gave
+ * each record a map of its own, and this file merges those into maps that several records share.
+ * Any voter of a cluster may be the first to do it.
  *
  * Invariant
  *   same-answers  A record with a private subnet stays where it is, since a shared map would answer some of its clients
@@ -20,8 +22,9 @@ import {
 } from "../../steering/translate/octodns/shared-maps.ts";
 
 /**
- * `isShort`: one of these maps has found no room in the table or in memory. False if the store takes no change now, as
- * on a follower or without a majority.
+ * Commits the migration. `isShort` means that one of the old maps has found no room in the table or
+ * in memory. Returns false if the store accepts no change now, as on a follower or without a
+ * majority.
  */
 export async function shareEarlierMaps(host: Host, isShort: boolean): Promise<boolean> {
   const { store, services, data, log, loop } = host;
@@ -38,7 +41,8 @@ export async function shareEarlierMaps(host: Host, isShort: boolean): Promise<bo
     const prepared = await resources.prepare(changes, { force: true, role: "admin" });
     if ("refusal" in prepared) return { declined: prepared.refusal.detail };
 
-    // It gets no entry in the history, so that `azimuth undo` still takes back the operator's last change.
+    // The migration gets no entry in the history, so that `azimuth undo` still takes back the
+    // operator's last change.
     const writes = prepared.writes.filter(({ scope }) => scope === STEERING_SCOPE);
     const revision = data.node.cluster ? { revision: prepared.revision ?? 0 } : {};
     return { transaction: { reads: prepared.reads, writes, ...revision } };
@@ -55,15 +59,16 @@ function planMoves(
   policies: readonly Resource[],
   isUnserved: (id: string) => boolean,
 ): ResourceChange[] {
-  const users = Map.groupBy(policies, ({ value }) => (value as Row)["map"]);
-  const earlier = maps
-    .filter((map) => canMove(map, users.get(map.id) ?? []))
+  const policiesByMap = Map.groupBy(policies, ({ value }) => (value as Row)["map"]);
+  const movable = maps
+    .filter((map) => canMove(map, policiesByMap.get(map.id) ?? []))
     .filter(({ id, value }) => !hasPrivateSubnet(value as WrittenMap) || isUnserved(id));
-  if (earlier.length < 2) return [];
+  if (movable.length < 2) return [];
 
   const shared = SharedMaps.ofResources(maps, policies);
-  for (const map of earlier) {
-    for (const { id, value } of users.get(map.id)!) shared.put(id, value as Row, map.value as Row);
+  for (const map of movable) {
+    for (const { id, value } of policiesByMap.get(map.id)!)
+      shared.put(id, value as Row, map.value as Row);
   }
 
   const changed = shared.finish();
@@ -71,7 +76,7 @@ function planMoves(
     return { kind, parent: "", id, value };
   };
   return [
-    ...earlier.map(({ id }) => put("maps", [id, null])),
+    ...movable.map(({ id }) => put("maps", [id, null])),
     ...[...changed.maps].map((map) => put("maps", map)),
     ...[...changed.policies].map((policy) => put("policies", policy)),
   ];
@@ -82,7 +87,7 @@ const POLICY_KEYS = new Set(["map", "match", "fence", "order", "ttlSecs", "ttlDe
 
 function canMove({ id, value, source }: Resource, users: readonly Resource[]): boolean {
   const map = value as WrittenMap;
-  // The id of such a map is the digest of its value, so an edited one is passed over.
+  // The id of a generated map is the digest of its value, so an edited map is skipped.
   if (source !== "api" || map.networks === undefined || id !== nameMap(map)) return false;
   if (users.length === 0) return false;
 

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What PowerDNS keeps of an RRset and DNS does not: its comments, its disabled records, and the text of
- * its records as it was sent. Tools compare that text with their own, and would otherwise find a change in
- * every run.
+ * Stores the extras of an RRset, which PowerDNS keeps and DNS does not: its comments, its disabled
+ * records, and the text of its records as the client sent it. Tools compare that text with their
+ * own, and would otherwise find a change in every run. The extras of each RRset are one row of the
+ * store.
  *
  * Invariant
- *   X1  A text is shown only for a record that it stands for. So a change by other means, which does
- *       not know these rows, makes none of them wrong.
- *   X2  A record that is served is never shown as disabled, whoever has added it.
+ *   X1  A stored text is shown only for a record whose RDATA it parses to. So a change by other
+ *       means, which ignores these rows, cannot make a text wrong.
+ *   X2  A record that is served is never shown as disabled, however it was added.
  */
 import { nameToText } from "../../dns/protocol/names.ts";
 import { rdataToText } from "../../dns/protocol/rdata.ts";
@@ -21,23 +22,32 @@ import { notesScope } from "../../state/store/zone-rows.ts";
 const PAGE_ROWS = 200;
 
 export interface Extra {
-  /** Only those that differ from what Azimuth would print. */
+  /**
+   * The texts of the records as they were sent, but only those that differ from what Azimuth would
+   * print.
+   */
   readonly texts: readonly string[];
   readonly comments: readonly Comment[];
-  /** The comments were made for an RRset without records. Others are hidden when the records go. */
+  /**
+   * The comments were made for an RRset without records, and are shown anyway. Other comments are
+   * hidden when their records are deleted.
+   */
   readonly isAlone?: true;
-  /** The TTL is shown while no record is served. */
+  /** The disabled records. Their TTL is shown while the RRset has no served record. */
   readonly disabled?: { readonly ttl: number; readonly contents: readonly string[] };
 }
 
 export const NO_EXTRA: Extra = { texts: [], comments: [] };
 
-/** `name` is absolute and in lower case. */
+/** The key of an RRset's row. `name` is absolute and in lower case. */
 export const extraKey = (name: string, type: number): string => `${name} ${type}`;
 
 const decode = (value: Uint8Array): Extra => JSON.parse(Buffer.from(value).toString());
 
-/** By `extraKey`: those of a zone, or of one name in it. It yields after each page of rows. */
+/**
+ * Reads the extras of a zone, or of one name in it, by `extraKey`. It yields after each page of
+ * rows.
+ */
 export function* readExtras(
   reader: StoreReader,
   apex: string,
@@ -54,8 +64,9 @@ export function* readExtras(
 }
 
 /**
- * The rows that `edits` change. `reader` is null for a new zone. `hasRecords`: whether an RRset exists
- * before the change.
+ * Returns the writes that update the extras for `edits`. `reader` is null for a new zone.
+ * `hasRecords` tests whether an RRset exists before the change. An edit whose `records` is null
+ * changes only comments.
  */
 export function* extraWrites(
   reader: StoreReader | null,
@@ -69,30 +80,33 @@ export function* extraWrites(
     const key: Key = { scope: notesScope(apex), key: extraKey(nameToText(owner), type) };
     const stored = reader?.get(key)?.value ?? null;
     const before = stored === null ? NO_EXTRA : decode(stored);
+
     const texts =
       records?.rdatas.flatMap((rdata, i) =>
         rdataToText(type, rdata) === records.contents[i] ? [] : [records.contents[i]!],
       ) ?? before.texts;
-    const areHidden =
+
+    const areCommentsHidden =
       before.comments.length > 0 && !before.isAlone && !before.disabled && !hasRecords(edit);
-    const comments = edit.comments ?? (areHidden ? [] : before.comments);
+    const comments = edit.comments ?? (areCommentsHidden ? [] : before.comments);
     const isAlone =
       comments.length > 0 && (records === null ? !hasRecords(edit) : records.contents.length === 0);
-    const disabled = records === null ? before.disabled : disabledOf(records);
-    const text = JSON.stringify({ texts, comments, ...(isAlone && { isAlone }), disabled });
-    if (text !== JSON.stringify(before)) {
+
+    const disabled = records === null ? before.disabled : extractDisabled(records);
+    const json = JSON.stringify({ texts, comments, ...(isAlone && { isAlone }), disabled });
+    if (json !== JSON.stringify(before)) {
       const isEmpty = texts.length + comments.length === 0 && disabled === undefined;
-      writes.push({ kind: "put", ...key, value: isEmpty ? null : new TextEncoder().encode(text) });
+      writes.push({ kind: "put", ...key, value: isEmpty ? null : new TextEncoder().encode(json) });
     }
     yield;
   }
   return writes;
 }
 
-const disabledOf = ({ ttl, disabled: contents }: Records): Extra["disabled"] =>
+const extractDisabled = ({ ttl, disabled: contents }: Records): Extra["disabled"] =>
   contents.length === 0 ? undefined : { ttl, contents };
 
-/** X2 */
+/** Lists the disabled records of an RRset, without those that are served (X2). */
 export function disabledBeside({ type, rdatas }: RRset, { disabled }: Extra): readonly string[] {
   if (disabled === undefined) return [];
   const served = new Set(rdatas.map((rdata) => rdataKey(type, rdata)));
@@ -102,13 +116,17 @@ export function disabledBeside({ type, rdatas }: RRset, { disabled }: Extra): re
   });
 }
 
-/** The text of each record (X1). */
+/**
+ * Returns the text of each record: as it was sent if that is stored, or else as Azimuth prints it
+ * (X1).
+ */
 export function contentsOf({ type, rdatas }: RRset, { texts }: Extra): readonly string[] {
   if (texts.length === 0) return rdatas.map((rdata) => rdataToText(type, rdata));
-  const sent = new Map<string, string>();
+
+  const sentTexts = new Map<string, string>();
   for (const text of texts) {
     const rdata = readContent(type, text);
-    if (typeof rdata !== "string") sent.set(rdataKey(type, rdata), text);
+    if (typeof rdata !== "string") sentTexts.set(rdataKey(type, rdata), text);
   }
-  return rdatas.map((rdata) => sent.get(rdataKey(type, rdata)) ?? rdataToText(type, rdata));
+  return rdatas.map((rdata) => sentTexts.get(rdataKey(type, rdata)) ?? rdataToText(type, rdata));
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The operations that create, change and delete a zone. */
+/**
+ * The operations of the PowerDNS API that create, change and delete a zone. They translate the
+ * request (settings.ts, plan.ts), and pass it to the `zones` service.
+ */
 import { nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import type { Reply } from "../../runtime/http/problem.ts";
 import { refuseManage } from "../../runtime/http/rights.ts";
@@ -39,60 +42,71 @@ export async function createZone(call: Call): Promise<Reply> {
   const name = nameAt(document["name"], "name");
   const apex = nameToText(name);
   call.audited["name"] = apex;
+
   if (apex.startsWith("*")) throw new Refusal("name: a zone cannot be a wildcard");
   requireRight(refuseManage(request, apex));
   if (zones.resource(apex) !== null) throw new Refusal(`The zone ${apex} exists already`, 409);
+  // This call only validates the parameter `rrsets`, before anything is changed.
   wantsRRsets(call);
+
   const defaults = { settings: {}, attributes: { soa_edit_api: "DEFAULT" } };
   const edited = editedBy(host, document, defaults, null);
-  const properties = withOwn(edited, document["azimuth"]);
+  const properties = withAzimuthFields(edited, document["azimuth"]);
   Object.assign(call.audited, properties);
+
   const rrsets = listAt(document["rrsets"], "rrsets") ?? [];
   const edits = await finishInSlices(readEdits(rrsets, name, true));
   if (edits.length > 0) call.audited["rrsets"] = auditedEdits(edits);
   const text = isMissing(document["zone"]) ? "" : textAt(document["zone"], "zone");
   if (text !== "" && edits.length > 0) throw new Refusal("zone: cannot be combined with rrsets");
+
   const isSecondary = properties.settings.primaries !== undefined;
   if (isSecondary && edits.length > 0) throw new Refusal("rrsets: a secondary zone takes none");
-  if (properties.settings.catalog && nameserversOf(document).length > 0) {
+  if (properties.settings.catalog && readNameservers(document).length > 0) {
     throw new Refusal("nameservers: a Consumer zone takes none");
   }
-  const plan = () => planEdits(call, apex, edits, true);
-  const first = await plan();
+
+  const makePlan = () => planEdits(call, apex, edits, true);
+  const firstPlan = await makePlan();
   const zone = {
     ...properties,
-    sets: first.sets,
+    sets: firstPlan.sets,
     text: text === "" ? undefined : text,
-    nameservers: isSecondary ? [] : nameserversOf(document),
+    nameservers: isSecondary ? [] : readNameservers(document),
     mayLackNs: true,
-    serialOf: (own: number | null) =>
-      firstSerial(edited.attributes, own ?? serialIn(document), new Date()),
-    steered: first.steered ?? [],
+    serialOf: (soaSerial: number | null) =>
+      firstSerial(edited.attributes, soaSerial ?? readSerialField(document), new Date()),
+    steered: firstPlan.steered ?? [],
   };
-  // The plan is still good unless the store has changed since.
-  const also = rowsOf(async () =>
-    first.also.base === host.store.head().version ? first.also : (await plan()).also,
+
+  // The first plan is still valid unless the store has changed since.
+  const also = catchRefusals(async () =>
+    firstPlan.also.base === host.store.head().version ? firstPlan.also : (await makePlan()).also,
   );
   return zoneReply(
     call,
-    resourceOf(call, await zones.createZone(apex, zone, { also, holder: request })),
+    unwrapOutcome(call, await zones.createZone(apex, zone, { also, holder: request })),
     201,
   );
 }
 
-/** An import needs settings that PowerDNS has no fields for. They are checked with all others. */
-function withOwn(zone: ZoneProperties, own: unknown): ZoneProperties {
-  const { settings = {}, attributes = {} } = objectAt(own ?? {}, "azimuth");
+/**
+ * Adds the settings and attributes in the field `azimuth`, which an import needs because PowerDNS
+ * has no fields for them. They are validated later, with all others.
+ */
+function withAzimuthFields(zone: ZoneProperties, azimuthField: unknown): ZoneProperties {
+  const { settings = {}, attributes = {} } = objectAt(azimuthField ?? {}, "azimuth");
   return {
     settings: { ...zone.settings, ...objectAt(settings, "azimuth.settings") },
     attributes: { ...zone.attributes, ...objectAt(attributes, "azimuth.attributes") },
   } as ZoneProperties;
 }
 
-/** As in PowerDNS, what is no number counts as 0. */
-const serialIn = ({ serial }: Fields): number => (typeof serial === "number" ? serial >>> 0 : 0);
+/** Reads the field `serial`. As in PowerDNS, a value that is not a number counts as 0. */
+const readSerialField = ({ serial }: Fields): number =>
+  typeof serial === "number" ? serial >>> 0 : 0;
 
-function nameserversOf(document: Fields): readonly string[] {
+function readNameservers(document: Fields): readonly string[] {
   const names = textsAt(document["nameservers"], "nameservers") ?? [];
   return names.map((text, i) => nameToText(nameAt(text, `nameservers.${i}`)));
 }
@@ -101,9 +115,10 @@ export async function changeZone(call: Call): Promise<Reply> {
   const zone = zoneOf(call, "manage");
   const document = await call.document();
   const rrsets = listAt(document["rrsets"], "rrsets") ?? [];
-  const edit = (now: ZoneProperties) => editedBy(call.host, document, now, zone);
+  const edit = (current: ZoneProperties) => editedBy(call.host, document, current, zone);
   const wanted = edit(zone);
   Object.assign(call.audited, wanted);
+
   if (wanted.settings.primaries !== undefined && steeredIn(call.host, zone.zone).length > 0) {
     throw new Refusal("kind: a zone with steered names cannot become a secondary");
   }
@@ -118,6 +133,7 @@ export async function changeZone(call: Call): Promise<Reply> {
       "kind: the zone has no records from its masters: wait for them, or delete it and create it again",
     );
   }
+
   const options = { dropSignatures: document["dropSignatures"] === true };
   if (rrsets.length > 0) {
     // Settings that are refused must leave the records as they are.
@@ -128,32 +144,37 @@ export async function changeZone(call: Call): Promise<Reply> {
   return NO_CONTENT;
 }
 
+/**
+ * Changes the settings and attributes of a zone through the `zones` service. Throws a Refusal if
+ * that fails.
+ */
 export async function editZone(
   call: Call,
   apex: string,
-  edit: (now: ZoneProperties) => ZoneProperties,
+  edit: (current: ZoneProperties) => ZoneProperties,
   options: ZoneOptions = {},
 ): Promise<ZoneResource> {
-  // The store would take a refusal that is thrown for its own failure.
+  // The store would mistake a thrown refusal for a failure of its own, so it is caught and thrown
+  // afterwards.
   let refusal: unknown = null;
   const outcome = await call.zones.changeZone(
     apex,
-    (now) => {
+    (current) => {
       try {
-        return edit(now);
+        return edit(current);
       } catch (error) {
         refusal = error;
-        return now;
+        return current;
       }
     },
     { ...options, holder: call.request },
   );
   if (refusal !== null) throw refusal;
-  return resourceOf(call, outcome);
+  return unwrapOutcome(call, outcome);
 }
 
 export async function deleteZone(call: Call): Promise<Reply> {
-  resourceOf(
+  unwrapOutcome(
     call,
     await call.zones.deleteZone(zoneOf(call, "manage").zone, { holder: call.request }),
   );
@@ -162,7 +183,8 @@ export async function deleteZone(call: Call): Promise<Reply> {
 
 type Rows = Omit<OtherRows, "base">;
 
-function rowsOf(plan: () => Promise<Rows>): () => Promise<Rows | ZoneFailure> {
+/** Wraps `plan` so that a thrown Refusal becomes a result, as `ZoneOptions.also` requires. */
+function catchRefusals(plan: () => Promise<Rows>): () => Promise<Rows | ZoneFailure> {
   return () =>
     plan().catch((error: unknown): ZoneFailure => {
       if (!(error instanceof Refusal)) throw error;
@@ -180,11 +202,13 @@ const STATUSES = {
   unavailable: 503,
 };
 
-function resourceOf({ audited }: Call, result: ZoneOutcome): ZoneResource {
-  // Replies of PowerDNS have no place for them.
+/** Returns the zone after a successful change, or throws the failure as a Refusal. */
+function unwrapOutcome({ audited }: Call, result: ZoneOutcome): ZoneResource {
+  // Warnings go to the audit log, because replies of PowerDNS have no place for them.
   if (result.outcome === "done" && result.warnings.length > 0)
     audited["warnings"] = result.warnings;
   if (result.outcome === "done") return result.resource;
+
   const errors = result.outcome === "refused" ? result.errors : [];
   const reasons = errors.map(({ field, detail }) => `${field}: ${detail}`);
   throw new Refusal([result.reason, ...reasons].join("; "), STATUSES[result.outcome]);

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The metadata of a zone: the kinds that are settings here, and those that are only kept. A kind that
- * should have an effect and would have none is refused.
+ * The `metadata` operations of the PowerDNS API. PowerDNS keeps options of a zone as lists of
+ * strings, each under a name called its kind. Some kinds are translated to zone settings here, and
+ * others are only stored as attributes of the zone. A kind that should have an effect and would
+ * have none is refused.
  */
 
 import type { Host } from "../../reconciler/service-host/service.ts";
@@ -25,9 +27,9 @@ import {
   withoutUndefined,
 } from "./settings.ts";
 
-interface Kind {
+interface MetadataKind {
   read(zone: ZoneProperties, host: Host): readonly string[];
-  /** Not given for a kind that only the fields of the zone change, as in PowerDNS. */
+  /** Missing for a kind that can be changed only through the fields of the zone, as in PowerDNS. */
   write?(zone: ZoneProperties, values: readonly string[], host: Host): ZoneProperties;
 }
 
@@ -36,11 +38,14 @@ const withSettings = (zone: ZoneProperties, more: ZoneSettings): ZoneProperties 
   settings: withoutUndefined({ ...zone.settings, ...more }),
 });
 
-const orNone = <T>(list: readonly T[]): T[] | undefined =>
+const undefinedIfEmpty = <T>(list: readonly T[]): T[] | undefined =>
   list.length > 0 ? [...list] : undefined;
 
-/** `isList`: the attribute has all values as JSON, and not only the first one. */
-function attribute(name: string, isList: boolean): Required<Kind> {
+/**
+ * Makes a kind that is stored in an attribute. With `isList` the attribute has all values as JSON;
+ * otherwise it has only the last one, in upper case.
+ */
+function makeAttributeKind(name: string, isList: boolean): Required<MetadataKind> {
   return {
     read({ attributes }) {
       const text = attributes[name];
@@ -53,42 +58,48 @@ function attribute(name: string, isList: boolean): Required<Kind> {
   };
 }
 
-const namesOf = (host: Host, ids: readonly string[]) => ids.map((id) => keyName(host, id));
+const keyIdsToNames = (host: Host, ids: readonly string[]) => ids.map((id) => keyName(host, id));
 
 const isAddress = (row: AccessRow): row is string => typeof row === "string" && row !== DEFAULTS;
 
-/** They are kept apart from `allowUpdate`, since they may come before the first key. */
-const updateSources = attribute("ALLOW-DNSUPDATE-FROM", true);
+/**
+ * The networks that may send updates. They are stored apart from `allowUpdate`, because they may be
+ * set before the first key.
+ */
+const updateSources = makeAttributeKind("ALLOW-DNSUPDATE-FROM", true);
 
-const networkOf = (text: string): string =>
+const addressToPrefix = (text: string): string =>
   text.includes("/") ? text : `${text}/${text.includes(":") ? 128 : 32}`;
 
-/** The keys that the metadata has put into `allowUpdate`, and the other rules there. */
-function updateRules(zone: ZoneProperties, host: Host) {
-  const prefixes = updateSources.read(zone, host).map(networkOf);
-  const keyOf = (row: AccessRow): string | undefined => {
+/** Splits `allowUpdate` into the keys that the metadata has put there, and the other rules. */
+function splitUpdateRules(zone: ZoneProperties, host: Host) {
+  const prefixes = updateSources.read(zone, host).map(addressToPrefix);
+  const findMetadataKey = (row: AccessRow): string | undefined => {
     if (typeof row === "string" || row.tls) return undefined;
     return row.prefix === undefined || prefixes.includes(row.prefix) ? row.key : undefined;
   };
   const rows = zone.settings.allowUpdate ?? [];
-  const keys = [...new Set(rows.flatMap((row) => keyOf(row) ?? []))];
-  return { keys, others: rows.filter((row) => keyOf(row) === undefined) };
+  const keys = [...new Set(rows.flatMap((row) => findMetadataKey(row) ?? []))];
+  return { keys, others: rows.filter((row) => findMetadataKey(row) === undefined) };
 }
 
-/** An update needs one of the keys, and one of the sources if the zone has any. */
-function withUpdates(
+/**
+ * Rebuilds `allowUpdate`, so that an update needs one of the keys, and one of the source networks
+ * if the zone has any.
+ */
+function withUpdateRules(
   zone: ZoneProperties,
-  { keys, others }: ReturnType<typeof updateRules>,
+  { keys, others }: ReturnType<typeof splitUpdateRules>,
   host: Host,
 ): ZoneProperties {
-  const sources = updateSources.read(zone, host).map((text) => ({ prefix: networkOf(text) }));
+  const sources = updateSources.read(zone, host).map((text) => ({ prefix: addressToPrefix(text) }));
   const rows = keys.flatMap((key) =>
-    (orNone(sources) ?? [{}]).map((source) => ({ ...source, key, tls: false })),
+    (undefinedIfEmpty(sources) ?? [{}]).map((source) => ({ ...source, key, tls: false })),
   );
-  return withSettings(zone, { allowUpdate: orNone([...others, ...rows]) });
+  return withSettings(zone, { allowUpdate: undefinedIfEmpty([...others, ...rows]) });
 }
 
-const KINDS: Readonly<Record<string, Kind>> = {
+const KINDS: Readonly<Record<string, MetadataKind>> = {
   "ALLOW-AXFR-FROM": {
     read: ({ settings }) => settings.allowTransfer?.filter(isAddress) ?? [],
     write(zone, values) {
@@ -99,10 +110,10 @@ const KINDS: Readonly<Record<string, Kind>> = {
   "ALLOW-DNSUPDATE-FROM": {
     read: updateSources.read,
     write(zone, values, host) {
-      const wrong = values.find((text) => typeof parsePrefix(networkOf(text)) === "string");
-      if (wrong !== undefined) throw new Refusal(`metadata: ${quoted(wrong)} is not a network`);
-      const [rules, next] = [updateRules(zone, host), updateSources.write(zone, values, host)];
-      return rules.keys.length === 0 ? next : withUpdates(next, rules, host);
+      const invalid = values.find((text) => typeof parsePrefix(addressToPrefix(text)) === "string");
+      if (invalid !== undefined) throw new Refusal(`metadata: ${quoted(invalid)} is not a network`);
+      const [rules, next] = [splitUpdateRules(zone, host), updateSources.write(zone, values, host)];
+      return rules.keys.length === 0 ? next : withUpdateRules(next, rules, host);
     },
   },
   "ALSO-NOTIFY": {
@@ -111,34 +122,35 @@ const KINDS: Readonly<Record<string, Kind>> = {
       withSettings(zone, { notify: withEntries<string>(zone.settings.notify, isAddress, values) }),
   },
   "AXFR-MASTER-TSIG": {
-    read: ({ settings: { key } }, host) => namesOf(host, key === undefined ? [] : [key]),
+    read: ({ settings: { key } }, host) => keyIdsToNames(host, key === undefined ? [] : [key]),
   },
-  "AXFR-SOURCE": attribute("AXFR-SOURCE", true),
-  "SOA-EDIT": attribute("soa_edit", false),
-  "SOA-EDIT-API": { read: attribute("soa_edit_api", false).read },
-  "SOA-EDIT-DNSUPDATE": attribute("soa_edit_dnsupdate", false),
+  "AXFR-SOURCE": makeAttributeKind("AXFR-SOURCE", true),
+  "SOA-EDIT": makeAttributeKind("soa_edit", false),
+  "SOA-EDIT-API": { read: makeAttributeKind("soa_edit_api", false).read },
+  "SOA-EDIT-DNSUPDATE": makeAttributeKind("soa_edit_dnsupdate", false),
   "TSIG-ALLOW-AXFR": {
-    read: ({ settings }, host) => namesOf(host, keysIn(settings.allowTransfer)),
+    read: ({ settings }, host) => keyIdsToNames(host, keysIn(settings.allowTransfer)),
   },
   "TSIG-ALLOW-DNSUPDATE": {
-    read: (zone, host) => namesOf(host, updateRules(zone, host).keys),
+    read: (zone, host) => keyIdsToNames(host, splitUpdateRules(zone, host).keys),
     write(zone, values, host) {
       const ids = values.map((name, i) => keyId(host, name, `metadata.${i}`));
       const keys = [...new Set(ids)];
-      return withUpdates(zone, { ...updateRules(zone, host), keys }, host);
+      return withUpdateRules(zone, { ...splitUpdateRules(zone, host), keys }, host);
     },
   },
 };
 
-const isOwn = (name: string): boolean => name.startsWith("X-");
+/** Kinds that begin with `X-` are free for clients to use. */
+const isCustomKind = (name: string): boolean => name.startsWith("X-");
 
-function kindNamed(name: string): Kind {
-  if (isOwn(name)) return attribute(name, true);
+function requireKind(name: string): MetadataKind {
+  if (isCustomKind(name)) return makeAttributeKind(name, true);
   if (Object.hasOwn(KINDS, name)) return KINDS[name]!;
   throw new Refusal(`kind: Azimuth has no metadata ${quoted(name)}`);
 }
 
-const documentOf = (kind: string, metadata: readonly string[]) => ({
+const makeMetadataDocument = (kind: string, metadata: readonly string[]) => ({
   kind,
   metadata,
   type: "Metadata",
@@ -146,57 +158,68 @@ const documentOf = (kind: string, metadata: readonly string[]) => ({
 
 export function listMetadata(call: Call): Reply {
   const zone = zoneOf(call, "manage");
-  const names = [...Object.keys(KINDS), ...Object.keys(zone.attributes).filter(isOwn)];
-  const all = names.map((name) => documentOf(name, kindNamed(name).read(zone, call.host)));
-  return documentReply(all.filter(({ metadata }) => metadata.length > 0));
+  const names = [...Object.keys(KINDS), ...Object.keys(zone.attributes).filter(isCustomKind)];
+  const documents = names.map((name) =>
+    makeMetadataDocument(name, requireKind(name).read(zone, call.host)),
+  );
+  return documentReply(documents.filter(({ metadata }) => metadata.length > 0));
 }
 
 export function getMetadata(call: Call): Reply {
   const zone = zoneOf(call, "manage");
   const name = call.request.params["kind"] ?? "";
-  return documentReply(documentOf(name, kindNamed(name).read(zone, call.host)));
+  return documentReply(makeMetadataDocument(name, requireKind(name).read(zone, call.host)));
 }
 
 export async function addMetadata(call: Call): Promise<Reply> {
   const { zone } = zoneOf(call, "manage");
   const name = textAt((await call.document())["kind"], "kind");
-  const values = await valuesOf(call);
-  return documentReply(await change(call, zone, name, (old) => [...old, ...values]), 201);
+  const values = await readMetadataValues(call);
+  return documentReply(await changeMetadata(call, zone, name, (old) => [...old, ...values]), 201);
 }
 
 export async function putMetadata(call: Call): Promise<Reply> {
   const { zone } = zoneOf(call, "manage");
-  const values = await valuesOf(call);
-  return documentReply(await change(call, zone, call.request.params["kind"] ?? "", () => values));
+  const values = await readMetadataValues(call);
+  return documentReply(
+    await changeMetadata(call, zone, call.request.params["kind"] ?? "", () => values),
+  );
 }
 
 export async function deleteMetadata(call: Call): Promise<Reply> {
-  await change(call, zoneOf(call, "manage").zone, call.request.params["kind"] ?? "", () => []);
+  await changeMetadata(
+    call,
+    zoneOf(call, "manage").zone,
+    call.request.params["kind"] ?? "",
+    () => [],
+  );
   return NO_CONTENT;
 }
 
-async function valuesOf(call: Call): Promise<readonly string[]> {
+async function readMetadataValues(call: Call): Promise<readonly string[]> {
   const values = textsAt((await call.document())["metadata"], "metadata");
   if (values === null) throw new Refusal("metadata: is missing");
   call.audited["metadata"] = values;
   return values;
 }
 
-async function change(
+async function changeMetadata(
   call: Call,
   apex: string,
   name: string,
   edit: (old: readonly string[]) => readonly string[],
 ) {
   const { host } = call;
-  const { read, write } = kindNamed(name);
+  const { read, write } = requireKind(name);
   call.audited["kind"] = name;
+
   if (write === undefined) throw new Refusal(`kind: ${name} is changed by a field of the zone`);
   if (name === "AXFR-SOURCE" && zoneOf(call).role === "secondary" && edit([]).length > 0) {
     throw new Refusal(NO_SOURCE);
   }
-  const zone = await editZone(call, apex, (now) =>
-    write(now, [...new Set(edit(read(now, host)))], host),
+
+  const zone = await editZone(call, apex, (current) =>
+    write(current, [...new Set(edit(read(current, host)))], host),
   );
-  return documentOf(name, read(zone, host));
+  return makeMetadataDocument(name, read(zone, host));
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The operations of the dialect by name, and what all of them share: the body and refusals. */
+/**
+ * Dispatches a request to its operation of the PowerDNS API. It reads the body for all of them, and
+ * turns a thrown Refusal into a reply.
+ */
 import { problemReply, type Reply } from "../../runtime/http/problem.ts";
 import type { RouteRequest } from "../../runtime/http/route.ts";
 import type { ControlView } from "../../runtime/http/view.ts";
@@ -51,13 +54,16 @@ export async function run(
       parsed ??= documentOf(octets);
       return parsed;
     };
+
     const { host } = view.get(service);
     const call = { host, zones: view.get(zoneService), request, document, audited };
-    // Other parameters are ignored, but this one would get a change from a client that expects none.
+    // Other unknown parameters are ignored, but ignoring this one would make a change that the
+    // client does not expect.
     if (parameterOf(call, "dryRun") !== undefined)
       throw new Refusal("dryRun: is not possible here");
     return operations[operation](call);
   };
+
   try {
     const { upload } = request;
     const reply = await (upload ? withBody(upload, handle) : handle(Buffer.alloc(0)));

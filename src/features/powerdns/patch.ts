@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The `rrsets` of a PATCH or PUT: replaces and deletes RRsets, all of them or none. */
+/**
+ * Applies the `rrsets` of a PATCH or PUT of a zone in the PowerDNS API. They replace and delete
+ * RRsets in one transaction.
+ */
 
 import { attempts } from "../../base/system/attempts.ts";
 import { Type } from "../../dns/protocol/iana.ts";
@@ -17,7 +20,10 @@ import { extraKey } from "./extras.ts";
 import { auditedEdits, planEdits } from "./plan.ts";
 import { serialToPass } from "./serials.ts";
 
-/** A change whose other rows were changed meanwhile is planned again, so many times. */
+/**
+ * The most attempts. A change is planned again if its rows of extras or steering were changed
+ * meanwhile.
+ */
 const TRIES_MAX = 40;
 
 export async function changeRecords(call: Call): Promise<Reply> {
@@ -28,27 +34,29 @@ export async function changeRecords(call: Call): Promise<Reply> {
   return commitEdits(call, zone, edits);
 }
 
-/** These RRsets take the place of all that clients see. */
+/** Replaces all RRsets that clients of this API can see with `rrsets`. */
 export async function replaceRecords(
   call: Call,
   zone: ZoneResource,
   rrsets: readonly unknown[],
 ): Promise<void> {
-  const given = await finishInSlices(readEdits(rrsets, nameFromText(zone.zone)!, true));
-  // It shows that the client means the whole zone.
-  if (!given.some(({ type, records }) => type === Type.SOA && records?.contents.length)) {
+  const requested = await finishInSlices(readEdits(rrsets, nameFromText(zone.zone)!, true));
+  // The SOA shows that the client means the whole zone.
+  if (!requested.some(({ type, records }) => type === Type.SOA && records?.contents.length)) {
     throw new Refusal("rrsets: need a SOA, since they replace all records of the zone");
   }
+
   const present = await readContents(call.host, zone.zone);
   const edits = new Map<string, Edit>();
-  function* collect(): Generator<void> {
+  /** Every present RRset is deleted, unless the request has it again. */
+  function* collectEdits(): Generator<void> {
     for (const rrset of present.rrsets) {
       yield;
       if (rrset === null) continue;
       const [owner, type] = [nameFromText(rrset.name)!, typeOf(rrset.type)];
       edits.set(extraKey(rrset.name, type), { ...DELETION, owner, type });
     }
-    for (const { owner, type, records, comments } of given) {
+    for (const { owner, type, records, comments } of requested) {
       const edit = {
         ...DELETION,
         owner,
@@ -60,7 +68,8 @@ export async function replaceRecords(
       yield;
     }
   }
-  await finishInSlices(collect()).finally(present.release);
+
+  await finishInSlices(collectEdits()).finally(present.release);
   await commitEdits(call, zone, [...edits.values()]);
 }
 
@@ -72,30 +81,34 @@ async function commitEdits(
   const { host, zones, request } = call;
   call.audited["rrsets"] = auditedEdits(edits);
   if (edits.length === 0) return NO_CONTENT;
+
   for await (const _ of attempts({ count: TRIES_MAX })) {
     host.store.poll();
     const { sets, also, steered } = await planEdits(call, zone, edits, false);
-    // Secondaries that get steered names flattened must see that they have changed.
+    // A change of steered names must raise the serial, for the secondaries that get them flattened
+    // into fixed records.
     const serialAbove =
       serialToPass(attributes, serial, new Date()) ?? (steered === null ? null : serial);
-    const done = await zones.changeRecords(zone, {
+    const result = await zones.changeRecords(zone, {
       serial: null,
       sets,
       anySerial: true,
-      // octoDNS and external-dns mark a delegation as theirs with a TXT record below it.
+      // octoDNS and external-dns mark their ownership of a delegation with a TXT record below it.
       allowsHidden: true,
       by: nameAuthor(request),
       ...(also.writes.length === 0 ? {} : { also }),
       ...(steered === null ? {} : { steered }),
       ...(serialAbove === null ? {} : { serialAbove }),
     });
-    if (done === null) throw new Refusal(`There is no zone ${zone}`, 404);
-    if (done.outcome === "done") {
-      if (done.warnings) call.audited["warnings"] = done.warnings;
-      const headers = { "x-pdns-old-serial": `${serial}`, "x-pdns-new-serial": `${done.serial}` };
+
+    if (result === null) throw new Refusal(`There is no zone ${zone}`, 404);
+    if (result.outcome === "done") {
+      if (result.warnings) call.audited["warnings"] = result.warnings;
+      const headers = { "x-pdns-old-serial": `${serial}`, "x-pdns-new-serial": `${result.serial}` };
       return { ...NO_CONTENT, headers };
     }
-    if (!done.isOutdated) throw new Refusal(done.reason, done.outcome === "refused" ? 422 : 503);
+    if (!result.isOutdated)
+      throw new Refusal(result.reason, result.outcome === "refused" ? 422 : 503);
   }
   throw new Refusal("The change kept conflicting with other changes. Try again.", 503);
 }

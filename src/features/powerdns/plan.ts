@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What the RRsets of a request become: records, steering and extras, for one transaction. */
+/**
+ * Plans one transaction from the `rrsets` of a request to the PowerDNS API. Ordinary RRsets become
+ * records of the zone, LUA records become steered names (steering.ts), and comments and disabled
+ * records become extras (extras.ts).
+ */
 
 import { Type, typeNumber, typeText } from "../../dns/protocol/iana.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
@@ -20,7 +24,10 @@ import { rrsetsAt, temporaryRecords, typeWord, without } from "./contents.ts";
 import { extraKey, extraWrites } from "./extras.ts";
 import { planSteering, type SteeringPlan, steeredIn } from "./steering.ts";
 
-/** Rows beside those of the zone. */
+/**
+ * The rows of extras and steering, which join the transaction of the records. `base` is the version
+ * of the store that they were planned on.
+ */
 export interface OtherRows {
   readonly base: number;
   readonly reads: readonly Range[];
@@ -34,7 +41,10 @@ export interface Plan {
   readonly steered: SteeredNames | null;
 }
 
-/** `isNew`: the same transaction creates the zone. */
+/**
+ * Checks the edits and the caller's rights, and returns the plan. `isNew` means that the same
+ * transaction creates the zone.
+ */
 export async function planEdits(
   { host, request }: Call,
   apex: string,
@@ -42,30 +52,37 @@ export async function planEdits(
   isNew: boolean,
 ): Promise<Plan> {
   const base = host.store.head().version;
-  const plain = edits.filter(({ type }) => type !== LUA);
-  requireRight(refuseWrite(request, apex, plain));
+  const ordinaryEdits = edits.filter(({ type }) => type !== LUA);
+  requireRight(refuseWrite(request, apex, ordinaryEdits));
   const steering = await planSteering(host, apex, edits, request.rights !== undefined);
-  const comments = edits.filter(({ type, records }) => type === LUA && !records?.dynamic);
-  const touched = new Set(steering.targets.map(({ owner }) => nameToText(owner)));
-  const others = comments.filter(({ owner }) => !touched.has(nameToText(owner)));
-  requireRight(refuseWrite(request, apex, [...steering.targets, ...others]));
+  const nonDynamicLuaEdits = edits.filter(({ type, records }) => type === LUA && !records?.dynamic);
+  const steeredOwners = new Set(steering.targets.map(({ owner }) => nameToText(owner)));
+  const otherLuaEdits = nonDynamicLuaEdits.filter(
+    ({ owner }) => !steeredOwners.has(nameToText(owner)),
+  );
+  requireRight(refuseWrite(request, apex, [...steering.targets, ...otherLuaEdits]));
 
-  const before = steeredIn(host, apex);
+  const steeredBefore = steeredIn(host, apex);
   const servedAt = (owner: Uint8Array) => (isNew ? [] : rrsetsAt(host, apex, owner));
   const hasRecords = ({ owner, type }: Edit): boolean =>
     type === LUA
-      ? namesAt(before, nameToText(owner)).length > 0
-      : servedAt(owner).some((one) => one.type === type);
-  const possible = plain.filter((edit) => !removesEssential(edit, apex));
-  const temporary = temporaryRecords(host, apex);
-  const sets = await finishInSlices(setsOf(possible, steering, before, temporary));
+      ? namesAt(steeredBefore, nameToText(owner)).length > 0
+      : servedAt(owner).some((rrset) => rrset.type === type);
+
+  const applicableEdits = ordinaryEdits.filter((edit) => !removesEssential(edit, apex));
+  const challengeRdatas = temporaryRecords(host, apex);
+  const sets = await finishInSlices(
+    editsToRRsets(applicableEdits, steering, steeredBefore, challengeRdatas),
+  );
   await finishInSlices(checkDynamics(edits, sets, servedAt));
   if (!isNew) checkDnames(apex, sets, servedAt);
+
   const reader = isNew ? null : host.store.reader;
   const writes = await finishInSlices(extraWrites(reader, apex, edits, hasRecords));
   if (steering.changes.length === 0) {
     return { sets, also: { base, reads: [], writes }, steered: null };
   }
+
   const options = {
     force: true,
     replacesRecords: true,
@@ -73,18 +90,24 @@ export async function planEdits(
     newZones: isNew ? [apex] : [],
   };
   const rows = await prepareSteering(host, steering, options);
-  // No record may come in the way of a dynamic one meanwhile.
-  const names = steering.targets.map(({ owner }) => ({
+  // The transaction reads all rows of these names, so that no record can be added beside a dynamic
+  // one meanwhile.
+  const ownerRanges = steering.targets.map(({ owner }) => ({
     scope: zoneScope(apex),
     prefix: ownerKeys(owner),
   }));
-  const also = { base, reads: [...rows.reads, ...names], writes: [...writes, ...rows.writes] };
+  const also = {
+    base,
+    reads: [...rows.reads, ...ownerRanges],
+    writes: [...writes, ...rows.writes],
+  };
   return { sets, also, steered: steering.steered };
 }
 
 /**
- * The SOA and the NS records of the apex stay until they are replaced, as with UPDATE (RFC 2136
- * §3.4.2.3). Terraform deletes them before it deletes the zone, and some clients before each change.
+ * Whether an edit deletes the SOA or the NS records of the apex. Such an edit is skipped, as in an
+ * UPDATE (RFC 2136 §3.4.2.3): Terraform deletes them before it deletes the zone, and some clients
+ * before each change.
  */
 function removesEssential({ owner, type, records }: Edit, apex: string): boolean {
   const isEssential = (type === Type.SOA || type === Type.NS) && nameToText(owner) === apex;
@@ -101,37 +124,44 @@ export async function prepareSteering(
   const prepared = await services.get(resourceService).prepare(changes, options);
   if (!("refusal" in prepared)) return prepared;
   const { status, detail, errors } = prepared.refusal;
-  const reasons = errors.map((one) => `${one.field}: ${one.detail}`);
+  const reasons = errors.map((error) => `${error.field}: ${error.detail}`);
   throw new Refusal([detail, ...reasons].join(" "), status === 503 ? status : 422);
 }
 
-/** The records of ACME challenges stay, since the client does not know of them. */
-function* setsOf(
+/**
+ * Converts edits to RRsets, and refuses those that a policy answers. The records of ACME challenges
+ * are kept, because the client does not know of them.
+ */
+function* editsToRRsets(
   edits: readonly Edit[],
   steering: SteeringPlan,
   before: SteeredNames,
-  temporary: ReadonlyMap<string, Uint8Array[]>,
+  challengeRdatas: ReadonlyMap<string, Uint8Array[]>,
 ): Generator<void, RRset[]> {
   const after = steering.steered;
   const sets: RRset[] = [];
   for (const { owner, type, records } of edits) {
     yield;
     if (records === null) continue;
+
     const name = nameToText(owner);
-    const isIn = (names: typeof before): boolean =>
+    const isSteeredIn = (names: typeof before): boolean =>
       namesAt(names, name).at(-1)?.types.includes(typeText(type)) === true;
-    if (isIn(after) && (isIn(before) || records.rdatas.length > 0)) {
+    if (isSteeredIn(after) && (isSteeredIn(before) || records.rdatas.length > 0)) {
       const { policy } = namesAt(after, name).at(-1)!;
       throw new Refusal(`${name} ${typeText(type)} is answered by the policy ${policy}`);
     }
+
     const set = { owner, type, ttl: records.ttl, rdatas: records.rdatas };
-    const kept = type === Type.TXT ? temporary.get(extraKey(name, type)) : undefined;
-    sets.push(kept ? { ...set, rdatas: [...without(set, kept).rdatas, ...kept] } : set);
+    const challenges = type === Type.TXT ? challengeRdatas.get(extraKey(name, type)) : undefined;
+    sets.push(
+      challenges ? { ...set, rdatas: [...without(set, challenges).rdatas, ...challenges] } : set,
+    );
   }
   return sets;
 }
 
-/** Other records at a delegation are only hidden, but a DNAME is forbidden there (RFC 6672 §2.3). */
+/** Refuses a DNAME at a delegation (RFC 6672 §2.3). Other records there are only hidden. */
 function checkDnames(
   apex: string,
   sets: readonly RRset[],
@@ -149,7 +179,10 @@ function checkDnames(
   }
 }
 
-/** A dynamic record takes the place of the RRset of its type, and a CNAME stands alone. */
+/**
+ * Refuses a dynamic record beside an RRset of its own type, and any combination in which one of the
+ * two is a CNAME.
+ */
 function* checkDynamics(
   edits: readonly Edit[],
   sets: readonly RRset[],
@@ -161,32 +194,39 @@ function* checkDynamics(
     byName.get(nameToText(set.owner))?.push(set);
     yield;
   }
+
   for (const { owner, records } of dynamics) {
     const name = nameToText(owner);
-    const own = typeNumber(records!.dynamic!.type);
+    const dynamicType = typeNumber(records!.dynamic!.type);
     const types = new Set(servedAt(owner).map(({ type }) => type));
     for (const set of byName.get(name)!) {
       if (set.rdatas.length > 0) types.add(set.type);
       else types.delete(set.type);
     }
-    const other = [...types].find((type) => type === own || [type, own].includes(Type.CNAME));
-    if (other !== undefined) {
-      const both = `${typeWord(other)} records and a dynamic ${typeWord(own)} record`;
+
+    const conflictingType = [...types].find(
+      (type) => type === dynamicType || [type, dynamicType].includes(Type.CNAME),
+    );
+    if (conflictingType !== undefined) {
+      const both = `${typeWord(conflictingType)} records and a dynamic ${typeWord(dynamicType)} record`;
       throw new Refusal(`${name} cannot have both ${both}`);
     }
     yield;
   }
 }
 
-/** If the audit log has to cut the text, it begins with all names, so that no content can hide them. */
+/**
+ * Describes the edits for the audit log. A text that the log would cut begins with all names, so
+ * that long contents cannot hide any of them.
+ */
 export function auditedEdits(edits: readonly Edit[]): string {
   const count = edits.length > 1 ? `${edits.length} RRsets: ` : "";
-  // No more RRsets can fit.
-  const first = edits.slice(0, VALUE_SIZE_MAX);
-  const text = first.map(describeEdit).join("; ");
+  // More RRsets than this can never fit into the log entry.
+  const shownEdits = edits.slice(0, VALUE_SIZE_MAX);
+  const text = shownEdits.map(describeEdit).join("; ");
   if (count.length + Buffer.byteLength(JSON.stringify(text)) <= VALUE_SIZE_MAX) return count + text;
 
-  return `${count}${first.map(nameEdit).join("; ")}. In full: ${text}`;
+  return `${count}${shownEdits.map(nameEdit).join("; ")}. In full: ${text}`;
 }
 
 const nameEdit = ({ owner, type }: Edit): string => `${nameToText(owner)} ${typeWord(type)}`;
@@ -198,6 +238,6 @@ function describeEdit(edit: Edit): string {
   if (records.dynamic !== undefined) return `${head} (dynamic ${records.dynamic.type})`;
 
   const { ttl, disabled } = records;
-  const contents = [...records.contents, ...disabled.map((one) => `${one} (disabled)`)];
+  const contents = [...records.contents, ...disabled.map((content) => `${content} (disabled)`)];
   return contents.length === 0 ? `${head} (deleted)` : `${head} ${ttl} ${contents.join(", ")}`;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The operations that read zones. Their replies have no pages, so they are made while they are sent. */
+/**
+ * The operations of the PowerDNS API that list, read, export and search zones. Their replies are
+ * not paged and may be large, so the lists and exports are generated while they are sent.
+ */
 import { isSubdomain, lowerName, nameFromText, nameToText } from "../../dns/protocol/names.ts";
 import { type Reply, TEXT_MEDIA } from "../../runtime/http/problem.ts";
 import { mayRead } from "../../runtime/http/rights.ts";
@@ -16,11 +19,11 @@ import { zoneDetails, zoneOutline, zoneSummary } from "./settings.ts";
 export function listZones(call: Call): Reply {
   const { zones } = call;
   const name = parameterOf(call, "zone");
-  const all =
+  const resources =
     name === undefined ? zones.resources() : [zones.resource(nameToText(nameAt(name, "zone")))];
   const describe = parameterOf(call, "dnssec") === "false" ? zoneOutline : zoneSummary;
   function* summaries(): Generator<object | null> {
-    for (const zone of all) yield isListed(call, zone) ? describe(call.host, zone) : null;
+    for (const zone of resources) yield isListed(call, zone) ? describe(call.host, zone) : null;
   }
   return piecesReply(listPieces(summaries()));
 }
@@ -36,33 +39,41 @@ export function wantsRRsets(call: Call): boolean {
   throw new Refusal(`rrsets: ${quoted(value)} is neither true nor false`);
 }
 
+/**
+ * Replies with a zone and its RRsets, filtered by the parameters `rrsets`, `rrset_name` and
+ * `rrset_type`.
+ */
 export async function zoneReply(call: Call, zone: ZoneResource, status: number): Promise<Reply> {
   const { host } = call;
   if (!wantsRRsets(call)) return documentReply(zoneDetails(host, zone), status);
+
   const name = parameterOf(call, "rrset_name");
-  const owner = name === undefined ? null : ownerOf(name);
+  const owner = name === undefined ? null : parseOwnerParameter(name);
   if (owner !== null && !isSubdomain(owner, nameFromText(zone.zone)!)) {
     return documentReply({ ...zoneDetails(host, zone), rrsets: [] }, status);
   }
-  const word = owner === null ? "ANY" : (parameterOf(call, "rrset_type") ?? "ANY");
-  const type = typeWord(typeOf(word));
+
+  const typeParameter = owner === null ? "ANY" : (parameterOf(call, "rrset_type") ?? "ANY");
+  const type = typeWord(typeOf(typeParameter));
   const { serial, rrsets, release } = await readContents(host, zone.zone, owner);
   const head = JSON.stringify(zoneDetails(host, { ...zone, serial: serial ?? 0 }));
   function* pieces(): Generator<string> {
     yield `${head.slice(0, -1)},"rrsets":`;
-    yield* listPieces(type === "ANY" ? rrsets : [...rrsets].filter((one) => one?.type === type));
+    yield* listPieces(
+      type === "ANY" ? rrsets : [...rrsets].filter((rrset) => rrset?.type === type),
+    );
     yield "}\n";
   }
   return { ...piecesReply(pieces(), status), release };
 }
 
-function ownerOf(text: string): Uint8Array {
+function parseOwnerParameter(text: string): Uint8Array {
   const name = nameFromText(text);
   if (name === null) throw new Refusal(`rrset_name: ${quoted(text)} is not a domain name`);
   return lowerName(name);
 }
 
-/** A master file, or JSON with it for a client that asks for that. */
+/** Replies with the zone as a master file, wrapped in JSON if the client accepts that. */
 export function exportZone(call: Call): Reply {
   const { zone } = zoneOf(call);
   const release = reserveCopy(call.host, zone);
@@ -70,6 +81,7 @@ export function exportZone(call: Call): Reply {
   if (!call.request.accept.includes("application/json")) {
     return { ...piecesReply(file, 200, TEXT_MEDIA), release };
   }
+
   function* pieces(): Generator<string> {
     yield '{"zone":"';
     for (const piece of file) yield JSON.stringify(piece).slice(1, -1);
@@ -86,80 +98,92 @@ const OBJECT_TYPES = ["all", "zone", "record", "comment"];
 /** Finds zones by name, records by name or content, and comments by content. It reads all zones. */
 export async function search(call: Call): Promise<Reply> {
   const pattern = (parameterOf(call, "q") ?? "").toLowerCase();
-  const max = Math.min(Number(parameterOf(call, "max") || RESULTS_DEFAULT), RESULTS_MAX);
-  const wanted = parameterOf(call, "object_type") || "all";
+  const maxResults = Math.min(Number(parameterOf(call, "max") || RESULTS_DEFAULT), RESULTS_MAX);
+  const wantedType = parameterOf(call, "object_type") || "all";
+
   if (pattern === "" || pattern.length > PATTERN_MAX) {
     throw new Refusal(`q: must have 1 to ${PATTERN_MAX} characters`);
   }
-  if (!(max >= 1)) throw new Refusal("max: must be a number above 0");
-  if (!OBJECT_TYPES.includes(wanted)) {
+  if (!(maxResults >= 1)) throw new Refusal("max: must be a number above 0");
+  if (!OBJECT_TYPES.includes(wantedType)) {
     throw new Refusal(`object_type: must be one of ${OBJECT_TYPES.join(", ")}`);
   }
-  const fits = (text: string): boolean => matches(pattern, text.toLowerCase());
-  const found: object[] = [];
-  const add = <T extends { readonly object_type: string }>(result: T): void => {
-    if (wanted === "all" || wanted === result.object_type) found.push(result);
+
+  const matchesPattern = (text: string): boolean => matches(pattern, text.toLowerCase());
+  const results: object[] = [];
+  const addResult = <T extends { readonly object_type: string }>(result: T): void => {
+    if (wantedType === "all" || wantedType === result.object_type) results.push(result);
   };
+
   const apexes: string[] = [];
-  function* inZones(): Generator<void> {
+  function* searchZoneNames(): Generator<void> {
     for (const zone of call.zones.resources()) {
       yield;
       if (!isListed(call, zone)) continue;
       const name = zone.zone;
       apexes.push(name);
-      if (nameFits(fits, name)) add({ object_type: "zone", zone_id: idOf(name), name });
+      if (matchesName(matchesPattern, name))
+        addResult({ object_type: "zone", zone_id: idOf(name), name });
     }
   }
-  await finishInSlices(inZones());
-  for (const zone of wanted === "zone" ? [] : apexes) {
-    if (found.length >= max) break;
+  await finishInSlices(searchZoneNames());
+
+  for (const zone of wantedType === "zone" ? [] : apexes) {
+    if (results.length >= maxResults) break;
     const { rrsets, release } = await readContents(call.host, zone);
-    function* inRRsets(): Generator<void> {
+    function* searchRRsets(): Generator<void> {
       for (const rrset of rrsets) {
-        if (found.length >= max) return;
-        if (rrset !== null) resultsIn(zone, rrset, fits).forEach(add);
+        if (results.length >= maxResults) return;
+        if (rrset !== null) findInRRset(zone, rrset, matchesPattern).forEach(addResult);
         yield;
       }
     }
-    await finishInSlices(inRRsets()).finally(release);
+    await finishInSlices(searchRRsets()).finally(release);
   }
-  return documentReply(found.slice(0, max));
+  return documentReply(results.slice(0, maxResults));
 }
 
-type Fits = (text: string) => boolean;
+type TextTest = (text: string) => boolean;
 
-/** PowerDNS keeps names without their final dot. */
-const nameFits = (fits: Fits, name: string): boolean => fits(name.replace(/\.$/, "")) || fits(name);
+/** Tests a name with and without its final dot, because PowerDNS keeps names without it. */
+const matchesName = (matchesPattern: TextTest, name: string): boolean =>
+  matchesPattern(name.replace(/\.$/, "")) || matchesPattern(name);
 
-function resultsIn(zone: string, rrset: RRsetDocument, fits: Fits) {
+function findInRRset(zone: string, rrset: RRsetDocument, matchesPattern: TextTest) {
   const { name, type, ttl } = rrset;
   const place = { name, type, zone, zone_id: idOf(zone) };
-  const isNamed = nameFits(fits, name);
-  const records = rrset.records.filter(({ content }) => isNamed || nameFits(fits, content));
-  const comments = rrset.comments.filter(({ content }) => isNamed || fits(content));
+  const ownerMatches = matchesName(matchesPattern, name);
+  const records = rrset.records.filter(
+    ({ content }) => ownerMatches || matchesName(matchesPattern, content),
+  );
+  const comments = rrset.comments.filter(({ content }) => ownerMatches || matchesPattern(content));
   return [
     ...records.map((record) => ({ object_type: "record", ...place, ttl, ...record })),
     ...comments.map(({ content }) => ({ object_type: "comment", ...place, content })),
   ];
 }
 
-/** `*` stands for any text, `?` for one character. A regular expression could take exponential time. */
+/**
+ * Matches a text against a pattern in which `*` stands for any text and `?` for one character. A
+ * regular expression could take exponential time.
+ */
 export function matches(pattern: string, text: string): boolean {
-  let star = -1;
+  // After a mismatch, the last `*` takes one more character, and the comparison resumes behind it.
+  let lastStar = -1;
   let resumeAt = 0;
-  let p = 0;
-  for (let t = 0; t < text.length; ) {
-    if (pattern[p] === "*") {
-      star = p++;
-      resumeAt = t;
-    } else if (pattern[p] === "?" || pattern[p] === text[t]) {
-      p += 1;
-      t += 1;
-    } else if (star < 0) return false;
+  let patternIndex = 0;
+  for (let textIndex = 0; textIndex < text.length; ) {
+    if (pattern[patternIndex] === "*") {
+      lastStar = patternIndex++;
+      resumeAt = textIndex;
+    } else if (pattern[patternIndex] === "?" || pattern[patternIndex] === text[textIndex]) {
+      patternIndex += 1;
+      textIndex += 1;
+    } else if (lastStar < 0) return false;
     else {
-      p = star + 1;
-      t = ++resumeAt;
+      patternIndex = lastStar + 1;
+      textIndex = ++resumeAt;
     }
   }
-  return !/[^*]/.test(pattern.slice(p));
+  return !/[^*]/.test(pattern.slice(patternIndex));
 }

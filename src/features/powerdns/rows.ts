@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The routes of the PowerDNS API. They pass the same gate and audit log as all others, but are no part
- * of OpenAPI and gRPC, so they are not in a routes.ts. Their handlers are loaded by the first request.
+ * The routes of the PowerDNS API, which the code also calls the dialect. They pass the same
+ * authentication and audit log as all other routes. They are not part of OpenAPI and gRPC, so this
+ * file is not named routes.ts. Their handlers are loaded by the first request.
  */
 
 import { PROBLEM_MEDIA, type Problem, type Reply } from "../../runtime/http/problem.ts";
@@ -33,7 +34,10 @@ export const dialectRows: readonly RouteRow[] = table.map(([method, path, operat
   handle: async (view, request) => (await import("./operations.ts")).run(operation, view, request),
 }));
 
-/** The reply to a client of PowerDNS that asks for `/api`, where browsers get a page; else null. */
+/**
+ * Returns the reply to `/api` for a client of PowerDNS. Returns null for others, such as browsers,
+ * which get a page there.
+ */
 export function discoveryReply(headers: Readonly<Record<string, unknown>>): Reply | null {
   const accept = String(headers["accept"]);
   const wantsJson = headers["x-api-key"] !== undefined || accept.includes("application/json");
@@ -41,7 +45,10 @@ export function discoveryReply(headers: Readonly<Record<string, unknown>>): Repl
   return { status: 200, media: DIALECT_MEDIA, body: '[{"url":"/api/v1","version":1}]\n' };
 }
 
-/** Below the paths of PowerDNS every refusal has its form, also one of the gate. */
+/**
+ * Converts an error reply to the format of PowerDNS if the URL belongs to its API. This includes
+ * the errors of authentication.
+ */
 export function inDialect(url: string, reply: Reply): Reply {
   if (reply.media !== PROBLEM_MEDIA || !url.startsWith(SERVERS)) return reply;
   const { detail, reasons = [] } = reply.document as Problem;

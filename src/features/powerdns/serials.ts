@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The serial that `soa_edit_api` gives a zone. Secondaries ignore a zone whose serial is older than theirs
- * (RFC 1982), so a zone that a tool moves here must count as it did on PowerDNS.
+ * Computes serials by the rules of the PowerDNS option `soa_edit_api`, such as the date or the UNIX
+ * time. Secondaries ignore a zone whose serial is older than theirs (RFC 1982), so a zone that a
+ * tool moves here must go on counting as it did on PowerDNS.
  */
 
 import { serialNewer } from "../../dns/zone/serial.ts";
@@ -10,22 +11,28 @@ import type { ZoneProperties } from "../zones/resource.ts";
 
 type Attributes = ZoneProperties["attributes"];
 
-/** The least serial at this time; 0 if the zone only counts. Days are those of UTC, as on all servers. */
-function floorOf({ soa_edit_api: own = "", soa_edit: other }: Attributes, now: Date): number {
-  const rule = own.startsWith("SOA-EDIT") ? other : own;
+/**
+ * Returns the lowest serial that the zone's rule allows at this time, or 0 if the serial is only
+ * incremented. Dates are in UTC, so that all servers agree.
+ */
+function computeSerialFloor(
+  { soa_edit_api: apiRule = "", soa_edit: generalRule }: Attributes,
+  now: Date,
+): number {
+  const rule = apiRule.startsWith("SOA-EDIT") ? generalRule : apiRule;
   if (rule === "EPOCH" || rule === "INCEPTION-EPOCH") return Math.floor(now.getTime() / 1000);
   const isDate = rule === "DEFAULT" || rule === "INCEPTION-INCREMENT";
   return isDate ? Number(`${now.toISOString().slice(0, 10).replaceAll("-", "")}01`) : 0;
 }
 
-/** Of a new zone whose request has the serial `given`. */
+/** Returns the serial of a new zone whose request has the serial `given`. */
 export function firstSerial(attributes: Attributes, given: number, now: Date): number {
   if (attributes["soa_edit_api"] === undefined) return given;
-  return Math.max(floorOf(attributes, now), nextCount(given));
+  return Math.max(computeSerialFloor(attributes, now), nextCount(given));
 }
 
-/** The serial that a change has to pass; null if the next one will do. */
+/** Returns the serial that the next change must exceed, or null if an increment is enough. */
 export function serialToPass(attributes: Attributes, serial: number, now: Date): number | null {
-  const floor = floorOf(attributes, now);
+  const floor = computeSerialFloor(attributes, now);
   return floor > serial + 1 && serialNewer(floor, serial) ? floor - 1 : null;
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The operations that describe the server, and the actions on a zone that change no data. */
+/**
+ * The operations of the PowerDNS API that describe the server, and the actions on a zone that
+ * change no data. operations.ts registers each export under its name.
+ */
 
 import { version } from "../../base/system/version.ts";
 import { nameToText } from "../../dns/protocol/names.ts";
@@ -25,7 +28,10 @@ export const getApi = (): Reply =>
 export const listServers = (): Reply => documentReply([SERVER_DOCUMENT]);
 export const getServer = (): Reply => documentReply(SERVER_DOCUMENT);
 
-/** octoDNS sends dynamic records only to a server with the first two. */
+/**
+ * Returns a fixed configuration. octoDNS sends dynamic records only to a server that has the first
+ * two settings.
+ */
 export function getConfig(): Reply {
   const settings = { "enable-lua-records": "yes", launch: "geoip", "azimuth-version": version };
   const rows = Object.entries(settings);
@@ -36,12 +42,14 @@ export function getStatistics(call: Call): Reply {
   const { host, request } = call;
   if (request.rights !== undefined)
     throw new Refusal("Statistics need a token that is not limited by `rights`", 403);
+
   const readers = countingReaders(host.data);
   const values = {
     queries: readers.reduce((sum, { reader }) => sum + queriesOf(host.memory, reader), 0),
     "real-memory-usage": process.memoryUsage.rss(),
     uptime: Math.floor(process.uptime()),
   };
+
   const wanted = parameterOf(call, "statistic") ?? "";
   const rows = Object.entries(values).filter(([name]) => wanted === "" || name === wanted);
   if (rows.length === 0) throw new Refusal(`statistic: there is no ${quoted(wanted)}`);
@@ -58,16 +66,19 @@ export function rectify(call: Call): Reply {
   return documentReply({ result: "Azimuth has nothing to rectify" });
 }
 
-/** ACME clients send it after each change, and give up if it fails. */
+/**
+ * Succeeds even if there is no server to notify, because ACME clients call it after each change,
+ * and give up if it fails.
+ */
 export async function notify(call: Call): Promise<Reply> {
-  const done = await call.zones.zoneAction(zoneOf(call).zone, "notify");
-  return documentReply({ result: done?.ok ? "Notification queued" : "No server to notify" });
+  const result = await call.zones.zoneAction(zoneOf(call).zone, "notify");
+  return documentReply({ result: result?.ok ? "Notification queued" : "No server to notify" });
 }
 
 export async function retrieve(call: Call): Promise<Reply> {
   const { zone } = zoneOf(call, "manage");
-  const done = await call.zones.zoneAction(zone, "retransfer");
-  if (!done?.ok)
-    throw new Refusal(`${zone}: ${done?.reasons.join("; ") ?? "there is no such zone"}`);
+  const result = await call.zones.zoneAction(zone, "retransfer");
+  if (!result?.ok)
+    throw new Refusal(`${zone}: ${result?.reasons.join("; ") ?? "there is no such zone"}`);
   return documentReply({ result: `The transfer of ${zone} has begun` });
 }

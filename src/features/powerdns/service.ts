@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The dialect has no rows of its own. Its service gives its routes the table, the store and other services. */
+/**
+ * The service of the PowerDNS API. It gives the routes access to the host: the table, the store and
+ * other services. It also removes the steering of dynamic records when their zone is deleted, and
+ * starts the migration of old maps (earlier-maps.ts).
+ */
 import type { Fault } from "../../base/common/faults.ts";
 import { defineService, type Host, type Service } from "../../reconciler/service-host/service.ts";
 import type { GeoMap } from "../../steering/resource/types.ts";
@@ -8,7 +12,7 @@ export interface DialectService extends Service {
   readonly host: Host;
 }
 
-/** After the store has taken no change. Milliseconds. */
+/** The pause after the store has not accepted the migration. Milliseconds. */
 const RETRY_MS = 30_000;
 
 /** Release 0.5.0 and those before it named the networks of a dynamic record after its rules. */
@@ -32,7 +36,7 @@ export const service = defineService("powerdns", (host): DialectService => {
     host,
     rowsOfDeletion: async (apex) => (await import("./steering.ts")).rowsOfDeletion(host, apex),
     configured(_loaded, { maps }) {
-      // In a cluster of mixed versions, further ones may come at any time.
+      // In a cluster of mixed versions, more old maps may appear at any time.
       const ids = maps.filter(isEarlierMap).map(({ id }) => id);
       if (ids.length > 1 && `${ids}` !== `${earlierIds}`) dueAt = 0;
       earlierIds = ids;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A zone without its RRsets, as PowerDNS describes it and as a request changes it. Fields that mean
- * nothing here are kept as attributes of the zone, because tools such as Terraform read them back.
+ * Translates between the settings of a zone and the zone object of the PowerDNS API, without its
+ * RRsets. Fields that have no effect here are kept as attributes of the zone, because tools such as
+ * Terraform read them back.
  */
 
 import { serialAdd } from "../../dns/zone/serial.ts";
@@ -32,24 +33,27 @@ const KINDS: Readonly<Record<string, string>> = {
   consumer: "Consumer",
 };
 
-/** Only a secondary would use that metadata, and a master that is given by address has no source. */
+/**
+ * The metadata AXFR-SOURCE would matter only to a secondary, and a master that is given by address
+ * cannot have a source address here.
+ */
 export const NO_SOURCE =
   "A secondary zone cannot have AXFR-SOURCE: give it a remote of the configuration with `source`";
 
-function kindOf({ loop }: Host, { zone, role, isCatalog, attributes }: ZoneResource): string {
+function findZoneKind({ loop }: Host, { zone, role, isCatalog, attributes }: ZoneResource): string {
   if (loop.core.zones.get(zone)?.zone.transfer.isProduced) return "Producer";
   if (role === "secondary") return isCatalog ? "Consumer" : "Slave";
   return attributes["kind"] === "Native" ? "Native" : "Master";
 }
 
-/** PowerDNS leaves out the usual port. */
+/** Formats the address of a server as PowerDNS does, without the port if that is 53. */
 export function serverText(text: string): string {
   const server = parseServer(text, 53);
   if (typeof server === "string") return text;
   return server.port === 53 ? server.host : printServer(server);
 }
 
-/** The fields that do not depend on signing. */
+/** Builds the fields of the zone object that do not depend on signing. */
 export function zoneOutline(host: Host, zone: ZoneResource) {
   const { zone: name, serial, attributes, primaries } = zone;
   const id = idOf(name);
@@ -57,7 +61,7 @@ export function zoneOutline(host: Host, zone: ZoneResource) {
     account: attributes["account"] ?? "",
     catalog: attributes["catalog"] ?? "",
     id,
-    kind: kindOf(host, zone),
+    kind: findZoneKind(host, zone),
     last_check: 0,
     masters: primaries.map(serverText),
     name,
@@ -77,17 +81,17 @@ export function zoneSummary(host: Host, zone: ZoneResource) {
 
 export function zoneDetails(host: Host, zone: ZoneResource) {
   const { settings, attributes } = zone;
-  const ids = (keys: readonly string[]) => keys.map((key) => idOf(keyName(host, key)));
+  const toKeyIds = (keys: readonly string[]) => keys.map((key) => idOf(keyName(host, key)));
   const { soa_edit_api: serialRule = "" } = attributes;
   return {
     ...zoneSummary(host, zone),
     api_rectify: attributes["api_rectify"] === "1",
-    master_tsig_key_ids: ids(keysIn(settings.allowTransfer)),
+    master_tsig_key_ids: toKeyIds(keysIn(settings.allowTransfer)),
     nsec3narrow: false,
     nsec3param: nsec3Of(host, zone.zone),
-    slave_tsig_key_ids: ids(settings.key === undefined ? [] : [settings.key]),
+    slave_tsig_key_ids: toKeyIds(settings.key === undefined ? [] : [settings.key]),
     soa_edit: attributes["soa_edit"] ?? "",
-    // DNSControl cannot read an empty one.
+    // An empty value is left out, because DNSControl cannot read it.
     ...(serialRule === "" ? {} : { soa_edit_api: serialRule }),
   };
 }
@@ -102,20 +106,20 @@ export const isKeyAlone = (row: AccessRow): row is AccessRow & { readonly key: s
   !row.tls &&
   row.certificate === undefined;
 
-/** The ids of the keys that are enough for a list. */
+/** Lists the ids of the keys that an access list accepts without any other condition. */
 export const keysIn = (list: AccessList = []): readonly string[] =>
   list.filter(isKeyAlone).map(({ key }) => key);
 
 /**
- * The list with `entries` in the place of those that `isOwn` picks. As in PowerDNS, a zone that had the
- * list of all zones keeps it.
+ * Replaces the entries of a list that `isReplaced` selects with `entries`. `DEFAULTS` stands for
+ * the list in `zoneDefaults`; as in PowerDNS, a zone that inherited it goes on inheriting it.
  */
 export function withEntries<T extends AccessRow>(
   list: readonly (T | string)[] = [DEFAULTS],
-  isOwn: (row: T | string) => boolean,
+  isReplaced: (row: T | string) => boolean,
   entries: readonly T[],
 ): (T | string)[] | undefined {
-  const rows = [...list.filter((row) => row !== DEFAULTS && !isOwn(row)), ...entries];
+  const rows = [...list.filter((row) => row !== DEFAULTS && !isReplaced(row)), ...entries];
   if (rows.length === 0) return undefined;
   return list.includes(DEFAULTS) ? [...rows, DEFAULTS] : rows;
 }
@@ -124,81 +128,119 @@ export function keyName({ configuration }: Host, id: string): string {
   return configuration.desired().keys.find((key) => key.id === id)?.name ?? id;
 }
 
-/** The id of the key of this name. */
+/**
+ * Returns the id of the key with this name. `path` is the field of the request, for the refusal if
+ * there is no such key.
+ */
 export function keyId({ configuration }: Host, name: string, path: string): string {
-  const wanted = nameOfId(name);
-  const found = configuration.desired().keys.find((key) => key.name === wanted);
-  if (found === undefined) throw new Refusal(`${path}: there is no key ${wanted}`);
-  return found.id;
+  const absoluteName = nameOfId(name);
+  const match = configuration.desired().keys.find((key) => key.name === absoluteName);
+  if (match === undefined) throw new Refusal(`${path}: there is no key ${absoluteName}`);
+  return match.id;
 }
 
-/** `now` with the fields that `document` has. `zone` is null for a new one. */
+type MutableSettings = { -readonly [Key in keyof ZoneSettings]: ZoneSettings[Key] };
+
+/**
+ * Returns the properties `current` with the fields of the request applied. `zone` is null for a new
+ * zone.
+ */
 export function editedBy(
   host: Host,
   document: Fields,
-  now: ZoneProperties,
+  current: ZoneProperties,
   zone: ZoneResource | null,
 ): ZoneProperties {
-  const attributes = { ...now.attributes };
-  const settings = { ...now.settings };
+  const attributes = { ...current.attributes };
+  const settings = { ...current.settings };
+
   settings.dnssec = dnssecAfter(host, document, settings.dnssec, zone?.zone ?? null);
+  applyAttributeFields(document, attributes);
+  applyKindAndMasters(host, document, zone, settings, attributes);
+  applyTsigKeyFields(host, document, settings);
+  return { settings: withoutUndefined(settings), attributes };
+}
+
+/** Copies the fields that are only stored into `attributes`. An empty text removes its attribute. */
+function applyAttributeFields(document: Fields, attributes: Record<string, string>): void {
   for (const field of ["account", "catalog", "soa_edit", "soa_edit_api"]) {
     if (isMissing(document[field])) continue;
+
     const text = textAt(document[field], field);
     // DNSControl knows only upper case, and octoDNS sends lower case.
     if (text !== "") attributes[field] = field.startsWith("soa") ? text.toUpperCase() : text;
     else delete attributes[field];
   }
+
   if (document["api_rectify"] === true) attributes["api_rectify"] = "1";
   if (document["api_rectify"] === false) delete attributes["api_rectify"];
+}
 
-  const was = zone && kindOf(host, zone);
-  const given = document["kind"] ?? was;
-  const kind = was !== null && given === was ? was : kindAt(given);
-  if (kind !== was) settings.catalog = kind === "Consumer" || undefined;
-  // The option would sign its members instead.
-  if (
+/** Sets the role of the zone in `settings` and `attributes`, from the fields `kind` and `masters`. */
+function applyKindAndMasters(
+  host: Host,
+  document: Fields,
+  zone: ZoneResource | null,
+  settings: MutableSettings,
+  attributes: Record<string, string>,
+): void {
+  const oldKind = zone && findZoneKind(host, zone);
+  const requestedKind = document["kind"] ?? oldKind;
+  const kind = oldKind !== null && requestedKind === oldKind ? oldKind : parseKind(requestedKind);
+  if (kind !== oldKind) settings.catalog = kind === "Consumer" || undefined;
+
+  // On a catalog, the option `dnssec` would sign its members instead.
+  const signsCatalog =
     settings.catalog &&
-    (document["dnssec"] || (zone && kind !== was && isSigned(host, zone.zone)))
-  ) {
-    throw new Refusal("dnssec: a Consumer zone cannot be signed");
-  }
-  const masters = textsAt(document["masters"], "masters")?.map(masterAt);
+    (document["dnssec"] || (zone && kind !== oldKind && isSigned(host, zone.zone)));
+  if (signsCatalog) throw new Refusal("dnssec: a Consumer zone cannot be signed");
+
+  const masters = textsAt(document["masters"], "masters")?.map(parseMaster);
   const isSecondary = kind === "Slave" || kind === "Consumer";
   if (kind === "Native") attributes["kind"] = kind;
   else delete attributes["kind"];
-  const current = zone?.primaries.map(serverText) ?? [];
-  const wanted = isSecondary ? (masters ?? current) : [];
-  if (isSecondary && wanted.length === 0) throw new Refusal("masters: a secondary zone needs one");
-  if (isSecondary && current.length === 0 && "AXFR-SOURCE" in attributes) {
+
+  const oldMasters = zone?.primaries.map(serverText) ?? [];
+  const newMasters = isSecondary ? (masters ?? oldMasters) : [];
+  if (isSecondary && newMasters.length === 0)
+    throw new Refusal("masters: a secondary zone needs one");
+  if (isSecondary && oldMasters.length === 0 && "AXFR-SOURCE" in attributes) {
     throw new Refusal(NO_SOURCE);
   }
-  // Otherwise remotes that are given by id stay.
-  if (wanted.join() !== current.join()) settings.primaries = isSecondary ? wanted : undefined;
 
-  const keysAt = (field: string) =>
+  // With unchanged addresses the setting stays, because it may name remotes by id.
+  if (newMasters.join() !== oldMasters.join())
+    settings.primaries = isSecondary ? newMasters : undefined;
+}
+
+/** Sets the keys that may transfer the zone, and the key that signs its requests to its masters. */
+function applyTsigKeyFields(host: Host, document: Fields, settings: MutableSettings): void {
+  const readKeyIds = (field: string) =>
     textsAt(document[field], field)?.map((name, i) => keyId(host, name, `${field}.${i}`));
-  const [allowed, signing] = [keysAt("master_tsig_key_ids"), keysAt("slave_tsig_key_ids")];
-  if (allowed !== undefined && allowed.join() !== keysIn(settings.allowTransfer).join()) {
-    const rows = allowed.map((key) => ({ key, tls: false }));
+  const allowedKeys = readKeyIds("master_tsig_key_ids");
+  const requestKeys = readKeyIds("slave_tsig_key_ids");
+
+  if (allowedKeys !== undefined && allowedKeys.join() !== keysIn(settings.allowTransfer).join()) {
+    const rows = allowedKeys.map((key) => ({ key, tls: false }));
     settings.allowTransfer = withEntries<AccessRow>(settings.allowTransfer, isKeyAlone, rows);
   }
-  if ((signing?.length ?? 0) > 1) throw new Refusal("slave_tsig_key_ids: may have only one key");
-  if (signing !== undefined) settings.key = signing[0];
-  return { settings: withoutUndefined(settings), attributes };
+
+  if ((requestKeys?.length ?? 0) > 1)
+    throw new Refusal("slave_tsig_key_ids: may have only one key");
+  if (requestKeys !== undefined) settings.key = requestKeys[0];
 }
 
 export const withoutUndefined = (settings: ZoneSettings): ZoneSettings =>
   Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
 
-function kindAt(value: unknown): string {
+function parseKind(value: unknown): string {
   const text = textAt(value, "kind").toLowerCase();
   if (Object.hasOwn(KINDS, text)) return KINDS[text]!;
   const advice = text === "producer" ? "; a Producer needs section catalogs of azimuth.yaml" : "";
   throw new Refusal(`kind: must be Native, Master, Slave or Consumer${advice}`);
 }
 
-function masterAt(text: string, index: number): string {
+function parseMaster(text: string, index: number): string {
   const server = parseServer(text, 53);
   if (typeof server === "string") throw new Refusal(`masters.${index}: ${quoted(text)}: ${server}`);
   return serverText(text);

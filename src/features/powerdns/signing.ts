@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Signing, as PowerDNS shows it: `dnssec` and `nsec3param` of a zone, and its `cryptokeys`. */
+/**
+ * Translates between the option `dnssec` of a zone, which names a signing policy, and the PowerDNS
+ * fields `dnssec` and `nsec3param`. cryptokeys.ts uses it too.
+ */
 import { sameValue } from "../../base/common/same-value.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
 import { type Fields, isMissing, Refusal, textAt } from "../../runtime/powerdns/fields.ts";
@@ -17,19 +20,24 @@ import type { ZoneSettings } from "../../steering/resource/zone-settings.ts";
 
 const NSEC3 = "1 0 0 -";
 
-/** Null if the zone has no keys. */
+/** Reads the keys of a zone from the store. Returns null if it has none. */
 export function keyStateOf({ store }: Host, apex: string): KeyState | null {
   const state = readKeyRow(store.reader, apex)?.state;
   return isKeyState(state) && state.keys.length > 0 ? state : null;
 }
 
-/** What is asked for counts, since clients read back what they have sent. A zone may have keys without the option. */
+/**
+ * Whether the zone counts as signed. The setting decides, even before it has taken effect, because
+ * clients read back what they have sent. Without the setting, a zone may still be signed with
+ * existing keys.
+ */
 export function isSigned(host: Host, apex: string): boolean {
   const setting = zoneAt(host.configuration.desired(), apex)?.dnssec;
   if (setting !== undefined) return setting !== "off";
   return (host.loop.signing.factsOf(apex)?.windows.length ?? 0) > 0;
 }
 
+/** Returns the value of the field `nsec3param`, which is empty unless the zone uses NSEC3. */
 export function nsec3Of(host: Host, apex: string): string {
   if (!isSigned(host, apex)) return "";
   const setting = zoneAt(host.configuration.desired(), apex)?.dnssec;
@@ -38,49 +46,63 @@ export function nsec3Of(host: Host, apex: string): string {
   return denial === "nsec3" ? NSEC3 : "";
 }
 
-/** That of `zoneDefaults`; null if they sign no zone. */
-function usualPolicy(host: Host): SigningPolicy | null {
+/** Returns the signing policy of `zoneDefaults`, or null if they do not sign zones. */
+function findDefaultPolicy(host: Host): SigningPolicy | null {
   const { zoneDefaults, signing } = host.configuration.desired();
-  const usual = readDnssec(zoneDefaults?.["dnssec"] as ZoneSettings["dnssec"], signing);
-  return typeof usual === "object" && typeof usual.dnssec === "object" ? usual.dnssec : null;
+  const defaults = readDnssec(zoneDefaults?.["dnssec"] as ZoneSettings["dnssec"], signing);
+  return typeof defaults === "object" && typeof defaults.dnssec === "object"
+    ? defaults.dnssec
+    : null;
 }
 
-/** The option `dnssec` that gives a zone keys of this algorithm; null is any. */
+/**
+ * Returns the id of a signing policy with this algorithm, for the option `dnssec`. With null, any
+ * algorithm will do.
+ */
 export function dnssecFor(host: Host, algorithm: number | null): string {
-  const usual = usualPolicy(host) ?? DEFAULT_SIGNING;
-  // The others are made for particular zones.
-  const general = (host.configuration.desired().signing ?? []).filter(
+  const defaultPolicy = findDefaultPolicy(host) ?? DEFAULT_SIGNING;
+  // Policies with any of these options are made for particular zones, and are left out.
+  const generalPolicies = (host.configuration.desired().signing ?? []).filter(
     ({ awaitsImport, replacesSignatures, parents, providers }) =>
       !awaitsImport && !replacesSignatures && parents.length + providers.length === 0,
   );
-  const found = [usual, ...general].find(
-    (one) => algorithm === null || (one.algorithm ?? DEFAULT_ALGORITHM) === algorithm,
+
+  const match = [defaultPolicy, ...generalPolicies].find(
+    (policy) => algorithm === null || (policy.algorithm ?? DEFAULT_ALGORITHM) === algorithm,
   );
-  if (found === undefined)
+  if (match === undefined)
     throw new Refusal("algorithm: no policy in section signing of the configuration has it");
-  return found.id;
+  return match.id;
 }
 
-function policyOf(host: Host, apex: string): SigningPolicy | null {
+function findZonePolicy(host: Host, apex: string): SigningPolicy | null {
   const setting = zoneAt(host.configuration.desired(), apex)?.dnssec;
   return typeof setting === "object" ? setting : (keyStateOf(host, apex)?.policy ?? null);
 }
 
-/** The id of the same policy with NSEC3. Any other difference could begin a rollover that nobody asked for. */
-function withNsec3({ configuration }: Host, policy: SigningPolicy): string {
+/**
+ * Returns the id of a policy that equals `policy` but uses NSEC3. Any other difference could start
+ * an unrequested key rollover.
+ */
+function findNsec3Variant({ configuration }: Host, policy: SigningPolicy): string {
   const { signing = [] } = configuration.desired();
-  const found = signing.find((one) => sameValue(one, { ...policy, denial: "nsec3" }, "id"));
-  if (found !== undefined) return found.id;
+  const variant = signing.find((candidate) =>
+    sameValue(candidate, { ...policy, denial: "nsec3" }, "id"),
+  );
+  if (variant !== undefined) return variant.id;
   throw new Refusal(
     `nsec3param: section signing of the configuration needs a policy with \`denial: nsec3\` that is otherwise like ${policy.id}`,
   );
 }
 
-/** The option `dnssec` after a request. `apex` is null for a new zone. */
+/**
+ * Returns the option `dnssec` that results from a request; undefined means that `zoneDefaults`
+ * applies. `apex` is null for a new zone.
+ */
 export function dnssecAfter(
   host: Host,
   document: Fields,
-  now: ZoneSettings["dnssec"],
+  current: ZoneSettings["dnssec"],
   apex: string | null,
 ): ZoneSettings["dnssec"] {
   if (document["presigned"]) {
@@ -92,25 +114,31 @@ export function dnssecAfter(
     throw new Refusal(
       "nsec3narrow: is not supported, because Azimuth signs in advance with a complete NSEC3 chain",
     );
-  const wanted = document["dnssec"];
-  if (!isMissing(wanted) && typeof wanted !== "boolean")
+
+  const requested = document["dnssec"];
+  if (!isMissing(requested) && typeof requested !== "boolean")
     throw new Refusal("dnssec: must be true or false");
-  const policy = usualPolicy(host);
-  const was = apex === null ? policy !== null : isSigned(host, apex);
-  // Many clients send `false` for a new zone unasked, so the defaults of zones count then.
-  const isOn = wanted === true || (was && (wanted !== false || apex === null));
-  const hasNsec3 = was && apex !== null ? nsec3Of(host, apex) !== "" : policy?.denial === "nsec3";
+
+  const defaultPolicy = findDefaultPolicy(host);
+  const wasSigned = apex === null ? defaultPolicy !== null : isSigned(host, apex);
+  // Many clients send `false` for every new zone, so there it does not override `zoneDefaults`.
+  const willBeSigned = requested === true || (wasSigned && (requested !== false || apex === null));
+
+  const hasNsec3 =
+    wasSigned && apex !== null ? nsec3Of(host, apex) !== "" : defaultPolicy?.denial === "nsec3";
   const parameters = isMissing(document["nsec3param"])
     ? ""
     : textAt(document["nsec3param"], "nsec3param");
-  if (parameters !== "" && !(isOn && parameters.trim() === NSEC3)) {
+  if (parameters !== "" && !(willBeSigned && parameters.trim() === NSEC3)) {
     throw new Refusal(`nsec3param: can only be "${NSEC3}" (RFC 9276), in a signed zone`);
   }
+
   if (parameters !== "" && !hasNsec3) {
-    const own = was && apex !== null ? policyOf(host, apex) : null;
-    return withNsec3(host, own ?? policy ?? DEFAULT_SIGNING);
+    const zonePolicy = wasSigned && apex !== null ? findZonePolicy(host, apex) : null;
+    return findNsec3Variant(host, zonePolicy ?? defaultPolicy ?? DEFAULT_SIGNING);
   }
-  if (isOn === was) return now;
-  if (!isOn) return "off";
-  return policy === null ? "on" : undefined;
+
+  if (willBeSigned === wasSigned) return current;
+  if (!willBeSigned) return "off";
+  return defaultPolicy === null ? "on" : undefined;
 }

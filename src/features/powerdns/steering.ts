@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Makes the dynamic records of a request into changes of the steering resources. The record as it was
- * sent is a note on its steered name.
+ * Translates the dynamic records of octoDNS into Azimuth's steering. octoDNS sends such a record,
+ * which has pools and geographic rules, as a LUA record of PowerDNS. It becomes a steered name with
+ * its own policy and pools, and a map that it shares with others. The record as it was sent is kept
+ * as a note on the steered name, so that it can be shown again.
  *
  * Invariant
  *   S1  Only a name that has the policy of its own dynamic record is changed. Other steered names
@@ -30,6 +32,7 @@ import {
 } from "../../steering/translate/octodns/dynamic-rows.ts";
 import { SharedMaps } from "../../steering/translate/octodns/shared-maps.ts";
 
+/** A dynamic record as the client sent it. */
 export interface SentDynamic {
   readonly name: string;
   readonly ttl: number;
@@ -41,19 +44,24 @@ export const steeredIn = ({ loop }: Host, apex: string): SteeredNames =>
 
 export async function sentDynamics(host: Host, apex: string): Promise<readonly SentDynamic[]> {
   const resources = host.services.get(resourceService);
-  const keys = dynamicOwners(host, apex).map(
+  const keys = listDynamicOwners(host, apex).map(
     (id) => ({ kind: "names", parent: apex, id }) as const,
   );
   const names = await Promise.all(keys.map((key) => resources.read(key)));
-  return names.flatMap((one) =>
-    one?.note === undefined || valueAt(one.value, ["policy"]) !== policyIdOf(apex, one.id)
+  return names.flatMap((resource) =>
+    resource?.note === undefined ||
+    valueAt(resource.value, ["policy"]) !== policyIdOf(apex, resource.id)
       ? []
-      : [{ name: one.id, ...(JSON.parse(one.note) as Omit<SentDynamic, "name">) }],
+      : [{ name: resource.id, ...(JSON.parse(resource.note) as Omit<SentDynamic, "name">) }],
   );
 }
 
-/** S1. Such a policy is named after one owner, so the many names of an operator's policy are skipped. */
-function dynamicOwners(host: Host, apex: string): readonly string[] {
+/**
+ * Lists the names of a zone that have a dynamic record: those whose policy is named after them
+ * (S1). Only the first ALIKE_MAX names of each policy are searched, because only a policy of the
+ * operator has so many.
+ */
+function listDynamicOwners(host: Host, apex: string): readonly string[] {
   return groupKeys(packedNames(steeredIn(host, apex)), ALIKE_MAX)
     .flatMap(({ value: steering, keys: owners }) =>
       owners.filter((owner) => steering.at(-1)!.policy === policyIdOf(apex, owner)),
@@ -61,17 +69,21 @@ function dynamicOwners(host: Host, apex: string): readonly string[] {
     .sort();
 }
 
-/** Names with one policy that are searched for the one that it is named after. */
+/** The most names with one policy that are searched for the name that the policy is named after. */
 const ALIKE_MAX = 1000;
 
 export interface SteeringPlan {
   readonly changes: readonly ResourceChange[];
-  /** The steered names of the zone after them. */
+  /** The steered names of the zone after the changes. */
   readonly steered: SteeredNames;
-  /** What the changes add to the answers or take out of them. */
+  /** The names and types that begin or cease to be steered, for the check of rights. */
   readonly targets: readonly { readonly owner: Uint8Array; readonly type: number }[];
 }
 
+/**
+ * Plans the changes of steering resources for the LUA records among `edits`. `isLimited` means that
+ * the caller's token is limited by `rights`.
+ */
 export async function planSteering(
   host: Host,
   apex: string,
@@ -80,74 +92,94 @@ export async function planSteering(
 ): Promise<SteeringPlan> {
   const dynamics = edits.filter(({ type, records }) => type === LUA && records !== null);
   if (dynamics.length === 0) return { changes: [], steered: steeredIn(host, apex), targets: [] };
+
   const resources = host.services.get(resourceService);
   const served = steeredIn(host, apex);
-  const steered = new Map<string, Steering>();
-  const surroundings = { ...(await surroundingsOf(resources)), isLimited };
+  const changedNames = new Map<string, Steering>();
+  const surroundings = { ...(await readSurroundings(resources)), isLimited };
   const ownAddresses = isLimited && surroundings.hasProbe ? listInterfaceAddresses() : null;
   const maps = SharedMaps.ofResources(
     await resources.list("maps"),
     await resources.list("policies"),
   );
+
   const changes = new Map<string, ResourceChange>();
-  const put = (kind: ResourceChange["kind"], id: string, value: object | null): void =>
+  const putChange = (kind: ResourceChange["kind"], id: string, value: object | null): void =>
     void changes.set(`${kind} ${id}`, { kind, parent: "", id, value, ifExists: value === null });
   const targets: SteeringPlan["targets"][number][] = [];
+
   for (const { owner, records, isDeleted } of dynamics) {
     const name = nameToText(owner);
-    const id = policyIdOf(apex, name);
+    const policyId = policyIdOf(apex, name);
     const { dynamic, ttl, contents } = records!;
-    const before = (steered.get(name) ?? namesAt(served, name)).at(-1);
+    const before = (changedNames.get(name) ?? namesAt(served, name)).at(-1);
     const key = { kind: "names", parent: apex, id: name } as const;
-    if (before !== undefined && before.policy !== id) {
+
+    // A name that the operator steers is never changed (S1).
+    if (before !== undefined && before.policy !== policyId) {
       if (dynamic === undefined) continue;
       throw new Refusal(`${name} is answered by the policy ${before.policy}`);
     }
+
+    // Remove the name's previous dynamic record.
     if (before !== undefined) {
       if (dynamic !== undefined && !isDeleted && !before.types.includes(dynamic.type)) {
         throw new Refusal(`${name} has a dynamic ${before.types[0]} record, and can have no other`);
       }
       targets.push(...before.types.map((type) => ({ owner, type: typeNumber(type) })));
-      put("policies", id, null);
-      maps.remove(id);
+      putChange("policies", policyId, null);
+      maps.remove(policyId);
       changes.set(`names ${name}`, { ...key, value: null });
-      steered.set(name, []);
+      changedNames.set(name, []);
     }
     if (before === undefined && dynamic === undefined) continue;
-    // It may also be left from a zone of this name that was deleted by other means.
-    const old = await resources.read({ kind: "policies", parent: "", id });
-    for (const pool of poolsOf(old)) if (pool.startsWith(`${id}.`)) put("pools", pool, null);
+
+    // Remove the pools of the old policy. It may also be left from a zone of this name that was
+    // deleted by other means.
+    const oldPolicy = await resources.read({ kind: "policies", parent: "", id: policyId });
+    for (const pool of listPolicyPools(oldPolicy))
+      if (pool.startsWith(`${policyId}.`)) putChange("pools", pool, null);
     if (dynamic === undefined) continue;
+
+    // Add the new record: its pools, its policy and its steered name.
     if (ownAddresses !== null) refuseOwnAddresses(name, dynamic, ownAddresses);
-    const rows = dynamicRows(id, dynamic, ttl, surroundings);
+    const rows = dynamicRows(policyId, dynamic, ttl, surroundings);
     if (typeof rows === "string") throw new Refusal(`${name}: ${rows}`);
-    for (const pool of rows.pools) put("pools", ...pool);
+    for (const pool of rows.pools) putChange("pools", ...pool);
     maps.put(...rows.policy, rows.map);
-    changes.delete(`policies ${id}`);
-    const value = { policy: id, types: [dynamic.type] };
+    changes.delete(`policies ${policyId}`);
+    const value = { policy: policyId, types: [dynamic.type] };
     const note = JSON.stringify({ ttl, content: contents[0] });
     changes.set(`names ${name}`, { ...key, value, note });
-    steered.set(name, [value]);
+    changedNames.set(name, [value]);
     targets.push({ owner, type: typeNumber(dynamic.type) });
   }
 
   const changed = maps.finish();
-  for (const map of changed.maps) put("maps", ...map);
-  for (const policy of changed.policies) put("policies", ...policy);
+  for (const map of changed.maps) putChange("maps", ...map);
+  for (const policy of changed.policies) putChange("policies", ...policy);
 
-  const all = [...changes.values()];
-  const shared = all.length === 0 ? [] : await sharedChanges(resources, all);
-  return { changes: [...all, ...shared], steered: withNames(served, steered), targets };
+  const recordChanges = [...changes.values()];
+  const shared =
+    recordChanges.length === 0 ? [] : await planSharedChanges(resources, recordChanges);
+  return {
+    changes: [...recordChanges, ...shared],
+    steered: withNames(served, changedNames),
+    targets,
+  };
 }
 
-/** Host names, and the addresses of other servers, are left to each prober. */
+/**
+ * Refuses a record that would make this server probe its own machine or link. Host names, and the
+ * addresses of other servers, are checked by each prober.
+ */
 function refuseOwnAddresses(
   name: string,
   { pools }: DynamicRecord,
-  own: ReadonlySet<string>,
+  ownAddresses: ReadonlySet<string>,
 ): void {
   for (const { value } of [...pools.values()].flat()) {
-    const kind = findOwnKind(value, own);
+    const kind = findOwnKind(value, ownAddresses);
     if (kind === null) continue;
     throw new Refusal(
       `${name}: ${value} is ${kind}, so probing it needs a token that is not limited by \`rights\``,
@@ -155,19 +187,23 @@ function refuseOwnAddresses(
   }
 }
 
-/** The pools and policies of a zone's dynamic records go with it, unless something else has come to use them. */
+/**
+ * Returns the rows that delete the pools and policies of a zone's dynamic records together with the
+ * zone. It returns none if something else has come to use them.
+ */
 export async function rowsOfDeletion(host: Host, apex: string): Promise<OtherRows> {
   const nothing = { reads: [], writes: [] };
-  const edits = dynamicOwners(host, apex).map((owner) => {
+  const edits = listDynamicOwners(host, apex).map((owner) => {
     return { ...DELETION, owner: nameFromText(owner)!, type: LUA };
   });
+
   const { changes } = await planSteering(host, apex, edits);
   if (changes.length === 0) return nothing;
   const prepared = await host.services.get(resourceService).prepare(changes, { force: true });
   return "refusal" in prepared ? nothing : prepared;
 }
 
-function poolsOf(policy: Resource | null): readonly string[] {
+function listPolicyPools(policy: Resource | null): readonly string[] {
   const { match = {}, pool = [], pools = [] } = (policy?.value ?? {}) as WrittenPolicy;
   return [...Object.values(match), pool, pools].flat();
 }
@@ -178,53 +214,63 @@ interface WrittenPolicy {
   readonly pools?: readonly string[];
 }
 
-/** The operator's best database, or else the one that is included. */
-async function surroundingsOf(resources: Resources): Promise<Surroundings> {
+/**
+ * Finds the geographic database for new maps, and whether the probe `octodns` exists. It takes the
+ * operator's best database, or else the included one.
+ */
+async function readSurroundings(resources: Resources): Promise<Surroundings> {
   const maps = (await resources.list("maps")).filter(({ source }) => source === "file");
-  const fileOf = (key: string) =>
+  const findFile = (key: string) =>
     maps.map(({ value }) => valueAt(value, [key])).find(Boolean) as string;
-  const [database, city] = [fileOf("database"), fileOf("city")];
+  const [database, city] = [findFile("database"), findFile("city")];
   const probe = await resources.read({ kind: "probes", parent: "", id: OCTODNS });
-  return {
-    database: database
-      ? { database }
-      : city
-        ? { city }
-        : { country: fileOf("country") ?? "default" },
-    hasProbe: probe !== null,
-  };
+
+  const hasProbe = probe !== null;
+  if (database) return { database: { database }, hasProbe };
+  if (city) return { database: { city }, hasProbe };
+  return { database: { country: findFile("country") ?? "default" }, hasProbe };
 }
 
-/** The POP and the maps serve many records. They come with the first one, and go with the last. */
-async function sharedChanges(
+/**
+ * Plans the changes of the resources that many records share. The POP `octodns` is created with the
+ * first record. It and each generated map are deleted with their last user.
+ */
+async function planSharedChanges(
   resources: Resources,
   changes: readonly ResourceChange[],
 ): Promise<readonly ResourceChange[]> {
-  const after = async (kind: ResourceChange["kind"]) => {
+  const listValuesAfter = async (kind: ResourceChange["kind"]) => {
     const rows = new Map((await resources.list(kind)).map(({ id, value }) => [id, value]));
-    for (const { id, value } of changes.filter((one) => one.kind === kind)) {
+    for (const { id, value } of changes.filter((change) => change.kind === kind)) {
       if (value) rows.set(id, value);
       else rows.delete(id);
     }
     return [...rows.values()];
   };
-  const used = new Set((await after("policies")).map((policy) => valueAt(policy, ["map"])));
+
+  const usedMaps = new Set(
+    (await listValuesAfter("policies")).map((policy) => valueAt(policy, ["map"])),
+  );
   const isUnused = ({ id, source }: Resource): boolean =>
-    source === "api" && /^octodns-[0-9a-f]{12}$/.test(id) && !used.has(id);
-  const added = new Set(changes.map(({ kind, id }) => `${kind} ${id}`));
-  const gone = (await resources.list("maps")).filter(isUnused);
-  const shared = gone
-    .filter(({ id }) => !added.has(`maps ${id}`))
+    source === "api" && /^octodns-[0-9a-f]{12}$/.test(id) && !usedMaps.has(id);
+  const changedKeys = new Set(changes.map(({ kind, id }) => `${kind} ${id}`));
+  const unusedMaps = (await resources.list("maps")).filter(isUnused);
+  const mapDeletions = unusedMaps
+    .filter(({ id }) => !changedKeys.has(`maps ${id}`))
     .map(({ id }): ResourceChange => ({ kind: "maps", parent: "", id, value: null }));
-  const key = { kind: "pops", parent: "", id: OCTODNS } as const;
-  const pop = await resources.read(key);
+
+  const popKey = { kind: "pops", parent: "", id: OCTODNS } as const;
+  const pop = await resources.read(popKey);
   if (changes.some(({ kind, value }) => kind === "pools" && value)) {
-    return pop === null ? [...shared, { ...key, value: POP_ROW }] : shared;
+    return pop === null ? [...mapDeletions, { ...popKey, value: POP_ROW }] : mapDeletions;
   }
-  const isNeeded = (await after("pools")).some((pool) =>
+
+  const isPopNeeded = (await listValuesAfter("pools")).some((pool) =>
     Object.values(valueAt(pool, ["endpoints"]) as object).some(
       (endpoint) => valueAt(endpoint, ["pop"]) === OCTODNS,
     ),
   );
-  return isNeeded || pop?.source !== "api" ? shared : [...shared, { ...key, value: null }];
+  return isPopNeeded || pop?.source !== "api"
+    ? mapDeletions
+    : [...mapDeletions, { ...popKey, value: null }];
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * `/api/docs`: the routes as Swagger 2.0. Ansible's collection builds its client from it in each run, so
- * operations and parameters have the names that they have in PowerDNS.
+ * Serves `/api/docs`, which describes the routes of the PowerDNS API in Swagger 2.0. Ansible's
+ * collection builds its client from it in each run, so operations and parameters have the same
+ * names as in PowerDNS.
  */
 
 import { version } from "../../base/system/version.ts";
@@ -11,11 +12,14 @@ import { DIALECT_MEDIA, documentReply, ROUTES } from "../../runtime/powerdns/pro
 const TEXT = { type: "string" };
 const COUNT = { type: "integer" };
 const FLAG = { type: "boolean" };
-/** Ansible sends these as strings, which its own check would refuse for another type. */
+/**
+ * For fields that Ansible sends as strings. Its own validation would refuse them if they had
+ * another type.
+ */
 const UNTYPED = {};
 const listOf = (items: object) => ({ type: "array", items });
 
-/** `texts` names the fields that are strings. */
+/** Makes the schema of an object. `texts` lists its string fields, separated by spaces. */
 function objectOf(texts: string, others: object = {}) {
   const fields = Object.fromEntries(texts.split(" ").map((name) => [name, TEXT]));
   return { type: "object", properties: { ...fields, ...others } };
@@ -61,7 +65,7 @@ const RESULT = objectOf("result");
 interface Shape {
   readonly query?: Readonly<Record<string, object>>;
   readonly body?: readonly [name: string, schema: object];
-  /** Not given for the status 204. */
+  /** Missing for an operation that replies with the status 204. */
   readonly reply?: object;
 }
 
@@ -101,18 +105,25 @@ const SHAPES: Readonly<Record<(typeof ROUTES)[number][2], Shape>> = {
 
 const BASE = "/api/v1";
 
-/** `zones/:id` becomes `zones/{zone_id}`. */
-const templateOf = (path: string): string =>
+/** Converts a route to a Swagger path: `zones/:id` becomes `zones/{zone_id}`. */
+const pathToTemplate = (path: string): string =>
   path
     .slice(BASE.length)
     .replaceAll(/(\w+)s\/(?:localhost|:id|:key)/g, "$1s/{$1_id}")
     .replace(":kind", "{metadata_kind}");
 
-function operationOf([method, path, operation, known]: (typeof ROUTES)[number]): object {
+function describeOperation([
+  method,
+  path,
+  operation,
+  powerDnsName,
+]: (typeof ROUTES)[number]): object {
   const { query = {}, body, reply } = SHAPES[operation];
-  const [tag, operationId] = known.split(".");
-  const inPath = templateOf(path).match(/\w+(?=\})/g) ?? [];
-  const status = reply === undefined ? 204 : method === "POST" ? 201 : 200;
+  const [tag, operationId] = powerDnsName.split(".");
+  const inPath = pathToTemplate(path).match(/\w+(?=\})/g) ?? [];
+  const statusWithBody = method === "POST" ? 201 : 200;
+  const status = reply === undefined ? 204 : statusWithBody;
+
   return {
     tags: [tag],
     operationId,
@@ -131,8 +142,8 @@ function operationOf([method, path, operation, known]: (typeof ROUTES)[number]):
 export function getDocs(): Reply {
   const paths: Record<string, object> = {};
   for (const route of ROUTES) {
-    const path = templateOf(route[1]);
-    paths[path] = { ...paths[path], [route[0].toLowerCase()]: operationOf(route) };
+    const path = pathToTemplate(route[1]);
+    paths[path] = { ...paths[path], [route[0].toLowerCase()]: describeOperation(route) };
   }
   return documentReply({
     swagger: "2.0",

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * TSIG keys. Those of the files are only listed; the others are rows of the store.
+ * The `tsigkeys` operations of the PowerDNS API. Keys from the configuration files can only be
+ * listed and read; keys that the API creates are rows of the store. operations.ts registers each
+ * export under its name.
  *
  * Invariant
- *   G1  A secret is shown to the request that makes or sends it, and otherwise only to the role `admin`
- *       on a server that is no follower. Secrets of the files are never shown. No refusal has one.
+ *   G1  A secret is shown to the request that creates or sends it, and otherwise only to the role
+ *       `admin` on a server that is not a follower. Secrets from the files are never shown. No
+ *       error message contains a secret.
  */
 import { randomBytes } from "node:crypto";
 import { isBase64 } from "../../base/common/text.ts";
@@ -31,13 +34,16 @@ import type { Write } from "../../state/store/transaction.ts";
 import type { TsigKey, Zone } from "../../steering/resource/types.ts";
 import { type Call, secretDocument } from "./call.ts";
 
-/** Characters, as in the files. */
+/** The most characters of a secret, as in the configuration files. */
 const SECRET_MAX = 1024;
 
 type NamedKey = StoredKey & Pick<TsigKey, "name">;
 
-/** Keys belong to no zone, so no rights cover them. */
-function keysOf({ host, request }: Call): readonly TsigKey[] {
+/**
+ * Lists the keys, or refuses a token with limited rights, because keys belong to no zone. Some
+ * callers use it only for that check.
+ */
+function requireKeyList({ host, request }: Call): readonly TsigKey[] {
   if (request.rights !== undefined)
     throw new Refusal("TSIG keys need a token that is not limited by `rights`", 403);
   return host.configuration
@@ -45,20 +51,20 @@ function keysOf({ host, request }: Call): readonly TsigKey[] {
     .keys.filter(({ isFromApi, secret }) => !isFromApi || secret !== "");
 }
 
-function keyOf(call: Call): TsigKey {
-  const [keys, name] = [keysOf(call), nameOfId(call.request.params["key"] ?? "")];
-  const key = keys.find((one) => one.name === name);
+function requireKey(call: Call): TsigKey {
+  const [keys, name] = [requireKeyList(call), nameOfId(call.request.params["key"] ?? "")];
+  const key = keys.find((candidate) => candidate.name === name);
   if (key === undefined) throw new Refusal(`There is no key ${name}`, 404);
   return key;
 }
 
-function ownKeyOf(call: Call): TsigKey {
-  const key = keyOf(call);
+function requireApiKey(call: Call): TsigKey {
+  const key = requireKey(call);
   if (key.isFromApi) return key;
   throw new Refusal(`The key ${key.name} comes from section keys of the configuration`);
 }
 
-const documentOf = ({ name, algorithm, secret }: NamedKey, showsSecret: boolean) => ({
+const makeKeyDocument = ({ name, algorithm, secret }: NamedKey, showsSecret: boolean) => ({
   algorithm,
   id: idOf(name),
   key: showsSecret ? secret : "",
@@ -66,76 +72,87 @@ const documentOf = ({ name, algorithm, secret }: NamedKey, showsSecret: boolean)
   type: "TSIGKey",
 });
 
-/** G1. The roles on a follower are given by its own operator, who may change no zone. */
+/**
+ * A follower shows no secrets, because its roles are granted by its own operator, who may not
+ * change any zone (G1).
+ */
 function mayReadSecrets({ host, request }: Call): boolean {
   return request.role === "admin" && !("follow" in (host.data.node.cluster ?? {}));
 }
 
 export const listTsigKeys = (call: Call): Reply =>
-  documentReply(keysOf(call).map((key) => documentOf(key, false)));
+  documentReply(requireKeyList(call).map((key) => makeKeyDocument(key, false)));
 
 export function getTsigKey(call: Call): Reply {
-  const key = keyOf(call);
-  return documentReply(documentOf(key, key.isFromApi === true && mayReadSecrets(call)));
+  const key = requireKey(call);
+  return documentReply(makeKeyDocument(key, key.isFromApi === true && mayReadSecrets(call)));
 }
 
 export async function createTsigKey(call: Call): Promise<Reply> {
-  keysOf(call);
-  const { name, algorithm, secret } = readKey(await secretDocument(call), 400);
+  requireKeyList(call);
+  const { name, algorithm, secret } = readKeyFields(await secretDocument(call), 400);
   if (name === undefined || algorithm === undefined)
     throw new Refusal("A key needs name and algorithm");
   Object.assign(call.audited, { name, algorithm });
+
   const key = {
     name,
     algorithm,
-    // RFC 8945 §8: as long as the hash.
+    // A generated secret is as long as the hash (RFC 8945 §8).
     secret: secret ?? randomBytes(MAC_SIZES[algorithm]).toString("base64"),
   };
-  await commit(call.host, () => {
-    requireFree(call, name);
+
+  await commitKeyChange(call.host, () => {
+    requireFreeName(call, name);
     return [putKey(name, key)];
   });
-  return documentReply(documentOf(key, true), 201);
+  return documentReply(makeKeyDocument(key, true), 201);
 }
 
 export async function changeTsigKey(call: Call): Promise<Reply> {
-  keysOf(call);
-  const given = readKey(await secretDocument(call), 422);
-  const { secret, ...shown } = given;
-  Object.assign(call.audited, shown, secret && { secret: "(replaced)" });
+  requireKeyList(call);
+  const fields = readKeyFields(await secretDocument(call), 422);
+  const { secret, ...publicFields } = fields;
+  Object.assign(call.audited, publicFields, secret && { secret: "(replaced)" });
+
   let key: NamedKey | undefined;
-  await commit(call.host, () => {
-    const before = ownKeyOf(call);
-    key = { ...before, ...given };
+  await commitKeyChange(call.host, () => {
+    const before = requireApiKey(call);
+    key = { ...before, ...fields };
     if (key.name === before.name) return [putKey(key.name, key)];
-    requireFree(call, key.name);
+    requireFreeName(call, key.name);
     requireUnused(call.host, before);
     return [putKey(before.name, null), putKey(key.name, key)];
   });
-  return documentReply(documentOf(key!, secret !== undefined || mayReadSecrets(call)));
+  return documentReply(makeKeyDocument(key!, secret !== undefined || mayReadSecrets(call)));
 }
 
 export async function deleteTsigKey(call: Call): Promise<Reply> {
-  keysOf(call);
-  await commit(call.host, () => {
-    const key = ownKeyOf(call);
+  requireKeyList(call);
+  await commitKeyChange(call.host, () => {
+    const key = requireApiKey(call);
     requireUnused(call.host, key);
     return [putKey(key.name, null)];
   });
   return NO_CONTENT;
 }
 
-/** The fields that are not empty. `status` is that of PowerDNS for an unknown algorithm. */
-function readKey(document: Fields, status: number): Partial<NamedKey> {
-  const text = (field: string): string => textAt(document[field] ?? "", field);
-  const [name, secret] = [text("name"), text("key")];
+/**
+ * Reads the fields of a request that are not empty. `status` is the one with which PowerDNS refuses
+ * an unknown algorithm.
+ */
+function readKeyFields(document: Fields, status: number): Partial<NamedKey> {
+  const readText = (field: string): string => textAt(document[field] ?? "", field);
+  const [name, secret] = [readText("name"), readText("key")];
   if (secret !== "" && (secret.length > SECRET_MAX || !isBase64(secret))) {
     throw new Refusal(`key: must be base64 of at most ${SECRET_MAX} characters`);
   }
-  const algorithm = tsigAlgorithmOf(text("algorithm"));
-  if (algorithm === null && text("algorithm") !== "") {
+
+  const algorithm = tsigAlgorithmOf(readText("algorithm"));
+  if (algorithm === null && readText("algorithm") !== "") {
     throw new Refusal(`algorithm: must be one of ${tsigAlgorithms.join(", ")}`, status);
   }
+
   return {
     ...(name !== "" && { name: nameToText(nameAt(name.replace(/\.?$/, "."), "name")) }),
     ...(algorithm !== null && { algorithm }),
@@ -143,8 +160,8 @@ function readKey(document: Fields, status: number): Partial<NamedKey> {
   };
 }
 
-function requireFree(call: Call, name: string): void {
-  if (keysOf(call).some((key) => key.name === name))
+function requireFreeName(call: Call, name: string): void {
+  if (requireKeyList(call).some((key) => key.name === name))
     throw new Refusal(`The key ${name} exists already`, 409);
   const id = storedKeyId(name);
   if (call.host.configuration.desired().keys.some((key) => key.id === id && key.name !== name)) {
@@ -152,7 +169,10 @@ function requireFree(call: Call, name: string): void {
   }
 }
 
-/** Transfers and updates would fail from then on, and nobody would be told. */
+/**
+ * Refuses to remove a key that is in use, because transfers and updates would then fail without
+ * notice.
+ */
 function requireUnused({ configuration, storedZones }: Host, { id, name }: TsigKey): void {
   const { zones, remotes } = configuration.desired();
   const usesKey = ({
@@ -169,13 +189,17 @@ function requireUnused({ configuration, storedZones }: Host, { id, name }: TsigK
     [allowTransfer, allowUpdate, allowNotify, allowQuery, allowUpdateForwarding].some((rules) =>
       rules.some(({ key }) => key === id),
     );
+
   const user =
     Iterator.from(zones).find(usesKey)?.apex ?? remotes.find(({ key }) => key === id)?.id;
   if (user !== undefined) throw new Refusal(`The key ${name} is still used by ${user}`);
 }
 
-/** `plan` sees all earlier changes, and is called again after a conflict. */
-async function commit({ store }: Host, plan: () => readonly Write[]): Promise<void> {
+/**
+ * Commits the writes that `plan` returns, and waits until they are served. `plan` sees all earlier
+ * changes, and is called again after a conflict.
+ */
+async function commitKeyChange({ store }: Host, plan: () => readonly Write[]): Promise<void> {
   const result = await store.commit<unknown>(() => {
     try {
       return { transaction: { reads: [{ scope: TSIG_SCOPE, prefix: "" }], writes: plan() } };
@@ -183,10 +207,14 @@ async function commit({ store }: Host, plan: () => readonly Write[]): Promise<vo
       return { declined: error };
     }
   });
+
   if (result.kind === "declined") throw result.value;
   if (result.kind === "unavailable")
     throw new Refusal(`Keys cannot be changed now: ${result.reason}`, 503);
-  const late = result.unserved.filter(({ isAbsent }) => !isAbsent).map(({ name }) => name);
-  if (late.length > 0)
-    throw new Refusal(`The change is saved, but not served by ${late.join(", ")}`, 503);
+
+  const failingServers = result.unserved
+    .filter(({ isAbsent }) => !isAbsent)
+    .map(({ name }) => name);
+  if (failingServers.length > 0)
+    throw new Refusal(`The change is saved, but not served by ${failingServers.join(", ")}`, 503);
 }
