@@ -30,7 +30,7 @@ const value: ArgumentRow = {
   doc: "Value of the TXT record, 43 characters that the ACME client prints.",
 };
 
-const refused = "no zone of the server has the name, or the zone cannot be changed there";
+const refusalText = "no zone of the server has the name, or the zone cannot be changed there";
 
 const verbs: readonly Verb[] = [
   {
@@ -47,7 +47,7 @@ const verbs: readonly Verb[] = [
       },
       ...ofServer,
     ],
-    negative: refused,
+    negative: refusalText,
     examples: [
       {
         line: 'azimuth acme add "$CERTBOT_DOMAIN" "$CERTBOT_VALIDATION"',
@@ -65,7 +65,7 @@ const verbs: readonly Verb[] = [
     doc: "Removes the record before it expires.",
     arguments: [domain, value],
     options: ofServer,
-    negative: refused,
+    negative: refusalText,
     examples: [
       {
         line: 'azimuth acme remove "$CERTBOT_DOMAIN" "$CERTBOT_VALIDATION"',
@@ -87,16 +87,22 @@ const verbs: readonly Verb[] = [
   },
 ];
 
-export const commands: Commands = { heading: "Zones", groups: [group], verbs, prepare: valueLast };
+export const commands: Commands = {
+  heading: "Zones",
+  groups: [group],
+  verbs,
+  prepare: moveValueToEnd,
+};
 
 /**
- * Moves the value of a challenge behind `--` if it begins with a hyphen, as one in 64 does: the
- * parser would take it for an option. It is recognised by its form, 43 characters of base64url.
+ * Moves the value of a challenge behind `--` if it begins with a hyphen, as one in 64 does, because
+ * the parser would take it for an option. The value is recognized by its form, 43 characters of
+ * base64url.
  */
-function valueLast(words: readonly string[]): readonly string[] {
+function moveValueToEnd(words: readonly string[]): readonly string[] {
   if (words[0] !== "acme" || words.includes("--")) return words;
-  const at = words.findLastIndex((word) => /^-[\w-]{42}$/.test(word));
-  return at < 0 ? words : [...words.toSpliced(at, 1), "--", words[at]!];
+  const valueIndex = words.findLastIndex((word) => /^-[\w-]{42}$/.test(word));
+  return valueIndex < 0 ? words : [...words.toSpliced(valueIndex, 1), "--", words[valueIndex]!];
 }
 
 function runAcmeAdd(
@@ -113,7 +119,7 @@ function runAcmeAdd(
     print: ({ name, until, warnings = [], ...servers }) => {
       const lines = [
         [`${name} is served until ${until}.`, ...absentLines(servers)].join(" "),
-        ...warnings.map((one) => `warning: ${one}`),
+        ...warnings.map((warning) => `warning: ${warning}`),
       ];
       return lines.map((line) => `${printable(line)}\n`).join("");
     },
@@ -139,11 +145,11 @@ function runAcmeList(context: ServerContext): Promise<number> {
   return ask(context, {
     path: PATH,
     read: ({ challenges }) => challenges,
-    print: challengesText,
+    print: formatChallenges,
   });
 }
 
-function challengesText(list: readonly ChallengeStatus[], colour: boolean): string {
+function formatChallenges(list: readonly ChallengeStatus[], colour: boolean): string {
   if (list.length === 0) return "There are no challenges.\n";
   return tableText(
     [{ heading: "NAME" }, { heading: "VALUE" }, { heading: "UNTIL" }],

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Takes `challenges.json` of release 0.2.0 into the store. It has the ends of challenges whose records
- * are in the journals of their zones.
+ * Migrates the ACME challenges of release 0.2.0 into the store. That release kept their expiry
+ * times in `challenges.json`, and their records in the update journals of their zones.
  *
- * A challenge waits for its journal. Otherwise another server could end it before the store has its
- * record, which would then stay for ever.
+ * A challenge is migrated only after the journal of its zone. Otherwise another server could expire
+ * it before the store has its record, which would then stay forever.
  */
 import { reasonOf } from "../../base/common/reason.ts";
 import type { Host } from "../../reconciler/service-host/service.ts";
@@ -19,7 +19,7 @@ import {
 } from "../../state/store/challenge-rows.ts";
 
 const FILE_NAME = "challenges.json";
-/** A thousand rows with the records of a large wildcard. */
+/** Enough for a thousand challenges, each with the copied records of a large wildcard. */
 const SIZE_MAX = 16 * 1024 * 1024;
 
 const file = stateFile(FILE_NAME, {
@@ -29,37 +29,41 @@ const file = stateFile(FILE_NAME, {
 });
 
 export interface OldChallenges {
-  /** Those that are not in the store yet. */
+  /** Returns the challenges that are not in the store yet. */
   waiting(): readonly Challenge[];
-  /** Takes those that need not wait. Never rejects. */
+  /** Migrates the challenges whose zones have no journal left. Never rejects. */
   takeOver(): Promise<void>;
 }
 
 export function openOldChallenges(host: Host, isFollower: boolean): OldChallenges {
   const { stateFolder, log, store, loop } = host;
-  const read = file.read(stateFolder);
-  logProblem(log, FILE_NAME, read);
-  let waiting = read.value ?? [];
+  const loaded = file.read(stateFolder);
+  logProblem(log, FILE_NAME, loaded);
+  let waiting = loaded.value ?? [];
+
   const commit = async (challenges: readonly Challenge[]): Promise<boolean> => {
     const result = await store.commit(() => {
-      const isNew = (one: Challenge): boolean =>
-        store.reader.get({ scope: CHALLENGE_SCOPE, key: keyOf(one) }) === null;
+      const isNew = (challenge: Challenge): boolean =>
+        store.reader.get({ scope: CHALLENGE_SCOPE, key: keyOf(challenge) }) === null;
       const writes = challenges.filter(isNew).map(putChallenge);
       return writes.length === 0 ? { declined: null } : { transaction: { reads: [], writes } };
     });
     return result.kind !== "unavailable";
   };
+
   return {
     waiting: () => waiting,
     async takeOver() {
       if (waiting.length === 0) return;
-      const journalOf = updatesFinder(stateFolder);
+
+      const findJournal = updatesFinder(stateFolder);
       const ready = waiting.filter(({ zone }) => {
-        const known = loop.core.zones.get(zone);
-        return known === undefined || journalOf(known.zone) === null;
+        const record = loop.core.zones.get(zone);
+        return record === undefined || findJournal(record.zone) === null;
       });
       if (ready.length === 0 || !(isFollower || (await commit(ready)))) return;
-      waiting = waiting.filter((one) => !ready.includes(one));
+
+      waiting = waiting.filter((challenge) => !ready.includes(challenge));
       try {
         if (waiting.length === 0) file.remove(stateFolder);
       } catch (error) {

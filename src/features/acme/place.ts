@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the place for the record of an ACME challenge, and the temporary records that it needs
- * beside it.
+ * Finds the zone and the owner name for the TXT record of an ACME challenge, and the other
+ * temporary records that must be added with it.
  *
  * Invariants
- *   P1  A CNAME is followed through the zones of this server, as certificate authorities do. So a
- *       signed zone, whose records cannot change here, may point to one that is not signed.
+ *   P1  A CNAME is followed through the zones of this server, as certificate authorities follow it.
+ *       So a zone that is signed elsewhere, whose records cannot change here, may point to one that
+ *       can.
  *   P2  No other name loses its answers. If a name is answered only by a wildcard, a record below
  *       it makes the name exist, and the wildcard does not apply to it any more (RFC 4592 §2.2.1).
  *       So the records of the wildcard are copied to each name that begins to exist, and to a
@@ -28,19 +29,25 @@ import type { ChallengePlace } from "../../state/store/challenge-rows.ts";
 
 export interface NoPlace {
   readonly refusal: string;
-  /** unknown: no zone of this server has the name. denied: P3. */
+  /**
+   * `unknown`: no zone of this server has the name. `denied`: the caller has no rights in any zone
+   * that could have it (P3).
+   */
   readonly outcome: "unknown" | "refused" | "denied";
 }
 
-/** CNAMEs in a row: more than anybody needs, and an end for those that go round. */
-const ALIASES_MAX = 8;
+/** The longest chain of CNAMEs that is followed. It also ends a loop. */
+const CNAMES_MAX = 8;
 
 const refuse = (refusal: string, outcome: NoPlace["outcome"] = "refused"): NoPlace => ({
   refusal,
   outcome,
 });
 
-/** `root` is that of the table in force. */
+/**
+ * Follows the CNAMEs from `fqdn` in the table version `root`, and returns the place for the record,
+ * or why there is none.
+ */
 export function placeChallenge(
   views: TableViews,
   root: number,
@@ -48,25 +55,26 @@ export function placeChallenge(
   mayRead: (zone: string) => boolean = () => true,
 ): ChallengePlace | NoPlace {
   let owner = lowerName(fqdn);
-  for (let left = ALIASES_MAX; left > 0; left -= 1) {
-    const zone = zoneOf(views, root, owner, mayRead);
+  for (let hopsLeft = CNAMES_MAX; hopsLeft > 0; hopsLeft -= 1) {
+    const zone = findEnclosingZone(views, root, owner, mayRead);
     const name = nameToText(owner);
     if (zone === null) {
-      const alias = equalName(owner, lowerName(fqdn))
+      const cnameNote = equalName(owner, lowerName(fqdn))
         ? ""
         : `${nameToText(fqdn)} leads by CNAME to ${name}, and `;
       if (!listNamesUpward(owner).some((above) => mayRead(nameToText(above))))
-        return refuse(`${alias}you have no rights in a zone that has ${name}`, "denied");
-      return refuse(`${alias}no zone of this server has ${name}`, "unknown");
+        return refuse(`${cnameNote}you have no rights in a zone that has ${name}`, "denied");
+      return refuse(`${cnameNote}no zone of this server has ${name}`, "unknown");
     }
-    const alias = zoneNode(views, zone, owner)?.rrsets.get(Type.CNAME);
-    if (alias === undefined) return placeIn(views, zone, owner);
-    owner = lowerName(alias.rdatas[0]!);
+
+    const cname = zoneNode(views, zone, owner)?.rrsets.get(Type.CNAME);
+    if (cname === undefined) return placeInZone(views, zone, owner);
+    owner = lowerName(cname.rdatas[0]!);
   }
-  return refuse(`${nameToText(fqdn)} leads through more than ${ALIASES_MAX} CNAMEs`);
+  return refuse(`${nameToText(fqdn)} leads through more than ${CNAMES_MAX} CNAMEs`);
 }
 
-function zoneOf(
+function findEnclosingZone(
   views: TableViews,
   root: number,
   owner: Uint8Array,
@@ -79,12 +87,21 @@ function zoneOf(
   return null;
 }
 
-/** The name and all above it, the root last. */
+/** Lists the name and all its ancestors, the root last. */
 function listNamesUpward(name: Uint8Array | null): Uint8Array[] {
   return name === null ? [] : [name, ...listNamesUpward(parentName(name))];
 }
 
-function placeIn(views: TableViews, zone: ZonePlace, owner: Uint8Array): ChallengePlace | NoPlace {
+/**
+ * Returns the place for a record at `owner`, with the copies of a wildcard that it would otherwise
+ * hide (P2).
+ */
+function placeInZone(
+  views: TableViews,
+  zone: ZonePlace,
+  owner: Uint8Array,
+): ChallengePlace | NoPlace {
+  // Find the ancestors that do not exist yet, and the closest one that does (RFC 4592 §3.3.1).
   const missing: Uint8Array[] = [];
   let encloser: Uint8Array | null = null;
   for (let name = owner; !equalName(name, zone.apex); ) {
@@ -96,22 +113,29 @@ function placeIn(views: TableViews, zone: ZonePlace, owner: Uint8Array): Challen
     if (isCut)
       return refuse(`${nameToText(name)} is delegated to other servers: set the challenge there`);
   }
+
   const place = { zone: nameToText(zone.apex), owner, beside: [] };
   if (missing.length === 0 || encloser === null) return place;
-  const source = starOf(encloser);
-  const wildcard = zoneNode(views, zone, source);
+
+  const wildcardName = wildcardBelow(encloser);
+  const wildcard = zoneNode(views, zone, wildcardName);
   if (wildcard === null) return place;
+
   if (wildcard.steered.length > 0) {
     const hidden = nameToText(missing.at(-1)!);
     return refuse(
-      `a challenge below ${hidden} would stop that name from matching the steered wildcard ${nameToText(source)}: get a wildcard certificate instead`,
+      `a challenge below ${hidden} would stop that name from matching the steered wildcard ${nameToText(wildcardName)}: get a wildcard certificate instead`,
     );
   }
-  const names = missing.flatMap((name) => [name, starOf(name)]);
+
+  const names = missing.flatMap((name) => [name, wildcardBelow(name)]);
   const copies = [...wildcard.rrsets.values()];
-  return { ...place, beside: names.flatMap((to) => copies.map((one) => ({ ...one, owner: to }))) };
+  return {
+    ...place,
+    beside: names.flatMap((name) => copies.map((rrset) => ({ ...rrset, owner: name }))),
+  };
 }
 
-function starOf(name: Uint8Array): Uint8Array {
+function wildcardBelow(name: Uint8Array): Uint8Array {
   return nameFromText("*", name)!;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * ACME challenges of type dns-01 (RFC 8555 §8.4): records that remove themselves.
+ * The API routes for ACME challenges of type dns-01 (RFC 8555 §8.4). They add and remove TXT
+ * records, which also expire by themselves.
  *
  * Paths and bodies of `present` and `cleanup` are those of the provider `httpreq` of lego, which
  * Traefik and others also use. So these programs need only the address and a token.
@@ -33,7 +34,7 @@ import { type ChallengeService, service } from "./service.ts";
 
 const route = routeOf(service);
 
-/** An hour: authorities validate within minutes. */
+/** The default lifetime of a record. Certificate authorities validate within minutes. */
 const FOR_DEFAULT = "1h";
 
 const cleanupBody = deferStrictObject(() => ({
@@ -65,13 +66,14 @@ const problems = [
   one("Problem", "The zone cannot be changed at the moment. Try again.", 503),
 ];
 
-const visible = (acme: ChallengeService, request: Holder) =>
+const listVisibleChallenges = (acme: ChallengeService, request: Holder) =>
   acme.list().filter(({ zone }) => mayRead(request, zone));
 
-const challengesTag = (acme: ChallengeService, request: Holder): string =>
-  digestTag(visible(acme, request));
+const computeChallengesTag = (acme: ChallengeService, request: Holder): string =>
+  digestTag(listVisibleChallenges(acme, request));
 
-function requesterOf(request: Holder): Pick<ChallengeRequest, "by" | "guard" | "mayRead"> {
+/** Returns the author of a request, and the checks of its rights if its token is limited. */
+function describeRequester(request: Holder): Pick<ChallengeRequest, "by" | "guard" | "mayRead"> {
   if (request.rights === undefined) return { by: nameAuthor(request) };
   return {
     by: nameAuthor(request),
@@ -86,7 +88,7 @@ function requesterOf(request: Holder): Pick<ChallengeRequest, "by" | "guard" | "
 export const routes: readonly RouteRow[] = [
   route({
     id: "listChallenges",
-    tagOf: challengesTag,
+    tagOf: computeChallengesTag,
     method: "GET",
     role: "read",
     rights: "own",
@@ -94,13 +96,13 @@ export const routes: readonly RouteRow[] = [
     doc: "The records of ACME challenges that are served now.",
     query: noQuery,
     replies: [list("Challenge", "The challenges.")],
-    handle: (acme, _, request) => jsonReply(visible(acme, request)),
+    handle: (acme, _, request) => jsonReply(listVisibleChallenges(acme, request)),
   }),
   route({
     id: "presentChallenge",
     needsMember: true,
     isPassedOn: true,
-    tagOf: challengesTag,
+    tagOf: computeChallengesTag,
     method: "POST",
     role: "operate",
     rights: "own",
@@ -111,14 +113,14 @@ export const routes: readonly RouteRow[] = [
     replies: [one("Challenge", "The record is served."), ...problems],
     handle: async (acme, _, request, { for: duration, ...rest }) => {
       const forMs = parseDuration(duration)!;
-      return replyOf(await acme.add({ ...rest, forMs, ...requesterOf(request) }));
+      return resultToReply(await acme.add({ ...rest, forMs, ...describeRequester(request) }));
     },
   }),
   route({
     id: "cleanupChallenge",
     needsMember: true,
     isPassedOn: true,
-    tagOf: challengesTag,
+    tagOf: computeChallengesTag,
     method: "POST",
     role: "operate",
     rights: "own",
@@ -128,11 +130,11 @@ export const routes: readonly RouteRow[] = [
     body: cleanupBody,
     replies: [one("Challenge", "The record is gone."), ...problems],
     handle: async (acme, _, request, body) =>
-      replyOf(await acme.remove({ ...body, ...requesterOf(request) })),
+      resultToReply(await acme.remove({ ...body, ...describeRequester(request) })),
   }),
 ];
 
-function replyOf(result: ChallengeReply): Reply {
+function resultToReply(result: ChallengeReply): Reply {
   if ("challenge" in result) return jsonReply(result.challenge);
   if (result.outcome === "denied") return problemReply(403, result.refusal);
   const detail = `${result.refusal}.`;

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * ACME challenges: temporary changes of zones that are undone automatically.
+ * Adds, removes and expires the TXT records of ACME challenges.
  *
- * A challenge is a record that is added like any other change, so all servers and secondaries serve
- * it. A row of the store has its end, and the other records that must be removed with it.
+ * The record of a challenge is added like any other change, so all servers and secondaries serve
+ * it. A row of the store holds its expiry, and the other records that must be removed with it.
  *
  * Invariants
- *   A1  The row and the records change in one transaction. So any server may end a challenge, and only
- *       one succeeds.
+ *   A1  The row and the records change in one transaction. So any server may remove an expired
+ *       challenge, and only one succeeds.
  *   A2  A record is removed when its own time is over or a client removes it, independently of
  *       others at the same name. Copies of wildcard records are removed with the last challenge
  *       that needs them. For that, each change reads all challenges of its zone.
@@ -50,9 +50,9 @@ import { zoneScope } from "../../state/store/zone-rows.ts";
 import { type OldChallenges, openOldChallenges } from "./file.ts";
 import { type NoPlace, placeChallenge } from "./place.ts";
 
-/** After a failure to end what is over. Milliseconds. */
+/** The pause after expired challenges could not be removed. Milliseconds. */
 const RETRY_MS = 5000;
-/** A change that meets those of other servers is tried again for so long. Milliseconds. */
+/** A change that conflicts with those of other servers is retried for this long. Milliseconds. */
 const CONFLICTS_MS_MAX = 20_000;
 const POLL_MS = 10;
 
@@ -60,59 +60,70 @@ export interface ChallengeService extends Service {
   list(): readonly ChallengeStatus[];
   /** The records that challenges have added to a zone, with the copies of wildcards. */
   temporary(zone: string): readonly ResourceRecord[];
-  /** Resolves when the record is served, or refused. One that is there gets the new end. */
+  /** Resolves when the record is served, or refused. An existing record gets the new expiry. */
   add(request: ChallengeRequest): Promise<ChallengeReply>;
-  /** Resolves when the record is gone; also if it was before. Takes the name of the certificate, too. */
+  /**
+   * Resolves when the record is gone, even if it was gone before. It also accepts the name of the
+   * certificate.
+   */
   remove(request: Omit<ChallengeRequest, "forMs">): Promise<ChallengeReply>;
 }
 
-interface Challenges {
+interface AcmeState {
   readonly host: Host;
   /** The rows of the store by key, as of `host.store.head()`. */
   readonly rows: Map<string, Challenge>;
   readonly old: OldChallenges;
-  /** Changes of one zone on this server need not meet each other. */
+  /**
+   * Runs the changes of one zone one after the other, so that those of this server do not conflict.
+   */
   readonly inTurn: ReturnType<typeof createTurns>;
-  /** The clock of the cluster is so much ahead of that of this server. */
+  /** How far the clock of the cluster is ahead of this server's. */
   offsetMs: number;
 }
 
-/** Null: another change was faster. */
+/** One attempt at a change, based on the store version `base`. It returns null after a conflict. */
 type Attempt = (base: number) => Promise<ChallengeReply | null>;
 
 export const service = defineService("acme", (host): ChallengeService => {
   const { cluster = null } = host.data.node;
   const isFollower = cluster !== null && "follow" in cluster;
   const old = openOldChallenges(host, isFollower);
-  const c: Challenges = { host, rows: new Map(), old, inTurn: createTurns(), offsetMs: 0 };
-  const all = (): Challenge[] => [
-    ...c.rows.values(),
-    ...old.waiting().filter((one) => !c.rows.has(keyOf(one))),
+  const state: AcmeState = { host, rows: new Map(), old, inTurn: createTurns(), offsetMs: 0 };
+  const listAll = (): Challenge[] => [
+    ...state.rows.values(),
+    ...old.waiting().filter((challenge) => !state.rows.has(keyOf(challenge))),
   ];
-  readRows(c, null);
+
+  readRows(state, null);
   let nextTryAt = 0;
   return {
-    list: () => all().map(statusOf),
-    temporary: (zone) => all().flatMap((one) => (one.zone === zone ? recordsOf(one) : [])),
-    add: (request) => add(c, request).catch(unavailable),
-    remove: (request) => remove(c, request).catch(unavailable),
-    onStore: (changes) => readRows(c, changes),
+    list: () => listAll().map(challengeToStatus),
+    temporary: (zone) =>
+      listAll().flatMap((challenge) => (challenge.zone === zone ? recordsOf(challenge) : [])),
+    add: (request) => addChallenge(state, request).catch(errorToReply),
+    remove: (request) => removeChallenge(state, request).catch(errorToReply),
+    onStore: (changes) => readRows(state, changes),
     onCommand(command) {
-      if (command.kind === "cluster-clock") c.offsetMs = command.offsetMs;
+      if (command.kind === "cluster-clock") state.offsetMs = command.offsetMs;
     },
     tick() {
       if (performance.now() < nextTryAt || !host.configuration.state.isConfigured) return;
-      const over = isFollower ? [] : [...c.rows.values()].filter((one) => isOver(c, one));
-      if (over.length + old.waiting().length === 0) return;
+
+      const expired = isFollower
+        ? []
+        : [...state.rows.values()].filter((challenge) => isExpired(state, challenge));
+      if (expired.length + old.waiting().length === 0) return;
       nextTryAt = Number.POSITIVE_INFINITY;
-      void endAll(c, over).then((isDone) => {
+      void removeExpired(state, expired).then((isDone) => {
         nextTryAt = isDone ? 0 : performance.now() + RETRY_MS;
       });
     },
   };
 });
 
-function readRows({ host, rows }: Challenges, changes: StoreChanges): void {
+/** Applies changes of the store to `rows`. With null it reads all rows again. */
+function readRows({ host, rows }: AcmeState, changes: StoreChanges): void {
   if (changes === null) rows.clear();
   try {
     for (const { scope, key, value } of changes ?? host.store.reader.list(CHALLENGE_SCOPE)) {
@@ -126,55 +137,75 @@ function readRows({ host, rows }: Challenges, changes: StoreChanges): void {
   }
 }
 
-async function add(c: Challenges, request: ChallengeRequest): Promise<ChallengeReply> {
+async function addChallenge(state: AcmeState, request: ChallengeRequest): Promise<ChallengeReply> {
   const { fqdn, value, forMs, by } = request;
-  const first = placeOf(c, fqdn, request);
-  if ("refusal" in first) return first;
-  const denied = denialOf(request, challengeOf(first, value, ""));
+  const initialPlace = findPlace(state, fqdn, request);
+  if ("refusal" in initialPlace) return initialPlace;
+  const denied = checkRights(request, challengeOf(initialPlace, value, ""));
   if (denied !== null) return denied;
-  return untilDecided(c, first.zone, async (base) => {
-    // Others had their turn since it was looked up.
-    const place = placeOf(c, fqdn, request);
+
+  return retryOnConflict(state, initialPlace.zone, async (base) => {
+    // Other changes may have run since the first lookup, so the place is looked up again.
+    const place = findPlace(state, fqdn, request);
     if ("refusal" in place) return place;
-    const made = challengeOf(place, value, new Date(unixNow(c) + forMs).toISOString());
-    const deniedNow = denialOf(request, made);
+
+    const newChallenge = challengeOf(
+      place,
+      value,
+      new Date(readClusterTimeMs(state) + forMs).toISOString(),
+    );
+    const deniedNow = checkRights(request, newChallenge);
     if (deniedNow !== null) return deniedNow;
-    const before = c.rows.get(keyOf(made));
-    const full = before === undefined ? whyFull([...c.rows.values()], made.zone) : null;
-    if (full !== null) return { refusal: full, outcome: "unavailable" };
-    const challenge = { ...made, beside: [...(before?.beside ?? []), ...made.beside] };
+
+    const existing = state.rows.get(keyOf(newChallenge));
+    const limitReason =
+      existing === undefined ? whyFull([...state.rows.values()], newChallenge.zone) : null;
+    if (limitReason !== null) return { refusal: limitReason, outcome: "unavailable" };
+
+    const challenge = {
+      ...newChallenge,
+      beside: [...(existing?.beside ?? []), ...newChallenge.beside],
+    };
     const writes = [putChallenge(challenge)];
-    return change(c, challenge, { base, by, writes, records: recordsOf(challenge) });
+    return commitChange(state, challenge, { base, by, writes, records: recordsOf(challenge) });
   });
 }
 
-async function remove(
-  c: Challenges,
+async function removeChallenge(
+  state: AcmeState,
   request: Omit<ChallengeRequest, "forMs">,
 ): Promise<ChallengeReply> {
   const { fqdn, value, by } = request;
-  const now = new Date(unixNow(c)).toISOString();
-  const asked = [fqdn, otherForm(fqdn)].map((name) => {
-    const place = placeOf(c, name, request);
+  const now = new Date(readClusterTimeMs(state)).toISOString();
+  const candidates = [fqdn, toggleChallengeLabel(fqdn)].map((name) => {
+    const place = findPlace(state, name, request);
     return "refusal" in place ? place : challengeOf(place, value, now);
   });
-  const keys = asked.flatMap((one) => ("refusal" in one ? [] : keyOf(one)));
-  if (keys.length > 0) await catchUp(c);
-  if (c.old.waiting().some((one) => keys.includes(keyOf(one)))) {
-    return unavailable(
+
+  const keys = candidates.flatMap((candidate) => ("refusal" in candidate ? [] : keyOf(candidate)));
+  if (keys.length > 0) await catchUp(state);
+  if (state.old.waiting().some((challenge) => keys.includes(keyOf(challenge)))) {
+    return errorToReply(
       new Error(
         "the zone's journal from an earlier version is not moved into the store yet: try again",
       ),
     );
   }
-  const isAllowed = (one: Challenge | NoPlace): boolean =>
-    "refusal" in one || !denialOf(request, one);
-  const one =
-    keys.map((key) => c.rows.get(key)).find(Boolean) ?? asked.find(isAllowed) ?? asked[0]!;
-  return "refusal" in one ? one : (denialOf(request, one) ?? end(c, one, by, () => true));
+
+  // A stored challenge comes first. Without one, the reply uses a form of the name that the caller
+  // may write.
+  const isAllowed = (candidate: Challenge | NoPlace): boolean =>
+    "refusal" in candidate || !checkRights(request, candidate);
+  const chosen =
+    keys.map((key) => state.rows.get(key)).find(Boolean) ??
+    candidates.find(isAllowed) ??
+    candidates[0]!;
+  return "refusal" in chosen
+    ? chosen
+    : (checkRights(request, chosen) ?? endChallenge(state, chosen, by, () => true));
 }
 
-function denialOf(
+function checkRights(
   { guard }: Pick<ChallengeRequest, "guard">,
   challenge: Challenge,
 ): ChallengeReply | null {
@@ -182,46 +213,58 @@ function denialOf(
   return refusal === null ? null : { refusal, outcome: "denied" };
 }
 
-/** False if something is left. */
-async function endAll(c: Challenges, over: readonly Challenge[]): Promise<boolean> {
-  await c.old.takeOver();
-  // It may have got a new end meanwhile.
-  const ends = over.map((one) =>
-    end(c, one, "its end", (now) => isOver(c, now)).catch(unavailable),
+/** Migrates old challenges, and removes the expired ones. Returns false if any work is left. */
+async function removeExpired(state: AcmeState, expired: readonly Challenge[]): Promise<boolean> {
+  await state.old.takeOver();
+  // The expiry is checked again, because the challenge may have been renewed meanwhile.
+  const removals = expired.map((challenge) =>
+    endChallenge(state, challenge, "its end", (current) => isExpired(state, current)).catch(
+      errorToReply,
+    ),
   );
-  const replies = await Promise.all(ends);
-  return c.old.waiting().length === 0 && replies.every((one) => "challenge" in one);
+  const replies = await Promise.all(removals);
+  return state.old.waiting().length === 0 && replies.every((reply) => "challenge" in reply);
 }
 
-function end(
-  c: Challenges,
-  asked: Challenge,
+/** Removes the records and the row of a challenge, if it still exists and `isDue` accepts it. */
+function endChallenge(
+  state: AcmeState,
+  target: Challenge,
   by: string,
   isDue: (challenge: Challenge) => boolean,
 ): Promise<ChallengeReply> {
-  const missing = { challenge: { ...statusOf(asked), missing: true } } as const;
-  return untilDecided(c, asked.zone, async (base) => {
-    const challenge = c.rows.get(keyOf(asked));
+  const missing = { challenge: { ...challengeToStatus(target), missing: true } } as const;
+  return retryOnConflict(state, target.zone, async (base) => {
+    const challenge = state.rows.get(keyOf(target));
     if (challenge === undefined || !isDue(challenge)) return missing;
-    const others = [...c.rows.values()].filter(
-      (one) => one !== challenge && one.zone === asked.zone,
+
+    const others = [...state.rows.values()].filter(
+      (other) => other !== challenge && other.zone === target.zone,
     );
-    const reply = await change(c, challenge, { base, by, ...endingOf(challenge, others) });
+    const reply = await commitChange(state, challenge, {
+      base,
+      by,
+      ...endingOf(challenge, others),
+    });
     if (reply === null || "challenge" in reply || reply.outcome !== "refused") return reply;
-    const fields = { ...statusOf(challenge), reason: reply.refusal };
-    c.host.log.warn(fields, "the record of a challenge cannot be removed");
-    return forget(c, challenge);
+
+    const fields = { ...challengeToStatus(challenge), reason: reply.refusal };
+    state.host.log.warn(fields, "the record of a challenge cannot be removed");
+    return deleteRowOnly(state, challenge);
   });
 }
 
-/** For a zone that is gone or takes no changes. The revision shows that other servers see it so too. */
-async function forget({ host }: Challenges, challenge: Challenge): Promise<ChallengeReply> {
+/**
+ * Deletes only the row, for a zone that is gone or accepts no changes. In a cluster the transaction
+ * requires this server's revision, so that the other servers agree on that state of the zone.
+ */
+async function deleteRowOnly({ host }: AcmeState, challenge: Challenge): Promise<ChallengeReply> {
   const { revision = 0 } = host.configuration.state.loaded;
-  const own = { reads: [], writes: [deleteChallenge(challenge)] };
-  const transaction = host.data.node.cluster ? { ...own, revision } : own;
+  const deletion = { reads: [], writes: [deleteChallenge(challenge)] };
+  const transaction = host.data.node.cluster ? { ...deletion, revision } : deletion;
   const result = await host.store.commit(() => ({ transaction }));
   if (result.kind === "unavailable") throw new Error(result.reason);
-  return { challenge: statusOf(challenge) };
+  return { challenge: challengeToStatus(challenge) };
 }
 
 interface Change {
@@ -231,9 +274,12 @@ interface Change {
   readonly writes: readonly Write[];
 }
 
-/** A1, A2. */
-async function change(
-  { host }: Challenges,
+/**
+ * Changes the records and the row in one transaction (A1), which reads all challenges of the zone
+ * (A2). Returns null after a conflict.
+ */
+async function commitChange(
+  { host }: AcmeState,
   challenge: Challenge,
   { base, by, records, writes }: Change,
 ): ReturnType<Attempt> {
@@ -241,26 +287,36 @@ async function change(
   const also = { base, reads: [{ scope: CHALLENGE_SCOPE, prefix: zoneKeys(zone) }], writes };
   const result = await host.transfer.change(zone, { serial: null, sets: [], records, by, also });
   host.store.poll();
+
   const { outcome, reason, isOutdated, unserved = [] } = result;
   if (outcome !== "done") return isOutdated ? null : { refusal: reason, outcome };
+
   const warnings = await host.rollout.losses(zone, () => changedTypes(result), true);
-  const more = {
+  const extraFields = {
     ...(unserved.length > 0 && listAbsent(unserved)),
     ...(warnings.length > 0 && { warnings }),
   };
-  return { challenge: { ...statusOf(challenge), ...more } };
+  return { challenge: { ...challengeToStatus(challenge), ...extraFields } };
 }
 
-function untilDecided(c: Challenges, zone: string, attempt: Attempt): Promise<ChallengeReply> {
-  const { services } = c.host;
-  return c.inTurn(zone, async () => {
-    const until = performance.now() + CONFLICTS_MS_MAX;
+/** Repeats `attempt` until it does not conflict, each time on the latest version of the store. */
+function retryOnConflict(
+  state: AcmeState,
+  zone: string,
+  attempt: Attempt,
+): Promise<ChallengeReply> {
+  const { services } = state.host;
+  return state.inTurn(zone, async () => {
+    const deadline = performance.now() + CONFLICTS_MS_MAX;
     for await (const _ of attempts({ ms: CONFLICTS_MS_MAX })) {
-      const version = await catchUp(c);
-      // The place of a challenge is read from the table, which must have what those rows have added.
+      const version = await catchUp(state);
+      // The place of a challenge is read from the table, so the table must first serve that version
+      // of the zone.
       const made = { version, scopes: [zoneScope(zone)] };
-      const lags = (): boolean => !servingOf({ version, lagging: services.storeLags() }, made);
-      while (lags() && performance.now() < until) await pause(POLL_MS);
+      const isTableBehind = (): boolean =>
+        !servingOf({ version, lagging: services.storeLags() }, made);
+      while (isTableBehind() && performance.now() < deadline) await pause(POLL_MS);
+
       const reply = await attempt(version);
       if (reply !== null) return reply;
     }
@@ -268,8 +324,10 @@ function untilDecided(c: Challenges, zone: string, attempt: Attempt): Promise<Ch
   });
 }
 
-/** Brings `rows` up to all that was acknowledged, and gives that version. */
-async function catchUp({ host, old }: Challenges): Promise<number> {
+/**
+ * Brings `rows` up to date with all acknowledged changes, and returns that version of the store.
+ */
+async function catchUp({ host, old }: AcmeState): Promise<number> {
   await host.transfer.store({ method: "confirm" });
   await old.takeOver();
   host.store.poll();
@@ -277,11 +335,11 @@ async function catchUp({ host, old }: Challenges): Promise<number> {
 }
 
 /**
- * A CNAME in any zone may lead to a name that the caller may write. In every other case, its reply must not
- * depend on the zones that it may not read.
+ * Finds the place for a challenge. A CNAME in any zone may lead to a name that the caller may
+ * write. In every other case, the reply must not depend on the zones that the caller may not read.
  */
-function placeOf(
-  { host: { memory } }: Challenges,
+function findPlace(
+  { host: { memory } }: AcmeState,
   fqdn: string,
   { guard, mayRead }: Pick<ChallengeRequest, "guard" | "mayRead">,
 ): ChallengePlace | NoPlace {
@@ -295,22 +353,24 @@ function placeOf(
 }
 
 /**
- * People name a challenge by the name of its certificate, by that of its record, or by where a CNAME
- * has led. A value belongs to one challenge alone, so that none of another name is met by mistake.
+ * Adds or removes the label `_acme-challenge`. Users name a challenge by its certificate, by its
+ * record, or by the target of a CNAME, so both forms are tried. A value belongs to only one
+ * challenge, so this cannot remove that of another name.
  */
-function otherForm(fqdn: string): string {
+function toggleChallengeLabel(fqdn: string): string {
   const bare = fqdn.replace(CHALLENGE_LABEL, "");
   return bare === fqdn ? challengeName(fqdn) : bare;
 }
 
-const unixNow = ({ offsetMs }: Challenges): number => Date.now() + offsetMs;
+const readClusterTimeMs = ({ offsetMs }: AcmeState): number => Date.now() + offsetMs;
 
-const isOver = (c: Challenges, { until }: Challenge): boolean => Date.parse(until) <= unixNow(c);
+const isExpired = (state: AcmeState, { until }: Challenge): boolean =>
+  Date.parse(until) <= readClusterTimeMs(state);
 
-function unavailable(error: unknown): ChallengeReply {
+function errorToReply(error: unknown): ChallengeReply {
   return { refusal: reasonOf(error), outcome: "unavailable" };
 }
 
-function statusOf({ name, zone, value, until }: Challenge): ChallengeStatus {
+function challengeToStatus({ name, zone, value, until }: Challenge): ChallengeStatus {
   return { name, zone, value, until };
 }
