@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The targets of ALIAS records for the operator: status of a zone, warnings, transitions and metrics. */
+/**
+ * Reports the state of ALIAS targets to the operator: in the status of a zone, as warnings and
+ * symptoms, in the list of state transitions, and as metrics.
+ */
 
 import { aliasOf } from "../../base/common/alias-id.ts";
 import type { Aliases } from "../../reconciler/jobs/aliases.ts";
@@ -16,14 +19,15 @@ export interface Report
   extends Required<
     Pick<Service, "metrics" | "warnings" | "symptoms" | "zonePart" | "zoneTrouble">
   > {
+  /** Records a transition for each target whose state has changed since the last call. */
   noteChanges(): void;
-  /** Those that no zone of this server answers. */
+  /** Lists the targets that no zone of this server answers. */
   targets(): readonly Ranked<AliasStatus>[];
 }
 
 /** From good to bad. */
 const STATES: readonly State[] = ["ok", "waiting", "stale", "failed"];
-/** A dead resolver concerns thousands of targets at once. */
+/** The most targets that a warning names. A dead resolver affects thousands of targets at once. */
 const NAMED_MAX = 5;
 const TRANSITIONS_MAX = 20;
 
@@ -31,13 +35,16 @@ export function createReport(
   { transitions }: Pick<Host, "transitions">,
   aliases: Pick<Aliases, "resolved" | "zones">,
 ): Report {
-  let seen = aliases.resolved();
-  let targets = worstByTarget(seen);
+  let lastResolved = aliases.resolved();
+  let targets = findWorstByTarget(lastResolved);
+
   const noteChanges = (): void => {
-    if (seen === aliases.resolved()) return;
+    if (lastResolved === aliases.resolved()) return;
+
     const before = targets;
-    seen = aliases.resolved();
-    targets = worstByTarget(seen);
+    lastResolved = aliases.resolved();
+    targets = findWorstByTarget(lastResolved);
+
     const changes = targets.entries().flatMap(([target, { state: to, notes }]) => {
       const from = before.get(target)?.state ?? "waiting";
       if (from === to || (from === "waiting" && to === "ok")) return [];
@@ -49,20 +56,27 @@ export function createReport(
       transitions.record({ atMs: Date.now(), kind: "server", ...change });
     }
   };
-  const inState = (state: State) => [...targets].filter(([, one]) => one.state === state);
+
+  const listInState = (state: State) =>
+    [...targets].filter(([, resolved]) => resolved.state === state);
   return {
     noteChanges,
-    targets: () => outsideTargets(aliases.resolved()),
+    targets: () => listOutsideTargets(aliases.resolved()),
     zonePart(apex) {
       const ids = aliases.zones.get(apex);
-      return ids ? { aliases: ids.flatMap((id) => statusOf(id, aliases.resolved().get(id))) } : {};
+      return ids
+        ? { aliases: ids.flatMap((id) => describeAlias(id, aliases.resolved().get(id))) }
+        : {};
     },
     zoneTrouble(apex) {
       const ids = aliases.zones.get(apex);
       if (ids === undefined) return null;
-      const find = (state: State) => ids.find((id) => aliases.resolved().get(id)?.state === state);
-      const id = find("failed") ?? find("stale");
+
+      const findInState = (state: State) =>
+        ids.find((id) => aliases.resolved().get(id)?.state === state);
+      const id = findInState("failed") ?? findInState("stale");
       if (id === undefined) return null;
+
       const { state, notes } = aliases.resolved().get(id)!;
       const answer = state === "failed" ? "SERVFAIL" : "old addresses";
       const text = `an ALIAS record is answered with ${answer}: ${notes[0] ?? aliasOf(id)!.target}`;
@@ -71,64 +85,85 @@ export function createReport(
     warnings() {
       noteChanges();
       return [
-        ...warning(inState("failed"), "are answered with SERVFAIL"),
-        ...warning(inState("stale"), "are answered with their last addresses"),
+        ...formatWarning(listInState("failed"), "are answered with SERVFAIL"),
+        ...formatWarning(listInState("stale"), "are answered with their last addresses"),
       ];
     },
     *symptoms() {
       noteChanges();
       for (const state of ["failed", "stale"] as const) {
-        const bad = new Map(inState(state));
-        for (const [subject, ids] of bad.size === 0 ? [] : aliases.zones) {
-          const own = new Set(ids.map((id) => aliasOf(id)!.target).filter((one) => bad.has(one)));
-          const details = Array.from(own, (target) => `${target}: ${bad.get(target)!.notes[0]}`);
-          if (own.size > 0) yield { kind: `alias-${state}`, subject, details };
+        const affected = new Map(listInState(state));
+        for (const [subject, ids] of affected.size === 0 ? [] : aliases.zones) {
+          const zoneTargets = new Set(
+            ids.map((id) => aliasOf(id)!.target).filter((target) => affected.has(target)),
+          );
+          const details = Array.from(
+            zoneTargets,
+            (target) => `${target}: ${affected.get(target)!.notes[0]}`,
+          );
+          if (zoneTargets.size > 0) yield { kind: `alias-${state}`, subject, details };
         }
       }
     },
     metrics() {
       noteChanges();
       if (targets.size === 0) return [];
-      const samples = STATES.map((state) => ({ labels: { state }, value: inState(state).length }));
+      const samples = STATES.map((state) => ({
+        labels: { state },
+        value: listInState(state).length,
+      }));
       return [family("azimuth_alias_targets", samples)];
     },
   };
 }
 
-/** Records with other TTLs or regions have the same target: the worst stands for all. */
-function outsideTargets(resolved: ReadonlyMap<string, Resolved>): readonly Ranked<AliasStatus>[] {
+/**
+ * Lists the remote and broken targets, one for each name and type. Records with different TTLs or
+ * regions can share a target, and then the worst state is shown.
+ */
+function listOutsideTargets(
+  resolved: ReadonlyMap<string, Resolved>,
+): readonly Ranked<AliasStatus>[] {
   const rows = new Map<string, Ranked<AliasStatus>>();
-  for (const [key, one] of resolved) {
-    if (one.kind !== "remote" && one.kind !== "broken") continue;
+  for (const [key, result] of resolved) {
+    if (result.kind !== "remote" && result.kind !== "broken") continue;
+
     const { target, type } = aliasOf(key)!;
-    const [id, rank] = [`${target} ${type}`, STATES.length - STATES.indexOf(one.state)];
+    const [id, rank] = [`${target} ${type}`, STATES.length - STATES.indexOf(result.state)];
     if (rank >= (rows.get(id)?.rank ?? Number.POSITIVE_INFINITY)) continue;
-    rows.set(id, { id, rank, words: () => target, document: () => statusOf(key, one)[0]! });
+    rows.set(id, { id, rank, words: () => target, document: () => describeAlias(key, result)[0]! });
   }
   return [...rows.values()];
 }
 
-function worstByTarget(resolved: ReadonlyMap<string, Resolved>): ReadonlyMap<string, Resolved> {
+function findWorstByTarget(resolved: ReadonlyMap<string, Resolved>): ReadonlyMap<string, Resolved> {
   const worst = new Map<string, Resolved>();
-  for (const [id, one] of resolved) {
+  for (const [id, result] of resolved) {
     const { target } = aliasOf(id)!;
-    const known = worst.get(target);
-    if (!known || STATES.indexOf(one.state) > STATES.indexOf(known.state)) worst.set(target, one);
+    const worstSoFar = worst.get(target);
+    if (!worstSoFar || STATES.indexOf(result.state) > STATES.indexOf(worstSoFar.state))
+      worst.set(target, result);
   }
   return worst;
 }
 
-function warning(targets: readonly (readonly [string, Resolved])[], what: string): string[] {
+function formatWarning(
+  targets: readonly (readonly [string, Resolved])[],
+  consequence: string,
+): string[] {
   if (targets.length === 0) return [];
   const named = targets.slice(0, NAMED_MAX).map(([name, { notes }]) => `${name} (${notes[0]})`);
   const more = targets.length - named.length;
   return [
-    `ALIAS records ${what}: ${named.join(", ")}${more > 0 ? `, and ${more} more targets` : ""}`,
+    `ALIAS records ${consequence}: ${named.join(", ")}${more > 0 ? `, and ${more} more targets` : ""}`,
   ];
 }
 
-/** Nothing while the version of the zone that has the record waits for its first answer. */
-function statusOf(id: string, resolved: Resolved | undefined): readonly AliasStatus[] {
+/**
+ * Describes one ALIAS. The list is empty while the zone version with this record waits for the
+ * first lookup.
+ */
+function describeAlias(id: string, resolved: Resolved | undefined): readonly AliasStatus[] {
   if (resolved === undefined) return [];
   const { target, type } = aliasOf(id)!;
   const { kind, state, ttlSecs, answers, policy = null, notes } = resolved;

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Raises the serial of an unsigned zone when transfers get other addresses without an edit: for its ALIAS records, and
- * for flattened names by host names, sources, drains and schedules. A signer does that by itself (src/serving/sign/windows.ts).
+ * Raises the serial of an unsigned zone when its transfers would contain other addresses although
+ * no record was edited, so that secondaries fetch it again. Transfers contain ALIAS records and
+ * steered names flattened into fixed addresses. Those change with the lookups of ALIAS targets and
+ * host names, with sources of endpoints, and with drains and schedules. For a signed zone the
+ * signer raises the serial (src/serving/sign/windows.ts).
  *
- * The serial is raised in the store, so it is the same on all servers. A row beside it has a digest of the
- * addresses that it stands for: no change is missed across a restart or a change of the leader.
+ * The serial is raised in the store, so it is the same on all servers. A row beside it has a digest
+ * of the addresses that belong to this serial, so no change is missed across a restart or a change
+ * of the leader.
  */
 
 import { indexById } from "../../base/common/remembered.ts";
@@ -29,28 +33,35 @@ export interface Serials {
 }
 
 const SCOPE = "alias-serials";
-/** Changes that are under way at a time. */
+/** The most serials being raised at once. */
 const RUNNING_MAX = 64;
-/** Between two walks over the zones, and before a failed change is repeated. Milliseconds. */
+/**
+ * The pause between two walks over the zones, and before a failed change is repeated. Milliseconds.
+ */
 const WALK_MS = 1000;
-/** The digest of a zone that has nothing from outside and no drained endpoint. It needs no row. */
-const AS_WRITTEN = "";
+/**
+ * The digest of a zone without ALIAS records, looked-up addresses and drained endpoints. It needs
+ * no row.
+ */
+const EMPTY_DIGEST = "";
 
 export function createSerials(host: Host, aliases: Aliases, isWriter: () => boolean): Serials {
   const { core, signing, last } = host.loop;
-  /** By apex: what its row is known to have. */
-  const written = new Map<string, string>();
+  /** The digest that each zone's row is known to have, by apex. */
+  const storedDigests = new Map<string, string>();
+  // The new digests that wait to be stored, by apex.
   const queue = new Map<string, string>();
-  let [walked, walkAt, running] = [-1, 0, 0];
+  // `walkedPublication` is the number of publications at the last walk; −1 forces another walk.
+  let [walkedPublication, walkAt, running] = [-1, 0, 0];
   /** The configuration of the last walk. A drain in it changes transfers without a publication. */
   let walkedState: DesiredState | null = null;
 
-  const work = async (): Promise<void> => {
+  const drainQueue = async (): Promise<void> => {
     running += 1;
     for (const [apex, digest] of queue) {
       queue.delete(apex);
-      if (await raise(host, apex, digest).catch(() => false)) written.set(apex, digest);
-      else walked = -1;
+      if (await raiseSerial(host, apex, digest).catch(() => false)) storedDigests.set(apex, digest);
+      else walkedPublication = -1;
     }
     running -= 1;
   };
@@ -61,6 +72,7 @@ export function createSerials(host: Host, aliases: Aliases, isWriter: () => bool
     new Set([...aliases.zones.keys(), ...flattened(served(core).desired.zones).keys()]);
 
   let orders = NO_ORDERS;
+  // Follows the orders: the drains and other forced states that take endpoints out of transfers.
   const followOrders = (): void => {
     const next = listOrders(core.desired.pops, host.loop.followedStates());
     const isSame = next === orders || sameValue([...next], [...orders]);
@@ -74,20 +86,22 @@ export function createSerials(host: Host, aliases: Aliases, isWriter: () => bool
         .filter((apex) => signing.factsOf(apex) !== null),
     );
     // The other servers get this time to follow, so that none sends the old records with the new serial.
-    [walked, walkAt] = [-1, host.now() + WALK_MS];
+    [walkedPublication, walkAt] = [-1, host.now() + WALK_MS];
   };
 
-  const walk = (): void => {
-    const digestOf = createDigests(served(core).desired, orders, aliases);
+  // Queues each primary zone that allows transfers, and whose digest differs from the stored one.
+  const walkZones = (): void => {
+    const computeDigest = createZoneDigester(served(core).desired, orders, aliases);
     const apexes = listApexes();
-    for (const apex of written.keys()) if (!apexes.has(apex)) written.delete(apex);
+    for (const apex of storedDigests.keys()) if (!apexes.has(apex)) storedDigests.delete(apex);
+
     for (const apex of apexes) {
       const record = core.zones.get(apex);
       if (!record?.inForce || record.zone.transfer.allowTransfer.length === 0) continue;
       if (!isPrimary(record.zone)) continue;
 
-      const digest = record.waiting === null ? digestOf(record.zone) : null;
-      if (digest === null || digest === written.get(apex)) continue;
+      const digest = record.waiting === null ? computeDigest(record.zone) : null;
+      if (digest === null || digest === storedDigests.get(apex)) continue;
       if (signing.factsOf(apex)?.windows.length) continue;
       queue.set(apex, digest);
     }
@@ -98,19 +112,20 @@ export function createSerials(host: Host, aliases: Aliases, isWriter: () => bool
       const isIdle = aliases.zones.size + flattened(served(core).desired.zones).size === 0;
       if (!isIdle) followOrders();
       if (isIdle || !isWriter()) {
-        walked = -1;
+        walkedPublication = -1;
         walkedState = null;
-        written.clear();
+        storedDigests.clear();
         return queue.clear();
       }
+
       const now = host.now();
       const { desired } = served(core);
-      const isUnchanged = walked === last.publications && walkedState === desired;
+      const isUnchanged = walkedPublication === last.publications && walkedState === desired;
       if (running > 0 || now < walkAt || isUnchanged || core.policies.size === 0) return;
 
-      [walked, walkedState, walkAt] = [last.publications, desired, now + WALK_MS];
-      walk();
-      while (running < RUNNING_MAX && queue.size > 0) void work();
+      [walkedPublication, walkedState, walkAt] = [last.publications, desired, now + WALK_MS];
+      walkZones();
+      while (running < RUNNING_MAX && queue.size > 0) void drainQueue();
     },
     rowsOfDeletion(apex) {
       const key = { scope: SCOPE, key: apex };
@@ -120,13 +135,14 @@ export function createSerials(host: Host, aliases: Aliases, isWriter: () => bool
   };
 }
 
-function isFromOutside({ discover, endpoints }: Pool): boolean {
+/** Whether the pool gets addresses from a source of endpoints or from the lookup of host names. */
+function hasDiscoveredAddresses({ discover, endpoints }: Pool): boolean {
   return discover !== undefined || endpoints.some(({ host }) => host !== undefined);
 }
 
 const zonePolicies = new WeakMap<Zone, readonly string[]>();
 
-function flattenedPolicies(zone: Zone): readonly string[] {
+function listFlattenedPolicies(zone: Zone): readonly string[] {
   if (!zonePolicies.has(zone)) {
     const names = isFlattened(zone) ? namesIn(zone.steered).map(({ policy }) => policy) : [];
     zonePolicies.set(zone, [...new Set(names)].sort());
@@ -134,62 +150,76 @@ function flattenedPolicies(zone: Zone): readonly string[] {
   return zonePolicies.get(zone)!;
 }
 
-/** The function gives null for a zone that awaits the first answer for an ALIAS. */
-function createDigests(state: DesiredState, orders: Orders, aliases: Aliases) {
+/**
+ * Returns a function that computes the digest of a zone's changing addresses. That function returns
+ * null while the zone waits for the first lookup of an ALIAS.
+ */
+function createZoneDigester(state: DesiredState, orders: Orders, aliases: Aliases) {
   const records = transferredAliases(state, orders);
-  const outsideOf = createOutside(state);
+  const digestDiscovered = createDiscoveryDigester(state);
   const listWithheld = (id: string): readonly string[] =>
     choiceOf({ pools: state.pools, orders }, indexById(state.policies), id).listWithheld();
-  const known = new Map<string, string | null>();
+
+  const cache = new Map<string, string | null>();
   return (zone: Zone): string | null => {
-    const [ids, policies] = [aliases.zones.get(zone.apex) ?? [], flattenedPolicies(zone)];
+    const [ids, policies] = [aliases.zones.get(zone.apex) ?? [], listFlattenedPolicies(zone)];
     const key = [...ids, ...policies].join(" ");
-    if (!known.has(key)) {
-      const isEarly = ids.some((id) => aliases.resolved().get(id)?.state === "waiting");
-      const sets = [
+    if (!cache.has(key)) {
+      const isWaiting = ids.some((id) => aliases.resolved().get(id)?.state === "waiting");
+      const parts = [
         ...ids.toSorted().map((id) => records.get(id) ?? null),
-        ...policies.flatMap(outsideOf),
+        ...policies.flatMap(digestDiscovered),
         ...policies.flatMap(listWithheld),
       ];
-      const digest = sets.length === 0 ? AS_WRITTEN : textDigest(sets);
-      known.set(key, isEarly ? null : digest);
+      const digest = parts.length === 0 ? EMPTY_DIGEST : textDigest(parts);
+      cache.set(key, isWaiting ? null : digest);
     }
-    return known.get(key)!;
+    return cache.get(key)!;
   };
 }
 
-/** The function gives a digest of what a policy has from outside; none if it can have nothing. */
-function createOutside(state: DesiredState): (policy: string) => readonly string[] {
-  const pools = state.pools.filter(isFromOutside);
+/**
+ * Returns a function that computes the digest of the addresses and records in a policy's pools with
+ * discovered addresses. Its result is a list of that one digest, or empty if the policy has no such
+ * pool.
+ */
+function createDiscoveryDigester(state: DesiredState): (policy: string) => readonly string[] {
+  const pools = state.pools.filter(hasDiscoveredAddresses);
   const byId = new Map(state.policies.map((policy) => [policy.id, policy]));
-  const known = new Map<string, readonly string[]>();
-  const digestOf = (id: string): readonly string[] => {
+  const cache = new Map<string, readonly string[]>();
+
+  const computeDigest = (id: string): readonly string[] => {
     const policy = byId.get(id);
     const reached = policy && reachOf(policy, byId).pools;
-    const own = pools.filter((pool) => reached?.has(pool.id));
-    const sent = own
+    const policyPools = pools.filter((pool) => reached?.has(pool.id));
+    const values = policyPools
       .flatMap(({ endpoints }) => endpoints)
       .flatMap(({ v4, v6, records = [] }) =>
-        [v4 ?? [], v6 ?? [], ...records.map((one) => one.data)].flat(),
+        [v4 ?? [], v6 ?? [], ...records.map((record) => record.data)].flat(),
       );
-    return own.length === 0 ? [] : [textDigest([...new Set(sent)].sort())];
+    return policyPools.length === 0 ? [] : [textDigest([...new Set(values)].sort())];
   };
+
   return (id) => {
-    if (!known.has(id)) known.set(id, digestOf(id));
-    return known.get(id)!;
+    if (!cache.has(id)) cache.set(id, computeDigest(id));
+    return cache.get(id)!;
   };
 }
 
-/** False if it is to be tried again. */
-async function raise({ store, loop, transfer }: Host, apex: string, digest: string) {
+/**
+ * Stores a new digest, and raises the zone's serial in the same transaction. Returns false if that
+ * must be tried again.
+ */
+async function raiseSerial({ store, loop, transfer }: Host, apex: string, digest: string) {
   const key = { scope: SCOPE, key: apex };
   const base = store.reader.head().version;
   const stored = store.reader.get(key)?.value;
-  if ((stored ? new TextDecoder().decode(stored) : AS_WRITTEN) === digest) return true;
+  if ((stored ? new TextDecoder().decode(stored) : EMPTY_DIGEST) === digest) return true;
 
-  const value = digest === AS_WRITTEN ? null : new TextEncoder().encode(digest);
+  const value = digest === EMPTY_DIGEST ? null : new TextEncoder().encode(digest);
   const serialAbove = loop.signing.sourceSerial(apex);
   if (serialAbove === null) return true;
+
   const also = { base, reads: [key], writes: [{ kind: "put", ...key, value } as const] };
   const change = { serial: null, sets: [], records: [], by: "lookups", serialAbove, also };
   const { outcome, isSaved = false } = await transfer.change(apex, change);

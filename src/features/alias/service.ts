@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the hidden policies of ALIAS records in the desired state, and reports on their targets. The
- * lookups are made and stored by the feature `discovery`.
+ * The service for ALIAS records. Each one is answered by a hidden policy, a steering policy that is
+ * generated from the addresses of its target. This service keeps those policies in the desired
+ * state, and reports on the targets. The feature `discovery` makes and stores the lookups.
  */
 
 import { createAliases } from "../../reconciler/jobs/aliases.ts";
@@ -19,8 +20,12 @@ export const service = defineService("alias", (host: Host): Service & Pick<Repor
   const aliases = createAliases(core, () => loop.publisher.image);
   const report = createReport(host, aliases);
   const serials = createSerials(host, aliases, discovery.isWriter);
-  /** A reader of the desired state has taken a change that the core has not got. */
+  /**
+   * The policies were outdated when the desired state was last built, and that state has not been
+   * applied to the core yet.
+   */
   let isUnapplied = false;
+  // A call of `followChangedZones` is queued.
   let isDue = false;
 
   discovery.use((state, find) => {
@@ -29,32 +34,40 @@ export const service = defineService("alias", (host: Host): Service & Pick<Repor
     return aliases.expand(state, { find, failureOf, nowMs: Date.now() });
   });
 
-  const check = (isAwaited = false): void => {
+  const refreshIfOutdated = (isAwaited = false): void => {
     if (!configuration.state.isConfigured) return;
     if (aliases.isOutdated(Date.now()) || isUnapplied) discovery.refresh(isAwaited);
   };
 
-  /** By apex: zones with a changed target, and the first version of the store that its ALIAS records lack. */
+  /**
+   * The zones with a changed ALIAS target whose ALIAS records are not served with the change yet.
+   * The value is the first version of the store that they lack.
+   */
   const unfollowed = new Map<string, number>();
+  // The same for the zones that have changed since the last call of `followChangedZones`.
   let changed = new Map<string, number>();
 
-  const follow = (): void => {
+  const followChangedZones = (): void => {
     const [zones, before] = [changed, aliases.resolved()];
     [isDue, changed] = [false, new Map()];
-    // Of many zones the last one, or a tick, calls for it. The reply to a change does not wait for that.
-    if (core.zones.compiling.size === 0 || zones.size > 0) check(zones.size > 0);
+    // While many zones are compiled, the refresh is left to the last one, or to a tick. A changed
+    // target is followed at once, because the reply to its change waits for that.
+    if (core.zones.compiling.size === 0 || zones.size > 0) refreshIfOutdated(zones.size > 0);
+
     const after = aliases.resolved();
-    if (after === before || after.entries().every(([id, one]) => before.get(id) === one)) return;
+    if (after === before || after.entries().every(([id, resolved]) => before.get(id) === resolved))
+      return;
     for (const [apex, since] of zones) unfollowed.set(apex, unfollowed.get(apex) ?? since);
   };
 
   loop.watchZones((apex, policies) => {
     const basis = aliases.isPassed(apex) && loop.rows.served(apex);
     if (basis) changed.set(apex, basis.version + 1);
+
     if (!aliases.touch(apex, policies) || isDue) return;
     isDue = true;
-    // Before the publication at the end of this turn.
-    queueMicrotask(follow);
+    // A microtask runs before the publication at the end of this turn of the event loop.
+    queueMicrotask(followChangedZones);
   }, aliases.admit);
 
   return {
@@ -67,7 +80,7 @@ export const service = defineService("alias", (host: Host): Service & Pick<Repor
       return Array.from(unfollowed, ([apex, since]) => ({ scope: zoneScope(apex), since }));
     },
     tick() {
-      check();
+      refreshIfOutdated();
       report.noteChanges();
       serials.tick();
     },
