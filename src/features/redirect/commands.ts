@@ -54,7 +54,7 @@ function runSelect(
     read: ({ select }) => select,
     print: ({ endpoints, ttlSecs }) => {
       const lines = endpoints.map(({ endpoint, pop, v4, v6, target, records }) => {
-        const addresses = [v4, v6, target].filter((one) => one !== null).join(" ");
+        const addresses = [v4, v6, target].filter((address) => address !== null).join(" ");
         const answer = records?.join(", ") ?? addresses;
         return `${printable(`${answer}  ${endpoint} at ${pop}`)}\n`;
       });

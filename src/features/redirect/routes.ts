@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends an HTTP client to its best endpoint, for services that cannot choose by DNS: downloads, video,
- * clients behind resolvers that are far from them.
+ * Two API routes that choose endpoints for a client: `select` lists them, and `redirect` sends an
+ * HTTP client to the best one (302, RFC 9110 §15.4.3). They are for services that cannot choose by
+ * DNS: downloads, video, and clients that are far from their resolvers.
  *
- * The endpoint is chosen by `select`, so it is the same as in the DNS answer.
- *
- * RFC 9110 §15.4.3.
+ * Both choose the same endpoints as the DNS answer would have.
  */
 
 import * as z from "zod";
@@ -67,11 +66,13 @@ export const routes: readonly RouteRow[] = [
       one("Problem", "The name is not steered, or has no endpoint for this client.", 404),
     ],
     handle: (selector, { name, client, type }, { peer }) => {
-      const found = selector.select(name, client, type, peer);
-      if (found !== null && found.endpoints.length > 0) return jsonReply(found);
+      const selection = selector.select(name, client, type, peer);
+      if (selection !== null && selection.endpoints.length > 0) return jsonReply(selection);
+
       const types = type === "" ? "A or AAAA" : type;
-      const why = found === null ? `is not steered for ${types}` : `has no endpoint for ${client}`;
-      return problemReply(404, `${name} ${why}.`);
+      const reason =
+        selection === null ? `is not steered for ${types}` : `has no endpoint for ${client}`;
+      return problemReply(404, `${name} ${reason}.`);
     },
   }),
   route({
@@ -87,21 +88,27 @@ export const routes: readonly RouteRow[] = [
     ],
     handle(selector, { name, path, scheme, client }, { peer }) {
       const address = client === "" ? (peer ?? CLIENT_DEFAULT) : client;
-      const found = selector.select(name, address, "", peer);
-      const host = found === null ? null : hostOf(found, address);
+      const selection = selector.select(name, address, "", peer);
+      const host = selection === null ? null : chooseRedirectHost(selection, address);
       if (host === null) return problemReply(404, `${name} has no endpoint for ${address}.`);
+
       const headers = { location: `${scheme}://${host}${path}` };
-      return { ...jsonReply(found, 302), headers };
+      return { ...jsonReply(selection, 302), headers };
     },
   }),
 ];
 
-/** A name if the endpoint has one, since certificates are for names; else an address that the client can reach. */
-function hostOf({ endpoints: [first] }: SelectDocument, client: string): string | null {
+/**
+ * Returns the host for the redirect: the name of the first endpoint if it has one, because
+ * certificates are for names. Otherwise it is an address, of the client's family if possible.
+ */
+function chooseRedirectHost({ endpoints: [first] }: SelectDocument, client: string): string | null {
   if (first === undefined) return null;
+
   const { target, host, v4, v6 } = first;
   const name = target ?? host;
   if (name !== undefined) return name.replace(/\.$/, "");
-  const isSix = parseAddress(client)?.family === 6;
-  return v6 !== null && (isSix || v4 === null) ? `[${v6}]` : v4;
+
+  const isIpv6Client = parseAddress(client)?.family === 6;
+  return v6 !== null && (isIpv6Client || v4 === null) ? `[${v6}]` : v4;
 }

@@ -1,67 +1,73 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A cache of the endpoints of clients, for programs that ask for the same clients again and again.
+ * Caches the endpoints that were selected for each name, client and type, for programs that ask
+ * about the same clients again and again.
  *
  * Invariants
- *   C1  An entry is valid for the table and the plans that it was computed from, and for the TTL of
- *       the answer, as in the cache of a resolver.
- *   C2  There are at most SELECTIONS_MAX entries. The one that was not used for the longest time is
- *       replaced.
+ *   C1  An entry is valid only for the table and the plans from which it was computed, and only for
+ *       the TTL of the answer, as in the cache of a resolver.
+ *   C2  There are at most SELECTIONS_MAX entries. The least recently used one is evicted.
  */
 
 import { createOrder, type Place, placeOf } from "../../base/common/order.ts";
 import type { SelectDocument } from "../../state/documents/documents.ts";
 
-/** Clients of some pages that are busy at the same time; each takes about a kilobyte. */
+/** Enough for the clients of several busy sites. Each entry takes about a kilobyte. */
 const SELECTIONS_MAX = 10_000;
 
 type Select = (name: string, client: string, type: string) => SelectDocument | null;
 
 export interface SelectionOptions {
   readonly select: Select;
-  /** Another number whenever another decision is possible. */
+  /** Returns a number that changes whenever a selection may change. */
   readonly version: () => number;
-  /** Milliseconds of any clock that only goes forward. */
+  /** Returns the milliseconds of a monotonic clock. */
   readonly now: () => number;
 }
 
-interface Known {
+interface CacheEntry {
   readonly key: string;
   readonly found: SelectDocument;
   readonly untilMs: number;
 }
 
 export function rememberSelections({ select, version, now }: SelectionOptions): Select {
-  const known = new Map<string, Place<Known>>();
-  // A Map has an order, too, but finds its first key only behind all that were deleted before it.
-  let order = createOrder<Known>();
-  let ofVersion = Number.NaN;
-  const forget = (place: Place<Known>): void => {
+  const entries = new Map<string, Place<CacheEntry>>();
+  // The order of use is a list of its own. A Map is ordered too, but finding its first key scans
+  // all keys that were deleted before it.
+  let order = createOrder<CacheEntry>();
+  let cachedVersion = Number.NaN;
+
+  const evict = (place: Place<CacheEntry>): void => {
     order.remove(place);
-    known.delete(place.value.key);
+    entries.delete(place.value.key);
   };
+
   return (name, client, type) => {
     const current = version();
-    if (current !== ofVersion) {
-      known.clear();
+    if (current !== cachedVersion) {
+      entries.clear();
       order = createOrder();
     }
-    ofVersion = current;
+    cachedVersion = current;
+
     const key = `${name} ${client} ${type}`;
-    const last = known.get(key);
-    if (last !== undefined) {
-      if (now() < last.value.untilMs) {
-        order.toEnd(last);
-        return last.value.found;
+    const cached = entries.get(key);
+    if (cached !== undefined) {
+      if (now() < cached.value.untilMs) {
+        order.toEnd(cached);
+        return cached.value.found;
       }
-      forget(last);
+      evict(cached);
     }
+
     const found = select(name, client, type);
     if (found === null) return null;
-    const place = placeOf<Known>({ key, found, untilMs: now() + found.ttlSecs * 1000 });
-    known.set(key, place);
+
+    const place = placeOf<CacheEntry>({ key, found, untilMs: now() + found.ttlSecs * 1000 });
+    entries.set(key, place);
     order.toEnd(place);
-    if (known.size > SELECTIONS_MAX) forget(known.get(order.first!.key)!);
+    if (entries.size > SELECTIONS_MAX) evict(entries.get(order.first!.key)!);
     return found;
   };
 }

@@ -8,8 +8,9 @@ import { rememberSelections } from "./selections.ts";
 
 export interface SelectService extends Service {
   /**
-   * Where a client goes now; null if no plan decides it. `caller` is the address that the request came from, or null for
-   * the control socket. A private zone must admit both, because a caller can name any client.
+   * Returns the endpoints that a client would get now, or null if no policy decides that. `caller`
+   * is the address that the request came from, or null for the control socket. A private zone must
+   * admit both, because a caller can name any client.
    */
   select(name: string, client: string, type: string, caller: string | null): SelectDocument | null;
 }
@@ -21,7 +22,7 @@ export const service = defineService("redirect", ({ memory, loop, explainer }): 
   const select = rememberSelections({
     select: (name, client, type): SelectDocument | null =>
       currentRoot(memory.control) === 0 ? null : explainer().select(name, client, type),
-    // Both only grow, so the sum is another one whenever either is.
+    // Both counters only grow, so their sum changes whenever either does.
     version: () => currentEpoch(memory.control) + loop.last.wordsWritten,
     now: () => performance.now(),
   });
