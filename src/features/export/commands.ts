@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The command `azimuth export`. */
+/**
+ * The command `azimuth export`, which writes the served configuration and zones as files. On a
+ * server it reads the state folder (export.ts). With a remote server it downloads the files by API
+ * (download.ts).
+ */
 import { dirname } from "node:path";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import {
@@ -21,14 +25,14 @@ import { color, config, exitCodes, json, remote } from "../../runtime/terminal/v
 import { isUsedStateFolder } from "../../state/config/checkout.ts";
 import type { ExportReport } from "./export.ts";
 
-/** Imported on first use. */
-const own = {
+/** The operations that use files. Each is imported on first use. */
+const exportActions = {
   exportFiles: lazy(async () => (await import("./export.ts")).exportWhenMerged),
   refuseFullFolder: lazy(async () => (await import("./folder.ts")).refuseFullFolder),
   saveDownload: lazy(async () => (await import("./download.ts")).saveDownload),
 };
 
-export type ExportActions = typeof own;
+export type ExportActions = typeof exportActions;
 
 type ExportCall = Call<{ readonly force?: true; readonly checkout?: true }, ExportActions>;
 
@@ -61,7 +65,10 @@ const verbs: readonly Verb<ExportActions>[] = [
   },
 ];
 
-export const commands: Commands = { heading: "Configuration", verbs: withActions(own, verbs) };
+export const commands: Commands = {
+  heading: "Configuration",
+  verbs: withActions(exportActions, verbs),
+};
 
 async function runExport(call: ExportCall): Promise<Outcome> {
   const { terminal, actions, args, options } = call;
@@ -70,11 +77,12 @@ async function runExport(call: ExportCall): Promise<Outcome> {
   const chosen = chooseServerConfig(terminal, options.config);
 
   if (chooseRemote(terminal, options) !== null) {
-    // A script on a server may set AZIMUTH_SERVER for other commands, and count on the export of release 0.4.0.
+    // A script on a server may set AZIMUTH_SERVER for other commands, and still expect the local
+    // export that release 0.4.0 made.
     const asksRemote =
       checkout || (options.server ?? options.tokenFile ?? options.ca) !== undefined;
     const isOnServer = !asksRemote && "path" in chosen && (await canExportHere(call, chosen.path));
-    if (!isOnServer) return withServer(call, (server) => download(server, folder, force));
+    if (!isOnServer) return withServer(call, (server) => downloadExport(server, folder, force));
     terminal.err(
       "azimuth: exporting the server on this machine, not AZIMUTH_SERVER; to export another server, use --server\n",
     );
@@ -93,7 +101,7 @@ async function canExportHere({ actions, terminal }: ExportCall, config: string):
   return mayEnter && isUsedStateFolder(stateFolder);
 }
 
-async function download(
+async function downloadExport(
   server: ServerContext<ExportActions>,
   folder: string,
   force: boolean,
@@ -113,14 +121,14 @@ async function download(
 
 function printReport(call: VerbContext, report: ExportReport | Refusal): number {
   if ("error" in report) return refuse(call, report);
-  printDocument(call, report, reportText);
+  printDocument(call, report, formatReport);
   return exitCodes.GOOD;
 }
 
 const CHECKOUT_HINT =
   "For git, export into a new folder with --checkout, which leaves out this server's section `node` and files.";
 
-function reportText(report: ExportReport): string {
+function formatReport(report: ExportReport): string {
   const { config, revision, resources, zones, links, warnings } = report;
   const isBoundToOneServer = revision > 0 && links.length > 0;
   const lines = [

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** An export as the API sends it. */
+/** The schema of the reply to an export by API: the files in base64, with counts and warnings. */
 import * as z from "zod";
 import { deferLooseObject } from "../../base/common/deferred-object.ts";
 
-/** Bytes of all files. In base64 they still fit into a reply that the command line takes. */
+/**
+ * The most bytes of all files together. In base64 they still fit into the largest reply that the
+ * command line accepts.
+ */
 export const EXPORT_SIZE_MAX = 128 * 1024 * 1024;
 
 const count = z.int().min(0);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Writes the export that a server has sent. */
+/** Writes an export that a server has sent by API into a folder, as a checkout (see export.ts). */
 import { join } from "node:path";
 import { textOf } from "../../base/common/text.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the configuration in force, with all changes of the store, as files.
+ * Builds the files of `azimuth export`: the served configuration and zones, with all changes that
+ * the store has from the API and UPDATE. An export has one of two forms. A checkout is meant for
+ * git, and has no section `node` and no secrets. A whole export is for use on this server: it keeps
+ * both, and links to the server's other files.
  *
  * Invariants
  *   X1  Everything is read before anything is written, so an error leaves the folder as it was.
- *   X2  No secret gets more readers. A checkout has none. In a whole export the configuration
- *       keeps its mode, and other files are linked.
- *   X3  While nothing that it contains changes, each export has the same bytes.
+ *   X2  No secret becomes readable by more users. A checkout has none. In a whole export the
+ *       configuration keeps its file mode, and other files are linked.
+ *   X3  Two exports have the same bytes unless something that they contain has changed.
  */
 
 import { existsSync, readdirSync, realpathSync, statSync } from "node:fs";
@@ -59,14 +62,18 @@ import { addKeys, addSteering, addZones, createDraft } from "./sections.ts";
 import { zoneFiles } from "./zone-files.ts";
 
 export interface ExportReport {
-  /** The configuration that was written. */
+  /** The path of the configuration file that was written. */
   readonly config: string;
-  /** Of the cluster, on which it builds; 0 if there is none. */
+  /** The cluster's revision on which the export is based; 0 if there is none. */
   readonly revision: number;
-  /** How many differ from the files. */
+  /** The number of steering resources that differ from the files. */
   readonly resources: number;
+  /** The number of zones whose records differ from their files. */
   readonly zones: number;
-  /** Databases, secrets and other files that the server names by a relative path. */
+  /**
+   * The symbolic links to databases, secrets and other files that the configuration names by a
+   * relative path.
+   */
   readonly links: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -77,6 +84,10 @@ type Form = "checkout" | { readonly nodeFrom: string };
 export interface ExportOptions {
   /** Write a checkout. A folder that already has one gets one in any case. */
   readonly checkout?: boolean;
+  /**
+   * Returns `MERGING` instead of an export while a running server has yet to merge its changes with
+   * new files.
+   */
   readonly needsMerged?: boolean;
 }
 
@@ -84,7 +95,7 @@ interface Export extends ExportContent, Omit<ExportReport, "config" | "links"> {
   readonly loaded: Loaded;
 }
 
-/** Milliseconds. */
+/** How long, and how often, an export is retried while the server is merging. Milliseconds. */
 const MERGE_WAIT_MS = 20_000;
 const MERGE_POLL_MS = 500;
 const MERGING: Refusal = { error: "the server is still merging its changes with the files" };
@@ -95,14 +106,18 @@ export function exportWhenMerged(config: string, folder: string, force: boolean,
   );
 }
 
-/** A running server merges its rows with new files a moment after it serves them. Edits of an earlier export could be lost. */
+/**
+ * Repeats `attempt` while the server is merging, and warns if it is behind its cluster. A running
+ * server merges the changes in its store with new files a moment after it serves them. An export
+ * before that could lose the edits that were made to an earlier export.
+ */
 export async function retryUntilMerged<T extends Pick<ExportReport, "warnings">>(
   config: string,
   attempt: (needsMerged: boolean) => T | Refusal,
 ): Promise<T | Refusal> {
   const behind = await whyBehind(config);
-  for (const end = performance.now() + MERGE_WAIT_MS; ; await pause(MERGE_POLL_MS)) {
-    const result = attempt(performance.now() < end);
+  for (const deadline = performance.now() + MERGE_WAIT_MS; ; await pause(MERGE_POLL_MS)) {
+    const result = attempt(performance.now() < deadline);
     if (result === MERGING) continue;
     if (behind === "" || "error" in result) return result;
     const warning = `this export may lack the latest changes of the cluster: ${behind}`;
@@ -148,7 +163,10 @@ function exportCheckout(
   return { config: target, revision, resources, zones, links: [], warnings };
 }
 
-/** With section `node`, secrets and links, so that `check`, `what-if` and `apply` work in the folder as on the server. */
+/**
+ * Writes an export with the section `node`, secrets and links, so that `check`, `what-if` and
+ * `apply` work in the folder as on the server.
+ */
 function exportWhole(config: string, folder: string, needsMerged: boolean): ExportReport | Refusal {
   const file = resolve(config);
   const target = resolve(folder, basename(file));
@@ -171,11 +189,13 @@ function isSameFile(file: string, other: string): boolean {
   return [file, other].every(existsSync) && realpathSync(file) === realpathSync(other);
 }
 
+/** Whether both configurations name the same state folder. */
 function namesSameState(file: string, other: string): boolean {
   const stateFolder = findNamedState(other);
   return stateFolder !== null && stateFolder === stateFolderOf(file);
 }
 
+/** Reads the whole content of an export from one snapshot of the store, and writes nothing (X1). */
 export function readExport(config: string, form: Form, needsMerged: boolean): Export | Refusal {
   const file = resolve(config);
   const { value: loaded, faults } = loadConfig(file, {
@@ -192,7 +212,8 @@ export function readExport(config: string, form: Form, needsMerged: boolean): Ex
   let nodeFile: string | null = null;
   if (form !== "checkout") nodeFile = cluster ? form.nodeFrom : file;
 
-  // Throws for a user who may not read it, who would otherwise export the files alone.
+  // This throws for a user who may not read the state folder. Otherwise the export would silently
+  // lack the changes in the store.
   if (existsSync(stateFolder)) readdirSync(stateFolder);
   const reader = openStoreReader(stateFolder);
   let content: ReturnType<typeof readContent>;
@@ -209,37 +230,51 @@ export function readExport(config: string, form: Form, needsMerged: boolean): Ex
   return { ...rest, loaded, revision: loaded.revision ?? 0 };
 }
 
-/** The next revision has arrived while the files were read, so they may be a mixture of both. */
+/**
+ * Whether the next revision has arrived while the files were read, so that they may be a mixture of
+ * both.
+ */
 function hasOtherRevision({ node: { stateFolder }, revision }: Loaded): boolean {
   if (revision === undefined) return false;
   if (existsSync(join(stateFolder, SHARED_INCOMPLETE))) return true;
   return loadedNumbers(sharedStamp(stateFolder)).revision !== revision;
 }
 
-/** `nodeFile`: the configuration whose section `node` it gets; null for a checkout. */
+/**
+ * Builds the text of the configuration and all other files. `nodeFile` is the configuration whose
+ * section `node` the export gets, or null for a checkout.
+ */
 function readContent(file: string, loaded: Loaded, reader: StoreReader, nodeFile: string | null) {
   const isCheckout = nodeFile === null;
   const { stateFolder } = loaded.node;
-  const isShared = loaded.revision !== undefined;
-  const folder = isShared ? join(stateFolder, SHARED_FOLDER) : dirname(file);
-  const own = textOf(readConfig(file));
-  const shared = isShared ? textOf(readConfig(join(folder, SHARED_CONFIG_NAME))) : null;
-  const node = isCheckout ? "" : nodeText(textOf(readConfig(nodeFile)));
-  const before = shared === null && nodeFile === file ? own : node + (shared ?? withoutNode(own));
-  const { value, faults } = parseYaml(file, Buffer.from(before));
-  // Long lists of steered names, which a server reads without the parser.
+  // In a cluster the configuration comes from the revision, in the shared folder.
+  const hasRevision = loaded.revision !== undefined;
+  const folder = hasRevision ? join(stateFolder, SHARED_FOLDER) : dirname(file);
+  const localText = textOf(readConfig(file));
+  const revisionText = hasRevision ? textOf(readConfig(join(folder, SHARED_CONFIG_NAME))) : null;
+  const nodeSection = isCheckout ? "" : nodeText(textOf(readConfig(nodeFile)));
+  const originalText =
+    revisionText === null && nodeFile === file
+      ? localText
+      : nodeSection + (revisionText ?? withoutNode(localText));
+
+  const { value, faults } = parseYaml(file, Buffer.from(originalText));
+  // The parser refuses very long lists of steered names, which a server reads without it.
   if (value === null && faults.length > 0)
     return { error: `${file} is too large to be exported`, faults };
   const raw = value as Written;
+
+  // Put the changes of the store into a draft of the configuration.
   const stored = readStored(file, loaded, reader);
   const { state, merged } = stored;
   const draft = createDraft(raw);
-  const hasZones = addZones(
+  const hasApiZones = addZones(
     draft,
     stored,
     valueAt(raw, ["zoneDefaults", "allowUpdate"]) !== undefined,
   );
-  // A produced catalog is made anew from the configuration.
+
+  // A produced catalog is left out, because it is generated again from the configuration.
   const primaries = state.zones.filter(
     (zone) => isPrimary(zone) && (zone.isFromApi || !zone.isFromStore),
   );
@@ -247,27 +282,36 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader, nodeFile
   const bounds = findRevisionBounds(loaded);
   const zones = zoneFiles(primaries, { folder, stateFolder, bounds, reader, point, raw }, draft);
   if ("error" in zones) return zones;
+
   const keyWarnings = addKeys(draft, raw, state.keys);
   if (merged !== null) addSteering(draft, merged);
+
+  // The export gets a new mark, which records the state of the store, only if it contains changes
+  // of zones or steering.
   const resources =
     merged === null ? 0 : [...merged.rows.values().filter(isChange)].length + merged.held.size;
-  const next = {
+  const newMark = {
     exportNumber: stored.lastExport + 1,
     exportPoint: point,
     exportOmits: [...(merged?.suspended.keys() ?? [])].map((key) => resourceText(keyOf(key))),
   };
-  const mark = hasZones || resources > 0 ? next : state;
-  const edited = editYaml(before, raw, draft.result());
-  // The feeds of a single server become links, like its databases.
-  const feeds = isCheckout || isShared ? readFeeds(loaded, folder) : [];
+  const mark = hasApiZones || resources > 0 ? newMark : state;
+  const editedText = editYaml(originalText, raw, draft.result());
+
+  // A whole export of a single server links its geofeeds instead, like its databases.
+  const feeds = isCheckout || hasRevision ? readFeeds(loaded, folder) : [];
   const files = new Map([...zones.files, ...feeds]);
   const deleted = new Set(stored.deleted);
   const removed = loaded.state.zones
     .filter((zone) => deleted.has(zone.apex) && isPrimary(zone))
     .map((zone) => relative(folder, zone.file))
     .filter((path) => isInside(path) && !files.has(path));
+
   return {
-    text: withExportMark(isCheckout ? withCheckoutLine(withoutSecrets(edited)) : edited, mark),
+    text: withExportMark(
+      isCheckout ? withCheckoutLine(withoutSecrets(editedText)) : editedText,
+      mark,
+    ),
     files,
     removed,
     resources,
@@ -282,7 +326,10 @@ function readContent(file: string, loaded: Loaded, reader: StoreReader, nodeFile
   };
 }
 
-/** A file that the export writes from changed records has no ZONEMD that matches them. */
+/**
+ * Warns of zones whose ZONEMD is verified, but does not match the changed records that the export
+ * writes.
+ */
 function warnOfDigests(primaries: Iterable<Zone>, reader: StoreReader): string[] {
   return [...primaries]
     .filter(({ transfer }) => transfer.zonemd === "verify" || transfer.zonemd === "both")
@@ -293,19 +340,25 @@ function warnOfDigests(primaries: Iterable<Zone>, reader: StoreReader): string[]
     );
 }
 
-/** Rows that the store wrote last, among which the point of an export is looked for. */
+/** The number of most recently written rows that `findLastExportedVersion` searches. */
 const LATEST_ROWS = 10_000;
 
-/** X3. Keys, tokens and lookups raise the version of the store all the time, and no export has them. */
+/**
+ * Returns the store version of the last change that an export contains. The latest version would
+ * break X3: keys, tokens and lookups raise it all the time, and no export has them.
+ */
 function findLastExportedVersion(reader: StoreReader): number {
   const isExported = (scope: string): boolean =>
     scope.startsWith(ZONE_SCOPES) || [ZONES_SCOPE, STEERING_SCOPE, HISTORY_SCOPE].includes(scope);
   const latest = reader.latest(LATEST_ROWS);
-  const found = latest.find(({ scope }) => isExported(scope));
-  return found?.version ?? reader.head().version;
+  const lastExported = latest.find(({ scope }) => isExported(scope));
+  return lastExported?.version ?? reader.head().version;
 }
 
-/** The geofeeds that `azimuth apply` sends with the configuration. A server downloads the others. */
+/**
+ * Reads the geofeeds that `azimuth apply` sends with the configuration. A server downloads the
+ * others itself.
+ */
 function readFeeds({ state, node }: Loaded, folder: string): [string, Uint8Array][] {
   const downloaded = new Set(node.databases?.map(({ file }) => file));
   return state.maps

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Writes an export into a folder, which may have an earlier one. */
+/**
+ * Writes the files of an export into a folder, which may already contain an earlier export or a git
+ * checkout.
+ */
 import {
   chownSync,
   existsSync,
@@ -24,11 +27,14 @@ import { stateFolderOf, writtenNode } from "../../state/config/node/written.ts";
 import { isInside } from "../../state/revision/revision.ts";
 
 export interface ExportContent {
-  /** The configuration. */
+  /** The text of the configuration file. */
   readonly text: string;
   /** All other files, by path below the folder. */
   readonly files: ReadonlyMap<string, Uint8Array>;
-  /** The files of zones that the API has deleted. In a zone folder they would bring the zones back. */
+  /**
+   * The files of zones that the API has deleted. Left in a zone folder, they would bring the zones
+   * back.
+   */
   readonly removed: readonly string[];
 }
 
@@ -37,14 +43,21 @@ export function refuseFullFolder(folder: string, force: boolean): Refusal | null
   return { error: `${folder} is not empty: name another folder, or use --force` };
 }
 
-/** `config`: the file to write. `mode`: of that file, if it is new. */
+/**
+ * Writes all files. `config` is the path of the configuration, and `mode` is its file mode if it is
+ * new.
+ */
 export function writeExport(config: string, content: ExportContent, mode: number): void {
-  for (const [path, octets] of content.files) write(join(dirname(config), path), octets, 0o644);
-  // Last, for a server that watches this folder.
-  write(config, Buffer.from(content.text), mode);
+  for (const [path, octets] of content.files)
+    writeIfChanged(join(dirname(config), path), octets, 0o644);
+  // The configuration is written last, because a server may watch this folder.
+  writeIfChanged(config, Buffer.from(content.text), mode);
 }
 
-/** The same without section `node`. Paths come from another machine and links from git, so both are checked first. */
+/**
+ * Writes an export without the section `node`. The paths may come from another machine, and links
+ * in the folder from git, so both are checked before anything is written.
+ */
 export function writeCheckout(
   config: string,
   content: ExportContent,
@@ -78,30 +91,36 @@ export function findNamedState(config: string): string | null {
   return hasNode ? stateFolderOf(config) : null;
 }
 
-/** `obsolete`: links that are removed before anything is written. */
+/**
+ * Returns why `path` cannot be written safely, or null. `obsolete` are the links that will be
+ * removed first.
+ */
 function findObstacle(folder: string, path: string, obsolete: readonly string[]): string | null {
   if (!isWorkingPath(path))
     return `the exported file ${JSON.stringify(path)} would be outside the folder or in .git: give it another path in the configuration`;
 
-  let place = folder;
+  let currentPath = folder;
   for (const part of path.split("/")) {
-    place = join(place, part);
-    if (obsolete.includes(place)) return null;
-    if (!lstatSync(place, { throwIfNoEntry: false })?.isSymbolicLink()) continue;
+    currentPath = join(currentPath, part);
+    if (obsolete.includes(currentPath)) return null;
+    if (!lstatSync(currentPath, { throwIfNoEntry: false })?.isSymbolicLink()) continue;
 
     const staysInside =
-      existsSync(place) && isWorkingPath(relative(realpathSync(folder), realpathSync(place)));
-    if (!staysInside) return `${place} is a link that leads out of the checkout: remove it`;
+      existsSync(currentPath) &&
+      isWorkingPath(relative(realpathSync(folder), realpathSync(currentPath)));
+    if (!staysInside) return `${currentPath} is a link that leads out of the checkout: remove it`;
   }
   return null;
 }
 
-/** A file in .git could make git run a program. */
+/**
+ * Whether a path is inside the folder and outside .git, where a file could make git run a program.
+ */
 function isWorkingPath(path: string): boolean {
   return isInside(path) && !path.toLowerCase().split("/").includes(".git");
 }
 
-/** Those that `linkFiles` has made for a whole export. */
+/** Lists the links that `linkFiles` has made for an earlier whole export. */
 function findEarlierLinks(config: string): string[] {
   const { value } = loadConfig(config, { defaultCountryFile: "", anywhere: true });
   if (value === null) return [];
@@ -113,7 +132,10 @@ function findEarlierLinks(config: string): string[] {
     .filter((path) => isAbsolute(readlinkSync(path)));
 }
 
-/** For a whole export: `check` reads its secrets and databases, and a copy would give them more readers. */
+/**
+ * Links the secrets and databases into a whole export, because `check` reads them. A copy would
+ * make them readable by more users.
+ */
 export function linkFiles(from: string, to: string, loaded: Loaded): readonly string[] {
   return listNamedFiles(from, loaded).flatMap((path) => {
     const [file, link] = [join(from, path), join(to, path)];
@@ -125,24 +147,33 @@ export function linkFiles(from: string, to: string, loaded: Loaded): readonly st
   });
 }
 
-/** The files below `folder` that a configuration names, except those of zones. */
+/** Lists the files below `folder` that a configuration names, except zone files. */
 function listNamedFiles(folder: string, { files, folders, node }: Loaded): string[] {
   const named = files.filter((file) => !folders.includes(file));
   if (node.strategiesFolder !== null) named.push(node.strategiesFolder);
   return named.map((file) => relative(folder, file)).filter(isInside);
 }
 
-/** By a rename, so that a server never reads half of it. A file that is equal is left alone. */
-function write(path: string, octets: Uint8Array, mode: number): void {
+/**
+ * Writes a file by a rename, so that a server never reads half of it. A file with the same content
+ * is left alone, and an existing one keeps its mode.
+ */
+function writeIfChanged(path: string, octets: Uint8Array, mode: number): void {
   const exists = existsSync(path);
   if (exists && readFileSync(path).equals(octets)) return;
+
   makeFolder(dirname(path));
   const target = exists ? realpathSync(path) : path;
-  const aside = join(dirname(target), `.${basename(target)}.tmp`);
-  const old = exists ? statSync(target) : null;
+  const temporary = join(dirname(target), `.${basename(target)}.tmp`);
+  const oldStats = exists ? statSync(target) : null;
+
   // A checkout may have a link of that name, which must not be followed.
-  rmSync(aside, { force: true });
-  writeFileSync(aside, octets, { mode: old === null ? mode : old.mode & 0o777, flag: "wx" });
-  if (old !== null && process.geteuid?.() === 0) chownSync(aside, old.uid, old.gid);
-  renameSync(aside, target);
+  rmSync(temporary, { force: true });
+  writeFileSync(temporary, octets, {
+    mode: oldStats === null ? mode : oldStats.mode & 0o777,
+    flag: "wx",
+  });
+  if (oldStats !== null && process.geteuid?.() === 0)
+    chownSync(temporary, oldStats.uid, oldStats.gid);
+  renameSync(temporary, target);
 }

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Makes the reply to an export by API. It reads all zones, so it runs in a thread of the compiler. */
+/**
+ * Builds the reply to an export by API. It reads all zones, so it runs in a compiler thread and not
+ * in the control thread.
+ */
 import { reasonOf } from "../../base/common/reason.ts";
 import type { Refusal } from "../../runtime/terminal/actions.ts";
 import { SHARED_CONFIG_NAME } from "../../state/revision/revision.ts";
 import { EXPORT_SIZE_MAX, type ExportDocument } from "./document.ts";
 import { readExport, retryUntilMerged } from "./export.ts";
 
-/** Characters. */
+/** The characters in one piece of the reply. */
 const PIECE_SIZE = 256 * 1024;
 
 /** The JSON of an ExportDocument, in pieces. */
@@ -18,8 +21,8 @@ export async function buildExportReply(config: string): Promise<ExportReply> {
   ).catch((error): Refusal => ({ error: `the state folder cannot be read: ${reasonOf(error)}` }));
   if ("error" in content) return content;
 
-  const all = [...content.files, [SHARED_CONFIG_NAME, Buffer.from(content.text)] as const];
-  const size = all.reduce((sum, [, octets]) => sum + octets.length, 0);
+  const allFiles = [...content.files, [SHARED_CONFIG_NAME, Buffer.from(content.text)] as const];
+  const size = allFiles.reduce((sum, [, octets]) => sum + octets.length, 0);
   if (size > EXPORT_SIZE_MAX) {
     return {
       error: `the files have ${size} bytes, but the API sends ${EXPORT_SIZE_MAX} at most: run \`azimuth export --checkout\` on a server, without AZIMUTH_SERVER`,
@@ -33,16 +36,19 @@ export async function buildExportReply(config: string): Promise<ExportReply> {
     zones,
     warnings: [...warnings],
     removed: [...removed],
-    files: all.map(([path, octets]) => ({ path, data: Buffer.from(octets).toString("base64") })),
+    files: allFiles.map(([path, octets]) => ({
+      path,
+      data: Buffer.from(octets).toString("base64"),
+    })),
   } satisfies ExportDocument);
 
-  // With ASCII alone, no cut can split a character.
+  // The JSON is escaped to ASCII, so that no piece ends inside a character.
   const ascii = text.replace(
     /[\u0080-\uffff]/g,
-    (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
   const pieces: string[] = [];
-  for (let at = 0; at < ascii.length; at += PIECE_SIZE)
-    pieces.push(ascii.slice(at, at + PIECE_SIZE));
+  for (let offset = 0; offset < ascii.length; offset += PIECE_SIZE)
+    pieces.push(ascii.slice(offset, offset + PIECE_SIZE));
   return { pieces };
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The export by API. It has all zones and the text of the configuration, so it needs the role that may read
- * revisions, and is closed to callers with rights.
+ * The API route of the export. Its reply has all zones and the text of the configuration, so it
+ * needs the role `admin`, which may also read revisions. Tokens that are limited by `rights` cannot
+ * use it.
  */
 import { errorsOf } from "../../base/common/faults.ts";
 import { faultLine } from "../../reconciler/desired/unserved-text.ts";
@@ -15,7 +16,8 @@ const route = routeOf(service);
 export const routes: readonly RouteRow[] = [
   route({
     id: "exportFiles",
-    // Clients give a GET only seconds, and an export may first wait for a merge.
+    // It is a POST because clients wait only seconds for a GET, and an export may first wait for a
+    // merge.
     method: "POST",
     role: "admin",
     path: "/api/v1/export",
@@ -37,7 +39,7 @@ export const routes: readonly RouteRow[] = [
         media: JSON_MEDIA,
         body: "",
         pieces: reply.pieces,
-        // Only gRPC needs it.
+        // Only gRPC needs the parsed document, so it is parsed on demand.
         get document() {
           return JSON.parse(reply.pieces.join(""));
         },

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides which file each exported zone gets. A zone without changes keeps its text, and one with changes
- * is written from its records. All files are below the folder, as `azimuth apply` needs them.
+ * Builds the zone files of an export. A zone without changes keeps its text, and one with changes
+ * is written anew from its records. All files get paths below the export folder, as `azimuth apply`
+ * needs them.
  */
 
 import { dirname, isAbsolute, join, relative } from "node:path";
@@ -39,73 +40,103 @@ import type { Written } from "../../steering/resource/written.ts";
 import type { Draft } from "./sections.ts";
 
 export interface ZoneSources {
-  /** Where relative paths of zone files begin. */
+  /** The folder against which relative paths of zone files are resolved. */
   readonly folder: string;
   readonly stateFolder: string;
   readonly bounds?: FileBounds | undefined;
   readonly reader: StoreReader;
+  /**
+   * The state of the store that the export contains. It is recorded in the first line of each
+   * rewritten file.
+   */
   readonly point: StorePoint;
+  /** The parsed configuration. */
   readonly raw: Written;
 }
 
 export interface ZoneFiles {
-  /** By path below the folder. */
+  /** The content of each file, by its path below the folder. */
   readonly files: ReadonlyMap<string, Uint8Array>;
+  /** The number of zones with changed records. */
   readonly changed: number;
-  /** A file has changed, and the rows of its zone still belong to the one before. */
+  /**
+   * A zone file has changed, and the zone's rows in the store still belong to the previous file.
+   */
   readonly isMerging: boolean;
   readonly warnings: readonly string[];
 }
 
-/** `zones`: the primaries. Changes `draft` where a zone gets another file. */
+/**
+ * Builds the files of the primary `zones`. Where a zone gets another path, its entry in `draft` is
+ * changed.
+ */
 export function zoneFiles(
   zones: readonly Zone[],
   sources: ZoneSources,
   draft: Draft,
 ): ZoneFiles | Refusal {
   const { folder, stateFolder, reader } = sources;
-  const updatesOf = updatesFinder(stateFolder);
+  const findUpdateJournal = updatesFinder(stateFolder);
   const files = new Map<string, Uint8Array>();
   const warnings: string[] = [];
   let isMerging = false;
-  const uses = Map.groupBy(zones, ({ file }) => file);
-  const listed = keepFolders(sources, draft);
-  const isListed = ({ apex, file }: Zone): boolean =>
-    listed.has(file) && canonicalName(zoneOfFile(file)) === apex;
-  const lasting = withoutChallenges(reader);
-  const hasRows = ({ apex }: Zone): boolean => {
+
+  const zonesByFile = Map.groupBy(zones, ({ file }) => file);
+  const folderFiles = keepLocalZoneFolders(sources, draft);
+  const isInZoneFolder = ({ apex, file }: Zone): boolean =>
+    folderFiles.has(file) && canonicalName(zoneOfFile(file)) === apex;
+
+  const dropChallenges = withoutChallenges(reader);
+  const hasChangedRows = ({ apex }: Zone): boolean => {
     for (const row of readRRsetRows(reader, zoneScope(apex)))
-      if (baseOf(lasting(apex, row)) !== row.base) return true;
+      if (baseOf(dropChallenges(apex, row)) !== row.base) return true;
     return false;
   };
-  const changed = new Set(zones.filter((zone) => hasRows(zone) || updatesOf(zone) !== null));
-  // Other zones may name these files too.
-  const rewritten = new Set([...changed].filter(isListed).map(({ file }) => file));
+  const changed = new Set(
+    zones.filter((zone) => hasChangedRows(zone) || findUpdateJournal(zone) !== null),
+  );
+  // The files in zone folders that are rewritten in place. Other zones may name these files too,
+  // and cannot keep their text then.
+  const rewritten = new Set([...changed].filter(isInZoneFolder).map(({ file }) => file));
+
   for (const zone of zones) {
     const { apex, isFromStore = false } = zone;
+    // Choose the path: the present one if the text is copied or no other zone is affected, or else
+    // a new one.
     const path = relative(folder, zone.file);
-    const copies =
-      changed.has(zone) || isFromStore || rewritten.has(zone.file) ? null : textsOf(folder, path);
-    const isAlone = !isFromStore && isInside(path) && uses.get(zone.file)!.length === 1;
-    const own =
-      copies !== null || isAlone || isListed(zone) ? path : savedFile(EXPORTED_FOLDER, apex);
-    const written = draft.zoneRow(apex)["file"];
-    const isNamed = written === undefined ? isListed(zone) : !isAbsolute(String(written));
-    if (own !== path || !isNamed) draft.setZone(apex, { file: own });
-    for (const [name, octets] of copies ?? []) files.set(name, octets);
-    if (copies !== null && !steeringIn(zone.steered).some(({ isFromApi }) => isFromApi)) continue;
+    const copiedTexts =
+      changed.has(zone) || isFromStore || rewritten.has(zone.file)
+        ? null
+        : readWithIncludes(folder, path);
+    const hasOwnFile = !isFromStore && isInside(path) && zonesByFile.get(zone.file)!.length === 1;
+    const exportPath =
+      copiedTexts !== null || hasOwnFile || isInZoneFolder(zone)
+        ? path
+        : savedFile(EXPORTED_FOLDER, apex);
+
+    const configuredPath = draft.zoneRow(apex)["file"];
+    const isPathUsable =
+      configuredPath === undefined ? isInZoneFolder(zone) : !isAbsolute(String(configuredPath));
+    if (exportPath !== path || !isPathUsable) draft.setZone(apex, { file: exportPath });
+
+    for (const [name, octets] of copiedTexts ?? []) files.set(name, octets);
+    // A copied zone is parsed only if the API has steered names in it, which may conflict with its
+    // records.
+    if (copiedTexts !== null && !steeringIn(zone.steered).some(({ isFromApi }) => isFromApi))
+      continue;
+
     const {
-      zone: read,
+      zone: parsed,
       faults,
       basis,
       opaqueOwners = new Set<string>(),
     } = readChangedZone({
       ...zone,
       bounds: sources.bounds,
-      updates: updatesOf(zone),
+      updates: findUpdateJournal(zone),
       store: { stateFolder },
     });
-    if (read === null)
+    if (parsed === null)
       return { error: `the zone ${apex} has errors`, faults: faults.filter(isError) };
     for (const { key, detail } of faults) {
       if (key === "ZONE_STEERED_LEFT_OUT")
@@ -113,35 +144,46 @@ export function zoneFiles(
           `${detail}; remove either the steered name or the records that conflict with it`,
         );
     }
-    if (copies !== null) continue;
+    if (copiedTexts !== null) continue;
+
+    // Write the zone from its records, without those of ACME challenges.
     const stored = readZoneHead(reader, zoneScope(apex)).file;
     const digest = basis?.file ?? undefined;
     isMerging ||= stored !== null && digest !== undefined && stored.digest !== digest;
-    const soa = rrsetsAt(read, read.value.apex).find(({ type }) => type === Type.SOA)!;
-    const all = Array.from(rrsetsOf(read.value, read.index), (one) => lasting(apex, one));
-    const rrsets = all.filter(({ rdatas }) => rdatas.length > 0);
+
+    const soa = rrsetsAt(parsed, parsed.value.apex).find(({ type }) => type === Type.SOA)!;
+    const allSets = Array.from(rrsetsOf(parsed.value, parsed.index), (rrset) =>
+      dropChallenges(apex, rrset),
+    );
+    const rrsets = allSets.filter(({ rdatas }) => rdatas.length > 0);
     const pieces = masterFile(
       soa,
-      rrsets.map((one) => withOpaque(one, opaqueOwners)),
+      rrsets.map((rrset) => withOpaque(rrset, opaqueOwners)),
     );
-    const texts = [firstLine(sources, zone, digest, lasting), ...pieces];
-    files.set(own, Buffer.concat(texts.map((piece) => Buffer.from(piece))));
+    const texts = [buildExportLine(sources, zone, digest, dropChallenges), ...pieces];
+    files.set(exportPath, Buffer.concat(texts.map((piece) => Buffer.from(piece))));
   }
   return { files, changed: changed.size, isMerging, warnings };
 }
 
-function firstLine(
+/**
+ * Builds the comment that begins a rewritten file. A later merge reads from it which changes the
+ * file contains.
+ */
+function buildExportLine(
   { reader, point }: ZoneSources,
   { apex, file, isFromStore }: Zone,
   digest: string | undefined,
-  lasting: (apex: string, rrset: RRset) => RRset,
+  dropChallenges: (apex: string, rrset: RRset) => RRset,
 ): string {
   const text = isFromStore ? "" : readRegular(file);
   const earlier = typeof text === "string" ? undefined : zoneExportOf(text);
   const scope = zoneScope(apex);
-  // What a challenge has put at other names is left out too, and must not look like an edit.
+  // Records that a challenge has added at other names are left out too, and their absence must not
+  // look like an edit.
   const isWhole = readRRsetRows(reader, scope).every(
-    (row) => isChallengeName(row.owner) || lasting(apex, row).rdatas.length === row.rdatas.length,
+    (row) =>
+      isChallengeName(row.owner) || dropChallenges(apex, row).rdatas.length === row.rdatas.length,
   );
   return zoneExportLine(reader, scope, isWhole ? point : String(versionAt(point)), {
     digest,
@@ -149,16 +191,22 @@ function firstLine(
   });
 }
 
-/** Written as ALIAS, a record that is only served as data would be an error. */
+/**
+ * Marks a record of the ALIAS type that is only served as opaque data. Written as ALIAS, it would
+ * be an error.
+ */
 function withOpaque(rrset: RRset, opaqueOwners: ReadonlySet<string>): RRset {
   const isOpaque = rrset.type === Type.ALIAS && opaqueOwners.has(nameToText(rrset.owner));
   return isOpaque ? { ...rrset, isOpaque } : rrset;
 }
 
-const isError = (one: Fault): boolean => severityOf(one) === "error";
+const isError = (fault: Fault): boolean => severityOf(fault) === "error";
 
-/** Removes the zone folders that are not below the configuration. Gives the files of the others. */
-function keepFolders({ raw, folder }: ZoneSources, draft: Draft): ReadonlySet<string> {
+/**
+ * Removes the `zoneFolders` that are not below the configuration from the draft, and returns the
+ * zone files in the remaining ones.
+ */
+function keepLocalZoneFolders({ raw, folder }: ZoneSources, draft: Draft): ReadonlySet<string> {
   const rows = [raw["zoneFolders"] ?? []].flat();
   const kept = rows.filter((row) => {
     const path = String(typeof row === "string" ? row : Object.values(row)[0]);
@@ -168,11 +216,17 @@ function keepFolders({ raw, folder }: ZoneSources, draft: Draft): ReadonlySet<st
   return new Set(expandFolders(kept, (path) => join(folder, path), placeNowhere("")).files);
 }
 
-/** A file with those that it includes, by path; null unless all can be read below the folder. */
-function textsOf(folder: string, first: string): ReadonlyMap<string, Uint8Array> | null {
+/**
+ * Reads a zone file and all files that it includes, by path. Returns null unless all of them can be
+ * read below the folder.
+ */
+function readWithIncludes(
+  folder: string,
+  firstPath: string,
+): ReadonlyMap<string, Uint8Array> | null {
   const texts = new Map<string, Uint8Array>();
-  // It grows by the files that these include.
-  const paths = new Set([first]);
+  // The set grows during the loop by the included files.
+  const paths = new Set([firstPath]);
   for (const path of paths) {
     const octets = isInside(path) ? readRegular(join(folder, path)) : "";
     if (typeof octets === "string") return null;
