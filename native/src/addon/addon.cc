@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The Node-API surface and nothing else: unwrap, call, return a number. Arguments are checked in
-// src/runtime/dataplane/native.ts, where a wrong one can be explained. Here they are trusted.
+// The entry point of the addon: it registers every function and class that JavaScript can call. The
+// wrappers only convert arguments and results. Arguments are checked in
+// src/runtime/dataplane/native.ts, which can explain a wrong one, and are trusted here.
 //
-// There is no state of the process: every worker thread loads the addon for itself, and what it
-// makes ends with its environment.
+// There is no process-wide state. Every worker thread loads the addon separately, and its objects
+// are destroyed with the thread's environment.
 #include <napi.h>
 
 #include <string>
@@ -38,7 +39,7 @@ Napi::Value LayoutFingerprint(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), layout_fingerprint);
 }
 
-// cpuAt(index): the number of that processor among those this thread may use, or -1.
+// cpuAt(index): the number of the index-th processor that this thread may use, or -1.
 Napi::Value CpuAt(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), cpu_at(info[0].As<Napi::Number>().Uint32Value()));
 }
@@ -48,8 +49,8 @@ Napi::Value PinThread(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), pin_thread(info[0].As<Napi::Number>().Int32Value()));
 }
 
-// trimMemory(): gives what the C library holds and nobody uses back to the system; whether there was
-// any. One heap for each thread that ever ran keeps what their starts took.
+// trimMemory(): returns the C library's unused heap memory to the system; true if there was any.
+// The library has a heap for each thread that ever ran, which keeps the memory used at its start.
 Napi::Value TrimMemory(const Napi::CallbackInfo& info) {
 #ifdef __GLIBC__
   // malloc_trim leaves the end of a thread's heap alone, and after one large buffer the library would
@@ -71,7 +72,7 @@ Napi::Value PackShard(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), static_cast<uint32_t>(stop));
 }
 
-std::vector<std::string> texts_of(Napi::Value list) {
+std::vector<std::string> array_to_strings(Napi::Value list) {
   const auto array = list.As<Napi::Array>();
   std::vector<std::string> texts;
   for (uint32_t i = 0; i < array.Length(); i += 1) {
@@ -80,27 +81,28 @@ std::vector<std::string> texts_of(Napi::Value list) {
   return texts;
 }
 
-std::vector<char*> pointers_to(std::vector<std::string>& texts) {
+std::vector<char*> to_c_string_array(std::vector<std::string>& texts) {
   std::vector<char*> pointers;
   for (std::string& text : texts) pointers.push_back(text.data());
   pointers.push_back(nullptr);
   return pointers;
 }
 
-// startProgram(arguments: string[], environment: string[], descriptors: Int32Array): the number of the
-// process and the descriptor of the link to it, or an errno alone.
+// startProgram(arguments: string[], environment: string[], descriptors: Int32Array): the process id
+// and the descriptor of the link to the process, or an errno alone.
 Napi::Value StartProgram(const Napi::CallbackInfo& info) {
-  std::vector<std::string> arguments = texts_of(info[0]);
-  std::vector<std::string> environment = texts_of(info[1]);
+  std::vector<std::string> arguments = array_to_strings(info[0]);
+  std::vector<std::string> environment = array_to_strings(info[1]);
   const auto descriptors = info[2].As<Napi::Int32Array>();
   const Started started =
-      start_program(pointers_to(arguments).data(), pointers_to(environment).data(),
+      start_program(to_c_string_array(arguments).data(), to_c_string_array(environment).data(),
                     {descriptors.Data(), descriptors.ElementLength()});
   if (started.error != 0) return Napi::Number::New(info.Env(), started.error);
-  Napi::Array both = Napi::Array::New(info.Env(), 2);
-  both.Set(0u, Napi::Number::New(info.Env(), started.pid));
-  both.Set(1u, Napi::Number::New(info.Env(), started.link));
-  return both;
+
+  Napi::Array pid_and_link = Napi::Array::New(info.Env(), 2);
+  pid_and_link.Set(0u, Napi::Number::New(info.Env(), started.pid));
+  pid_and_link.Set(1u, Napi::Number::New(info.Env(), started.link));
+  return pid_and_link;
 }
 
 // sendNotice(path: string, text: string, descriptors: Int32Array): 0 or an errno.
@@ -118,7 +120,7 @@ Napi::Value CreateMemoryFile(const Napi::CallbackInfo& info) {
 }
 
 template <Napi::Value (*function)(const Napi::CallbackInfo&)>
-void set(Napi::Object& exports, const char* name) {
+void export_function(Napi::Object& exports, const char* name) {
   exports.Set(name, Napi::Function::New<function>(exports.Env(), name));
 }
 
@@ -126,28 +128,30 @@ void set(Napi::Object& exports, const char* name) {
 
 }  // namespace azimuth
 
-// Outside of the namespace: the macro makes an identifier of its name.
+// Outside the namespace, because NODE_API_MODULE builds an identifier from this name.
 static Napi::Object init_azimuth(Napi::Env env, Napi::Object exports) {
   using namespace azimuth;
-  set<LayoutFingerprint>(exports, "layoutFingerprint");
-  set<CpuAt>(exports, "cpuAt");
-  set<PinThread>(exports, "pinThread");
-  set<TrimMemory>(exports, "trimMemory");
-  set<PackShard>(exports, "packShard");
-  set<StartProgram>(exports, "startProgram");
-  set<SendNotice>(exports, "sendNotice");
-  set<CreateMemoryFile>(exports, "createMemoryFile");
-  set<stamp_files>(exports, "stampFiles");
-  set<read_records_call>(exports, "readRecords");
-  set<sync_files>(exports, "syncFiles");
-  set<sign_ecdsa>(exports, "signEcdsa");
-  set<verify_image>(exports, "verifyImage");
-  set<lay_memory_call>(exports, "layMemory");
-  set<wait_for_runs_call>(exports, "waitForRuns");
-  set<detach_link_call>(exports, "detachLink");
+  export_function<LayoutFingerprint>(exports, "layoutFingerprint");
+  export_function<CpuAt>(exports, "cpuAt");
+  export_function<PinThread>(exports, "pinThread");
+  export_function<TrimMemory>(exports, "trimMemory");
+  export_function<PackShard>(exports, "packShard");
+  export_function<StartProgram>(exports, "startProgram");
+  export_function<SendNotice>(exports, "sendNotice");
+  export_function<CreateMemoryFile>(exports, "createMemoryFile");
+  export_function<stamp_files>(exports, "stampFiles");
+  export_function<read_records_call>(exports, "readRecords");
+  export_function<sync_files>(exports, "syncFiles");
+  export_function<sign_ecdsa>(exports, "signEcdsa");
+  export_function<verify_image>(exports, "verifyImage");
+  export_function<lay_memory_call>(exports, "layMemory");
+  export_function<wait_for_runs_call>(exports, "waitForRuns");
+  export_function<detach_link_call>(exports, "detachLink");
+
   exports.Set("slabSize", Napi::Number::New(env, slab_size));
   exports.Set("slowAt", Napi::Number::New(env, slow_at));
   exports.Set("slowMax", Napi::Number::New(env, slow_max));
+
   exports.Set("Pump", PumpHandle::define(env));
   exports.Set("StreamPump", StreamHandle::define(env));
   exports.Set("Sessions", SessionsHandle::define(env));

@@ -14,8 +14,8 @@ namespace azimuth {
 
 namespace {
 
-// Commands and arguments as the system has them; what is behind the last field is zero for it. The
-// headers of old distributions lack some of them.
+// Commands and argument structures of bpf(2), repeated here because the headers of old
+// distributions lack some. Linux treats the fields after the last given one as zero.
 enum class Command : long {
   map_create = 0,
   map_update = 2,
@@ -116,22 +116,22 @@ struct LinkUpdate {
 
 uint64_t pointer(const void* at) noexcept { return reinterpret_cast<uintptr_t>(at); }
 
-// What the system gives, or a negative errno.
+// Calls bpf(2). Returns its result, or a negative errno.
 template <typename Arguments>
-int call(Command command, Arguments& arguments) noexcept {
+int call_bpf(Command command, Arguments& arguments) noexcept {
   static_assert(sizeof(Arguments) % 4 == 0);
-  const long given = syscall(SYS_bpf, command, &arguments, sizeof arguments);
-  return given < 0 ? -errno : static_cast<int>(given);
+  const long returned = syscall(SYS_bpf, command, &arguments, sizeof arguments);
+  return returned < 0 ? -errno : static_cast<int>(returned);
 }
 
 int load_types(std::span<const uint8_t> types) noexcept {
   TypesLoad arguments = {};
   arguments.types = pointer(types.data());
   arguments.types_size = static_cast<uint32_t>(types.size());
-  return call(Command::types_load, arguments);
+  return call_bpf(Command::types_load, arguments);
 }
 
-// A program without maps that passes every frame.
+// Loads a program without maps that passes every frame on to the system.
 int load_idle_program() noexcept {
   constexpr uint64_t set_result_to_pass = uint64_t{2} << 32 | 0xb7;
   constexpr uint64_t end = 0x95;
@@ -142,7 +142,7 @@ int load_idle_program() noexcept {
   arguments.instructions = pointer(instructions);
   arguments.licence = pointer("Apache-2.0");
   arguments.attach_type = attach_type_xdp;
-  return call(Command::program_load, arguments);
+  return call_bpf(Command::program_load, arguments);
 }
 
 int change_entry(Command command, int map, const void* key, const void* value) noexcept {
@@ -150,7 +150,7 @@ int change_entry(Command command, int map, const void* key, const void* value) n
   arguments.map = static_cast<uint32_t>(map);
   arguments.key = pointer(key);
   arguments.value = pointer(value);
-  return -call(command, arguments);
+  return -call_bpf(command, arguments);
 }
 
 }  // namespace
@@ -178,7 +178,7 @@ int create_map(const MapShape& shape) noexcept {
   arguments.flags = shape.shared ? flag_mappable : 0;
   if (shape.type != MapType::array) arguments.flags |= flag_no_preallocation;
   std::strncpy(arguments.name, shape.name, sizeof arguments.name - 1);
-  return call(Command::map_create, arguments);
+  return call_bpf(Command::map_create, arguments);
 }
 
 int lay_map(int map, void* at, size_t size) noexcept {
@@ -197,6 +197,7 @@ int delete_entry(int map, const void* key) noexcept {
 int load_program(const ProgramParts& parts, uint32_t log_level, std::string& log) noexcept {
   const Descriptor types(load_types(parts.types));
   if (types.get() < 0) return types.get();
+
   ProgramLoad arguments = {};
   arguments.type = program_type_xdp;
   arguments.instruction_count = static_cast<uint32_t>(parts.instructions.size());
@@ -209,11 +210,13 @@ int load_program(const ProgramParts& parts, uint32_t log_level, std::string& log
   arguments.functions = pointer(parts.functions.data());
   arguments.function_count = static_cast<uint32_t>(parts.functions.size());
   arguments.maps = pointer(parts.maps.data());
+
   arguments.log_level = log_level;
   arguments.log_size = static_cast<uint32_t>(log.capacity());
   log.resize(log.capacity());
   arguments.log = pointer(log.data());
-  const int program = call(Command::program_load, arguments);
+
+  const int program = call_bpf(Command::program_load, arguments);
   log.resize(std::strlen(log.c_str()));
   return program;
 }
@@ -227,7 +230,7 @@ int run_program(int program, std::span<const uint8_t> frame, std::span<uint8_t> 
   arguments.size_out = static_cast<uint32_t>(out.size());
   arguments.out = pointer(out.data());
   arguments.repeat = repeat;
-  const int error = -call(Command::program_run, arguments);
+  const int error = -call_bpf(Command::program_run, arguments);
   result = {arguments.action, arguments.size_out, arguments.nanoseconds};
   return error;
 }
@@ -238,20 +241,21 @@ int link_program(int program, uint32_t interface, bool native) noexcept {
   arguments.interface = interface;
   arguments.attach_type = attach_type_xdp;
   arguments.flags = native ? mode_native : mode_generic;
-  return call(Command::link_create, arguments);
+  return call_bpf(Command::link_create, arguments);
 }
 
 int update_link(int link, int program) noexcept {
   LinkUpdate arguments = {static_cast<uint32_t>(link), static_cast<uint32_t>(program)};
-  return -call(Command::link_update, arguments);
+  return -call_bpf(Command::link_update, arguments);
 }
 
 int detach_link(int link) noexcept {
-  // A detached link still holds its program, and that its maps, while any process has the link open.
+  // While any process has a detached link open, the link keeps its program and that program's maps
+  // alive. So an idle program takes its place first.
   const Descriptor idle(load_idle_program());
   if (idle.get() >= 0) update_link(link, idle.get());
   auto arguments = static_cast<uint32_t>(link);
-  return -call(Command::link_detach, arguments);
+  return -call_bpf(Command::link_detach, arguments);
 }
 
 int wait_for_runs() noexcept {
@@ -259,8 +263,8 @@ int wait_for_runs() noexcept {
 }
 
 bool can_wait_for_runs() noexcept {
-  const long known = syscall(SYS_membarrier, barrier_query, 0, 0);
-  return known > 0 && (known & barrier_global) != 0;
+  const long supported = syscall(SYS_membarrier, barrier_query, 0, 0);
+  return supported > 0 && (supported & barrier_global) != 0;
 }
 
 }  // namespace azimuth

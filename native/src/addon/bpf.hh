@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The system calls that a program at XDP needs: maps, loading, links. Few enough that no library is
-// needed at run time, nor headers of the system that know them all.
+// Wrappers for the bpf(2) calls that the XDP program needs: maps, loading and links. They are so
+// few that neither libbpf nor recent kernel headers are required. A function that returns a
+// descriptor returns a negative errno on failure.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -10,7 +11,7 @@
 
 namespace azimuth {
 
-// A descriptor that is closed with its owner; -1 for none.
+// Owns a file descriptor and closes it on destruction; -1 for none.
 class Descriptor {
  public:
   Descriptor() noexcept = default;
@@ -28,7 +29,7 @@ class Descriptor {
 
 enum class MapType : uint32_t { hash = 1, array = 2, longest_prefix = 11 };
 
-// All that give a descriptor give a negative errno in its place.
+// The parameters of a BPF map.
 struct MapShape {
   const char* name;
   MapType type;
@@ -39,7 +40,8 @@ struct MapShape {
 };
 int create_map(const MapShape& shape) noexcept;
 
-// Lays the memory of a shared map over [at, at + size), whole pages whose content is lost. 0 or an errno.
+// Maps the memory of a shared map over [at, at + size). The range must be whole pages, and its old
+// content is lost. Returns 0 or an errno.
 int lay_map(int map, void* at, size_t size) noexcept;
 
 int set_entry(int map, const void* key, const void* value) noexcept;
@@ -51,13 +53,13 @@ struct ProgramParts {
   std::span<const uint32_t[2]> functions;  // First instruction and type of each.
   std::span<const int> maps;               // In the order of their numbers.
 };
-// What the verifier tells: how much it has walked, or also its way.
+// Log levels of the BPF verifier: statistics only, or every instruction that it visits.
 constexpr uint32_t log_sums = 4;
 constexpr uint32_t log_steps = 1;
-// Loads a program of XDP. `log` gets the end of what the verifier says, as far as it has room.
+// Loads an XDP program. `log` receives the end of the verifier's log, up to its capacity.
 int load_program(const ProgramParts& parts, uint32_t log_level, std::string& log) noexcept;
 
-// What a program makes of one frame.
+// The result of a test run of a program on one frame.
 struct TestRun {
   uint32_t action;
   uint32_t size;  // Octets of the frame afterwards.
@@ -66,16 +68,16 @@ struct TestRun {
 int run_program(int program, std::span<const uint8_t> frame, std::span<uint8_t> out,
                 uint32_t repeat, TestRun& result) noexcept;
 
-// Has the program see what an interface receives, until the last descriptor of the link is closed.
+// Attaches the program to an interface, until the last descriptor of the link is closed.
 int link_program(int program, uint32_t interface, bool native) noexcept;
-// Puts the program in the place of that of a link, between two frames. 0 or an errno.
+// Replaces the program of a link atomically. Returns 0 or an errno.
 int update_link(int link, int program) noexcept;
 // Frees the interface at once, although other processes may have the link open. 0 or an errno.
 int detach_link(int link) noexcept;
 
-// Waits until every run of a program that has begun is over. 0 or an errno.
+// Waits until all running invocations of BPF programs have ended. Returns 0 or an errno.
 int wait_for_runs() noexcept;
-// Whether the system can do that.
+// Whether the system supports `wait_for_runs`.
 bool can_wait_for_runs() noexcept;
 
 }  // namespace azimuth

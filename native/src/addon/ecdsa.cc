@@ -19,7 +19,7 @@ struct KeyInfo;
 struct PrivateKey;
 struct SignContext;
 
-// OSSL_PARAM. A list ends with one that has no name.
+// OSSL_PARAM. A parameter without a name ends a list.
 struct Parameter {
   const char* name = nullptr;
   unsigned type = 0;
@@ -32,6 +32,7 @@ constexpr unsigned type_text = 4;
 constexpr unsigned nonce_deterministic = 1;
 constexpr size_t digest_size_max = 64;
 
+// The OpenSSL functions, looked up in the running Node.js binary.
 struct Crypto : HostLibrary {
   unsigned (*version_major)() = find("OPENSSL_version_major");
   void (*clear_errors)() = find("ERR_clear_error");
@@ -54,6 +55,7 @@ struct Crypto : HostLibrary {
 template <typename T>
 using Owned = std::unique_ptr<T, void (*)(T*)>;
 
+// The arguments of signEcdsa; see ecdsa.hh.
 struct Batch {
   std::span<const uint8_t> pkcs8;
   const char* hash;
@@ -68,6 +70,7 @@ bool sign_batch(const Crypto& crypto, const Batch& batch) noexcept {
   const Owned<KeyInfo> info(crypto.read_info(nullptr, &der, der_size), crypto.info_free);
   const Owned<PrivateKey> key(info ? crypto.key_of(info.get()) : nullptr, crypto.key_free);
   if (!key) return false;
+
   const Owned<SignContext> context(crypto.context_new(key.get(), nullptr), crypto.context_free);
   const Owned<Digest> digest(crypto.digest_fetch(nullptr, batch.hash, nullptr), crypto.digest_free);
   const std::array<Parameter, 3> parameters = {{
@@ -82,11 +85,13 @@ bool sign_batch(const Crypto& crypto, const Batch& batch) noexcept {
     const uint32_t from = batch.ends[i];
     const uint32_t to = batch.ends[i + 1];
     if (from > to || to > batch.octets.size()) return false;
+
     std::array<uint8_t, digest_size_max> hash;
     unsigned hash_size = 0;
     const uint8_t* const message = batch.octets.data() + from;
     if (crypto.hash(message, to - from, hash.data(), &hash_size, digest.get(), nullptr) != 1)
       return false;
+
     size_t room = batch.out.size() / count;
     uint8_t* const signature = batch.out.data() + i * room;
     if (crypto.sign(context.get(), signature, &room, hash.data(), hash_size) != 1) return false;
@@ -94,7 +99,7 @@ bool sign_batch(const Crypto& crypto, const Batch& batch) noexcept {
   return true;
 }
 
-// Empty if the call fails.
+// Returns the elements of a typed array, or an empty span if Node-API fails.
 template <typename T>
 std::span<T> span_of(Napi::Value array) noexcept {
   size_t length = 0;
@@ -116,12 +121,13 @@ Napi::Value sign_ecdsa(const Napi::CallbackInfo& info) {
       .ends = span_of<const uint32_t>(info[3]),
       .out = span_of<uint8_t>(info[4]),
   };
-  // Without room OpenSSL would report the size of a signature, and success.
+  // With an empty output buffer, OpenSSL would only report the size of a signature, and succeed.
   if (!crypto.is_whole || crypto.version_major() != 3 || batch.ends.empty() || batch.out.empty()) {
     return Napi::Boolean::New(info.Env(), false);
   }
+
   const bool is_signed = sign_batch(crypto, batch);
-  // node:crypto would take them for its own.
+  // node:crypto would mistake leftover OpenSSL errors for its own.
   crypto.clear_errors();
   return Napi::Boolean::New(info.Env(), is_signed);
 }

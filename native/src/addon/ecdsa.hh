@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// ECDSA signatures that depend on key and message alone (RFC 6979), by the OpenSSL of Node.js.
-// node:crypto has no such option. OpenSSL before 3.2 ignores it, so the caller signs a known vector.
+// Makes deterministic ECDSA signatures (RFC 6979) with the OpenSSL inside Node.js, because
+// node:crypto has no such option. OpenSSL before 3.2 ignores the option, so the caller first signs
+// a known test vector.
 //
 // Other side: src/runtime/keys/ecdsa.ts.
 #pragma once
@@ -9,9 +10,9 @@
 
 namespace azimuth {
 
-// signEcdsa(pkcs8: Uint8Array, hashBits: 256 or 384, octets: Uint8Array, ends: Uint32Array,
-// out: Uint8Array): whether all is signed. Message i is octets[ends[i], ends[i + 1]). `out` is cut
-// into one equal part for each, and gets its signature in DER there.
+// signEcdsa(pkcs8: Uint8Array, hashBits: 256 or 384, octets: Uint8Array, ends: Uint32Array, out:
+// Uint8Array): whether every message was signed. Message i is octets[ends[i], ends[i + 1]). `out`
+// is divided into equal parts, and part i receives signature i in DER.
 Napi::Value sign_ecdsa(const Napi::CallbackInfo& info);
 
 }  // namespace azimuth

@@ -15,11 +15,11 @@ namespace azimuth {
 
 namespace {
 
-// Elsewhere, as with FUSE, syncfs may return before the data is safe.
+// On other file systems, such as FUSE, syncfs may return before the data is on disk.
 bool has_durable_syncfs(int file) noexcept {
-  struct statfs found;
-  if (fstatfs(file, &found) != 0) return false;
-  const auto type = static_cast<uint32_t>(found.f_type);
+  struct statfs file_system;
+  if (fstatfs(file, &file_system) != 0) return false;
+  const auto type = static_cast<uint32_t>(file_system.f_type);
   return type == EXT4_SUPER_MAGIC || type == XFS_SUPER_MAGIC || type == BTRFS_SUPER_MAGIC;
 }
 
@@ -49,7 +49,7 @@ void run_job(napi_env, void* data) {
   job.error = sync_all(job.files);
 }
 
-// These calls may fail in a thread that is being ended, where nobody waits for the result.
+// Resolves the promise. These calls may fail in a terminating thread, where nothing awaits it.
 void end_job(napi_env env, napi_status, void* data) {
   const std::unique_ptr<Job> job(static_cast<Job*>(data));
   napi_value error = nullptr;
@@ -74,7 +74,7 @@ Napi::Value sync_files(const Napi::CallbackInfo& info) {
                          napi_queue_async_work(env, job->work) == napi_ok;
   if (!is_queued) return Napi::Number::New(env, ENOSYS);
 
-  // end_job owns it now.
+  // From here on, end_job owns the job.
   static_cast<void>(job.release());
   return {env, promise};
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Forces many files to disk at once. Node.js can only wait for each file by itself.
+// Forces many files to disk with one syncfs call. Node.js can only fsync them one by one.
 //
 // Other side: src/runtime/dataplane/sync-files.ts.
 #pragma once
@@ -8,8 +8,9 @@
 
 namespace azimuth {
 
-// syncFiles(descriptors: Int32Array): a promise of 0 or an errno. The files are on one file system, and
-// stay open until then. ENOSYS means that nothing was done, and each has to be forced by itself.
+// syncFiles(descriptors: Int32Array): a promise of 0 or an errno. The files must be on one file
+// system, and stay open until the promise resolves. ENOSYS means that the caller must fsync each
+// file itself.
 Napi::Value sync_files(const Napi::CallbackInfo& info);
 
 }  // namespace azimuth

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A socket for ICMP echo, which Node has none of. It only moves packets: src/steering/plugins/probe-icmp writes
-// and reads them, and src/runtime/dataplane/icmp.ts has the methods.
+// A socket for ICMP echo, which Node.js lacks. It only sends and receives packets.
+// src/steering/plugins/probe-icmp builds and parses them, and src/runtime/dataplane/icmp.ts
+// declares the methods.
 #pragma once
 #include <napi.h>
 

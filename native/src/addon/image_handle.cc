@@ -18,6 +18,7 @@ Napi::Value verify_image(const Napi::CallbackInfo& info) {
       .plans = {plans.Data(), plans.ElementLength()},
       .seen = seen,
   };
+
   const Opened opened = open_image(memory, number(2), number(3));
   Napi::Array result = Napi::Array::New(info.Env(), 3);
   const uint32_t words[] = {static_cast<uint32_t>(opened.fault), opened.segment, opened.at};

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The opener as JavaScript calls it. Arguments are checked there and trusted here.
+// Exposes the table verifier (src/image/image.hh) to JavaScript. Arguments are checked in
+// JavaScript and trusted here.
 #pragma once
 #include <napi.h>
 
 namespace azimuth {
 
 // verifyImage(table: Uint8Array, plans: Int32Array, root, planRows): [fault, segment, offset], the
-// numbers of Opened; fault 0 means that the table may be published. Once at a start: it allocates.
+// fields of Opened. Fault 0 means that the table may be published. It allocates, and is meant to
+// run once at start.
 Napi::Value verify_image(const Napi::CallbackInfo& info);
 
 }  // namespace azimuth

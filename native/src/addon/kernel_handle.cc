@@ -20,9 +20,10 @@ auto span_of(const Napi::Value& value) {
 
 uint32_t number(const Napi::Value& value) { return value.As<Napi::Number>().Uint32Value(); }
 
-// Look-ups jump through the table, and with small pages most of their time is the translation of addresses.
-// The table is filled from its beginning, so this costs at most one large page. The system may refuse.
-void want_large_pages([[maybe_unused]] std::span<const uint8_t> table) noexcept {
+// Requests huge pages for the table, because with small pages address translation takes most of the
+// time of a lookup. The table is filled from its beginning, so this wastes at most one huge page.
+// The system may refuse.
+void request_huge_pages([[maybe_unused]] std::span<const uint8_t> table) noexcept {
 #ifdef MADV_HUGEPAGE
   const auto page = static_cast<uintptr_t>(sysconf(_SC_PAGESIZE));
   const auto from = reinterpret_cast<uintptr_t>(table.data());
@@ -32,7 +33,7 @@ void want_large_pages([[maybe_unused]] std::span<const uint8_t> table) noexcept 
 #endif
 }
 
-// Milliseconds from the beginning to the first time that each stage was over.
+// Holds for each stage the milliseconds from `begin` until the stage first ended.
 struct Stopwatch {
   uint64_t begin;
   std::span<double> times;
@@ -63,7 +64,7 @@ KernelHandle::KernelHandle(const Napi::CallbackInfo& info) : Napi::ObjectWrap<Ke
       .limits = span_of<Napi::Int32Array>(info[5]),
       .forwarded = span_of<Napi::Uint8Array>(info[6]),
   };
-  want_large_pages(memory.table);
+  request_huge_pages(memory.table);
   kernel_.emplace(memory, number(info[7]), number(info[8]));
 }
 

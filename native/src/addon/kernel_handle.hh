@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A Kernel as JavaScript holds it. Arguments are checked in src/runtime/dataplane/native.ts and trusted here.
+// The JavaScript class `Kernel`, which wraps the native kernel (the code that answers queries).
+// Arguments are checked in src/runtime/dataplane/native.ts and trusted here.
 #pragma once
 #include <napi.h>
 
@@ -10,7 +11,7 @@
 
 namespace azimuth {
 
-// Keeps the memories alive for as long as it points into them.
+// Keeps the JavaScript arrays alive for as long as the kernel points into them.
 class KernelHandle : public Napi::ObjectWrap<KernelHandle> {
  public:
   static Napi::Function define(Napi::Env env);
@@ -19,7 +20,7 @@ class KernelHandle : public Napi::ObjectWrap<KernelHandle> {
   // settings: Int32Array, limits: Int32Array, forwarded: Uint8Array, udpSizeMax, worker)
   explicit KernelHandle(const Napi::CallbackInfo& info);
 
-  // What a pump in native code calls: the same kernel, without a way through JavaScript.
+  // Lets a native pump call the same kernel without going through JavaScript.
   Kernel& kernel() noexcept { return *kernel_; }
 
  private:

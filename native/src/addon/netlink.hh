@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Sockets of netlink(7), which Node.js cannot open. src/runtime/dataplane/xdp/netlink.ts writes and reads the
-// messages.
+// Netlink sockets (netlink(7)), which Node.js cannot open. src/runtime/dataplane/xdp/netlink.ts
+// builds and parses the messages.
 #pragma once
 #include <linux/rtnetlink.h>
 #include <sys/socket.h>
@@ -15,7 +15,7 @@
 
 namespace azimuth {
 
-// The kernel makes each part of a reply during the call that reads it, so nothing has to wait.
+// The socket does not block: Linux produces each part of a reply during the call that reads it.
 inline int open_netlink(int protocol) noexcept {
   return socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, protocol);
 }
@@ -46,7 +46,8 @@ inline int ask_netlink(int protocol, std::span<const uint8_t> request, size_t si
 // Notices changes of interfaces, neighbours, routes and rules.
 class NetworkWatch {
  public:
-  // Whether anything has changed since the last call. In doubt it has.
+  // Whether anything has changed since the last call. Also true on the first call and after an
+  // error.
   bool has_changed() noexcept {
     char notice;
     if (netlink_.get() >= 0 && recv(netlink_.get(), &notice, 1, 0) < 0 && errno == EAGAIN)

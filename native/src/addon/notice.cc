@@ -23,7 +23,7 @@ int send_notice(std::string_view path, std::string_view text, std::span<const in
   iovec part = {const_cast<char*>(text.data()), text.size()};
   msghdr message = {};
   message.msg_name = &address;
-  // The name of a file ends with a zero, which a name that is none must not have.
+  // The length excludes the final zero, which would become part of an abstract name.
   message.msg_namelen = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + path.size());
   message.msg_iov = &part;
   message.msg_iovlen = 1;

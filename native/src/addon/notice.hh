@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// One datagram to a Unix socket, which Node has none of: what a service tells systemd.
+// Sends a notification to systemd, as sd_notify(3) does. That takes a Unix datagram socket, which
+// Node.js lacks.
 #pragma once
 #include <span>
 #include <string_view>
 
 namespace azimuth {
 
-// `path` begins with @ for a name that is no file. Never waits. The receiver gets copies of
-// `descriptors`, of which Linux allows 253. Gives 0 or an errno.
+// Sends `text` to the socket at `path`, where a leading @ means an abstract name. Never blocks. The
+// receiver gets copies of `descriptors`, of which Linux allows 253. Returns 0 or an errno.
 int send_notice(std::string_view path, std::string_view text, std::span<const int> descriptors);
 
-// An empty file that is only in memory, and needs no folder. Its descriptor, or a negative errno.
+// Creates an empty file in memory (memfd). Returns its descriptor, or a negative errno.
 int create_memory_file() noexcept;
 
 }  // namespace azimuth

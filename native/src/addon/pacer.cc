@@ -13,13 +13,13 @@ namespace azimuth {
 
 namespace {
 
-// Of the main thread, since this one may be pinned while the others are not.
+// Checks the main thread's affinity, because this thread may be pinned while the others are not.
 bool has_one_processor() noexcept {
   cpu_set_t set;
   return sched_getaffinity(getpid(), sizeof set, &set) == 0 && CPU_COUNT(&set) == 1;
 }
 
-int64_t spent_ns(clockid_t clock) noexcept {
+int64_t cpu_time_ns(clockid_t clock) noexcept {
   timespec time = {};
   clock_gettime(clock, &time);
   return int64_t{time.tv_sec} * 1'000'000'000 + time.tv_nsec;
@@ -38,13 +38,15 @@ Pacer::~Pacer() {
 void Pacer::note(uint64_t now) noexcept {
   if (now < sample_at_) return;
   sample_at_ = now + sample_ns;
+
   if (now >= count_at_) {
     count_at_ = now + count_ns;
     is_confined_ = has_one_processor();
   }
+
   if (!is_confined_ || !is_crowded()) return;
   if (!is_started_ && !start()) {
-    // Until the next count.
+    // Do not try again before the processors are next counted.
     is_confined_ = false;
     return;
   }
@@ -52,16 +54,19 @@ void Pacer::note(uint64_t now) noexcept {
 }
 
 bool Pacer::is_crowded() noexcept {
-  const int64_t own = spent_ns(CLOCK_THREAD_CPUTIME_ID);
-  int64_t others = spent_ns(CLOCK_PROCESS_CPUTIME_ID) - own;
+  const int64_t own_total = cpu_time_ns(CLOCK_THREAD_CPUTIME_ID);
+  int64_t others_total = cpu_time_ns(CLOCK_PROCESS_CPUTIME_ID) - own_total;
   clockid_t clock = 0;
-  if (is_started_ && pthread_getcpuclockid(thread_, &clock) == 0) others -= spent_ns(clock);
+  if (is_started_ && pthread_getcpuclockid(thread_, &clock) == 0)
+    others_total -= cpu_time_ns(clock);
+
   const bool is_first = own_ns_ == 0;
-  const int64_t ran = own - own_ns_;
-  const int64_t others_ran = others - others_ns_;
-  own_ns_ = own;
-  others_ns_ = others;
-  return !is_first && ran >= busy_ns && others_ran >= (beats_ == 0 ? long_turn_ns : paced_turn_ns);
+  const int64_t own_ran = own_total - own_ns_;
+  const int64_t others_ran = others_total - others_ns_;
+  own_ns_ = own_total;
+  others_ns_ = others_total;
+  return !is_first && own_ran >= busy_ns &&
+         others_ran >= (beats_ == 0 ? long_turn_ns : paced_turn_ns);
 }
 
 bool Pacer::start() noexcept {

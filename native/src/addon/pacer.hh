@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Keeps the turns of other threads short, while they share the only processor with a busy pump.
+// Keeps query latency low when the process has only one processor, by cutting short the time slices
+// ("turns") of the threads that compete with a busy pump (the loop that answers UDP).
 //
-// Linux ends a turn when a thread wakes, or at its next tick, which is up to 4 ms away. A pump that has
-// lost the processor is still runnable, so datagrams wake nobody, and all of them wait for the tick.
-// The pacer is a thread that does nothing but wake. It changes no thread's share of the processor, only
-// the size of the pieces (docs/internals/decisions/0025-one-processor.md).
+// Linux ends a turn when a thread wakes up, or at the next scheduler tick, which is up to 4 ms
+// away. A preempted pump is still runnable, so arriving datagrams wake no thread and wait for the
+// tick. The pacer is a thread that only wakes up at short intervals ("beats"). It changes no
+// thread's share of the processor, only the length of the turns
+// (docs/internals/decisions/0025-one-processor.md).
 //
 // Invariants
 //   C1  The pacer sleeps unless the process has one processor, the pump has work, and another thread
 //       has had a long turn. Its thread is started when that first happens.
-//   C2  If the system refuses the thread, the pump works as it does without it.
+//   C2  If the thread cannot be created, the pump works without it.
 #pragma once
 #include <pthread.h>
 
@@ -19,20 +21,21 @@
 
 namespace azimuth {
 
-// From one waking to the next: the longest turn of another thread.
+// The interval between two beats, and so the longest turn of another thread.
 constexpr uint64_t beat_ns = 250'000;
-// Each sample that finds other threads at work adds so many beats, up to the maximum. They have to last
-// while the pump catches up, when no other thread runs.
+// Each sample that finds other threads busy adds `beats_more` beats, up to `beats_max`. The beats
+// must last while the pump catches up, because no other thread runs then.
 constexpr uint32_t beats_more = 32;
 constexpr uint32_t beats_max = 128;
 // How often processor times are read. Well below a tick.
 constexpr uint64_t sample_ns = 500'000;
-// A pump that has run for less between two samples is far below its share, and is not interrupted.
+// A pump that ran for less than this between two samples is far below its share, and needs no
+// pacer.
 constexpr int64_t busy_ns = sample_ns / 4;
-// The other threads have lasting work if they ran that long between two samples. Probes and ticks are over
-// sooner, and beats that follow them would only interrupt the pump.
+// Other threads count as busy if they ran this long between two samples. Probes and ticks end
+// sooner, and beats after them would only interrupt the pump.
 constexpr int64_t long_turn_ns = 1'000'000;
-// While the pacer runs, such work shows as turns of about a beat.
+// The same threshold while the pacer runs, when turns last about one beat.
 constexpr int64_t paced_turn_ns = beat_ns / 2;
 // How often the processors are counted: taskset and cpusets change them at any time.
 constexpr uint64_t count_ns = 1'000'000'000;
@@ -44,19 +47,22 @@ class Pacer {
   Pacer& operator=(const Pacer&) = delete;
   ~Pacer();
 
-  // For the thread of the pump, after each batch. `now` is of monotonic_ns.
+  // Called by the pump's thread after each batch. `now` comes from monotonic_ns.
   void note(uint64_t now) noexcept;
 
-  // How often the thread will wake before it sleeps for good.
+  // How many more times the thread will wake up, unless beats are added.
   uint32_t beats_left() const noexcept { return beats_; }
 
  private:
+  // Samples the processor times. True if both the pump and other threads were busy.
   bool is_crowded() noexcept;
   bool start() noexcept;
   void run() noexcept;
 
+  // When the processors are next counted, and when the next sample is due.
   uint64_t count_at_ = 0;
   uint64_t sample_at_ = 0;
+  // Whether the process may use only one processor.
   bool is_confined_ = false;
   // Processor times at the last sample: of the pump, and of all threads but pump and pacer.
   int64_t own_ns_ = 0;

@@ -7,25 +7,25 @@
 #include "src/udp/cpus.hh"
 #include "src/addon/kernel_handle.hh"
 
-// Of libuv, which Node exports and keeps stable. Its headers are not needed for one function.
+// A stable function of libuv, which Node.js exports. Declaring it here saves the libuv headers.
 extern "C" int uv_backend_fd(const struct uv_loop_s* loop);
 
 namespace azimuth {
 
 namespace {
 
-// Readable when the thread's event loop has something to do: a message, a timer's socket, its end.
+// Returns a descriptor that is readable when the thread's event loop has work, such as a message.
 int loop_descriptor(Napi::Env env) {
   uv_loop_s* loop = nullptr;
   return napi_get_uv_event_loop(env, &loop) == napi_ok ? uv_backend_fd(loop) : -1;
 }
 
 template <typename T>
-T number(const Napi::Object& settings, const char* name) {
+T read_setting(const Napi::Object& settings, const char* name) {
   return static_cast<T>(settings.Get(name).As<Napi::Number>().Int64Value());
 }
 
-// What an answer in JavaScript needs.
+// The JavaScript function that answers a batch, and its `this`.
 struct ScriptCall {
   napi_env env;
   napi_value self;
@@ -34,7 +34,7 @@ struct ScriptCall {
 
 bool answer_in_script(void* context, uint32_t root, uint32_t first, uint32_t count) noexcept {
   const auto& call = *static_cast<ScriptCall*>(context);
-  // Closed with each batch, or the handles of a turn would pile up.
+  // One scope per batch, or handles would pile up until the pump returns.
   Napi::HandleScope scope(call.env);
   const napi_value arguments[] = {Napi::Number::New(call.env, count),
                                   Napi::Number::New(call.env, root),
@@ -49,6 +49,7 @@ struct KernelCall {
   std::span<uint8_t> slab;
 };
 
+// Answers a batch natively. Requests for the slow path are queued, or refused if there is no room.
 bool answer_in_kernel(void* context, uint32_t root, uint32_t first, uint32_t count) noexcept {
   const auto& call = *static_cast<KernelCall*>(context);
   const size_t at = size_t{first} * slot_stride;
@@ -58,7 +59,6 @@ bool answer_in_kernel(void* context, uint32_t root, uint32_t first, uint32_t cou
   return true;
 }
 
-// Octets, family, port.
 Address address_of(Napi::Value octets, Napi::Value family, Napi::Value port) {
   const auto bytes = octets.As<Napi::Uint8Array>();
   Address address;
@@ -68,7 +68,7 @@ Address address_of(Napi::Value octets, Napi::Value family, Napi::Value port) {
   return address;
 }
 
-// The port that was bound, or what failed.
+// Returns the bound port, or [errno, description] after a failure.
 Napi::Value outcome_of(Napi::Env env, const OpenFailure& failure, uint16_t bound) {
   if (failure.error == 0) return Napi::Number::New(env, bound);
   Napi::Array refusal = Napi::Array::New(env, 2);
@@ -101,27 +101,29 @@ PumpHandle::PumpHandle(const Napi::CallbackInfo& info) : Napi::ObjectWrap<PumpHa
   auto counters = info[2].As<Napi::Float64Array>();
   auto overload = info[3].As<Napi::Uint32Array>();
   auto node_settings = info[4].As<Napi::Int32Array>();
-  const auto given = info[5].As<Napi::Object>();
+  const auto options = info[5].As<Napi::Object>();
   for (uint32_t i = 0; i < 5; i += 1) memories_[i] = Napi::Persistent(info[i].As<Napi::Object>());
   slab_ = std::span(slab.Data(), slab.ElementLength());
+
   PumpSettings settings;
-  settings.reader = number<uint32_t>(given, "reader");
-  settings.seed = number<uint32_t>(given, "seed");
-  settings.spin_us = number<uint32_t>(given, "spinMicros");
+  settings.reader = read_setting<uint32_t>(options, "reader");
+  settings.seed = read_setting<uint32_t>(options, "seed");
+  settings.spin_us = read_setting<uint32_t>(options, "spinMicros");
   settings.loop_fd = loop_descriptor(info.Env());
-  settings.socket.buffer_octets = number<int>(given, "bufferOctets");
-  settings.socket.incoming_cpu = number<int>(given, "incomingCpu");
-  settings.socket.spread_workers = number<uint32_t>(given, "spreadWorkers");
-  settings.socket.busy_poll_us = number<int>(given, "busyPollMicros");
+  settings.socket.buffer_octets = read_setting<int>(options, "bufferOctets");
+  settings.socket.incoming_cpu = read_setting<int>(options, "incomingCpu");
+  settings.socket.spread_workers = read_setting<uint32_t>(options, "spreadWorkers");
+  settings.socket.busy_poll_us = read_setting<int>(options, "busyPollMicros");
   settings.triage = {{overload.Data(), overload.ElementLength()},
                      {node_settings.Data(), node_settings.ElementLength()}};
   settings.observer = {
       [](void* pacer, uint64_t now) noexcept { static_cast<Pacer*>(pacer)->note(now); }, &pacer_};
-  // The same octets, signed there and unsigned here.
+
+  // JavaScript passes the control words as signed, and the pump reads them as unsigned.
   auto* words = reinterpret_cast<uint32_t*>(control.Data());
   pump_.emplace(slab_, ControlWords(words, control.ElementLength()),
                 std::span(counters.Data(), counters.ElementLength()), settings);
-  // Made by the thread that will run it. Where the system refuses, answers are only later at times.
+  // This constructor runs on the pump's thread. If the system refuses, some answers are only later.
   shorten_slice();
 }
 
@@ -147,11 +149,13 @@ Napi::Value PumpHandle::Descriptor(const Napi::CallbackInfo& info) {
 Napi::Value PumpHandle::Run(const Napi::CallbackInfo& info) {
   const uint32_t wait_ms = info[1].As<Napi::Number>().Uint32Value();
   pump_->expect(info[2].As<Napi::Number>().Uint32Value());
+
   if (!info[0].IsFunction()) {
     auto* handle = KernelHandle::Unwrap(info[0].As<Napi::Object>());
     KernelCall call = {handle->kernel(), *pump_, slab_};
     return Napi::Number::New(info.Env(), pump_->run({answer_in_kernel, &call}, wait_ms).received);
   }
+
   ScriptCall call = {info.Env(), info.This(), info[0]};
   const Turn turn = pump_->run({answer_in_script, &call}, wait_ms);
   if (turn.breach) return info.Env().Undefined();

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A Pump as JavaScript holds it. Arguments are checked in src/runtime/dataplane/native.ts and trusted here.
+// The JavaScript class `Pump`, which wraps the loop that receives and answers UDP queries
+// (src/udp/pump.hh). Arguments are checked in src/runtime/dataplane/native.ts and trusted here.
 #pragma once
 #include <napi.h>
 
@@ -11,7 +12,7 @@
 
 namespace azimuth {
 
-// Keeps the memories alive for as long as it points into them.
+// Keeps the JavaScript arrays alive for as long as the pump points into them.
 class PumpHandle : public Napi::ObjectWrap<PumpHandle> {
  public:
   static Napi::Function define(Napi::Env env);
@@ -21,23 +22,25 @@ class PumpHandle : public Napi::ObjectWrap<PumpHandle> {
   explicit PumpHandle(const Napi::CallbackInfo& info);
 
  private:
-  // add(octets: Uint8Array, family, port): the port that was bound, or [errno, what] if it was not.
+  // add(octets: Uint8Array, family, port): binds a socket. Returns its port, or [errno,
+  // description].
   Napi::Value Add(const Napi::CallbackInfo& info);
   // adopt(fd): the same for a socket that another process has bound.
   Napi::Value Adopt(const Napi::CallbackInfo& info);
-  // descriptor(socket): for a process that takes over.
+  // descriptor(socket): the socket's file descriptor, to hand to a process that takes over.
   Napi::Value Descriptor(const Napi::CallbackInfo& info);
-  // run(answer, waitMs): requests of the turn. `answer` is a Kernel, or a function (count, root,
-  // first) whose exceptions are thrown.
+  // run(answer, waitMs, requests): runs one turn of the pump, and returns the number of received
+  // requests. `answer` is a Kernel, or a function (count, root, first) whose exceptions propagate.
+  // `requests` goes to Pump::expect.
   Napi::Value Run(const Napi::CallbackInfo& info);
-  // keepSlow(first, count): for an answer in JavaScript, in its call.
+  // keepSlow(first, count): queues the slow requests of a batch. An `answer` function calls it.
   void KeepSlow(const Napi::CallbackInfo& info);
-  // takeSlow(sockets: Uint8Array): how many slots lie at slowAt.
+  // takeSlow(sockets: Uint8Array): the number of slow requests in the slots from slowAt on.
   Napi::Value TakeSlow(const Napi::CallbackInfo& info);
   // send(socket, octets: Uint8Array, family, port, message: Uint8Array): 0 or an errno.
   Napi::Value Send(const Napi::CallbackInfo& info);
   void Finish(const Napi::CallbackInfo&) { pump_->finish(); }
-  // sentAgo(): milliseconds since the answers of the last batch left.
+  // sentAgo(): milliseconds since the responses of the last batch were sent.
   Napi::Value SentAgo(const Napi::CallbackInfo& info);
   void Close(const Napi::CallbackInfo&) { pump_->close(); }
 

@@ -90,19 +90,21 @@ Napi::Value SessionsHandle::ClientCertificate(const Napi::CallbackInfo& info) {
   return {info.Env(), copy_of(info.Env(), session_of(info).client_certificate())};
 }
 
-// Not by node-addon-api, which aborts the process if the thread is being ended.
+// Uses plain Node-API, because node-addon-api aborts the process if the thread is terminating.
 Napi::Value SessionsHandle::TakeRequest(const Napi::CallbackInfo& info) {
   const Napi::Env env = info.Env();
   Http2& http2 = *session_of(info).http2();
   const HttpRequest* request = http2.first();
   if (request == nullptr) return env.Null();
   http2.take();
+
   napi_value result = Napi::Object::New(env);
   const auto set_text = [env, result](const char* name, const std::string& text) {
     napi_value value = nullptr;
     napi_create_string_latin1(env, text.data(), text.size(), &value);
     napi_set_named_property(env, result, name, value);
   };
+
   napi_set_named_property(env, result, "id", Napi::Number::New(env, request->id));
   set_text("method", request->method);
   set_text("target", request->target);
@@ -115,12 +117,13 @@ Napi::Value SessionsHandle::LastTaken(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), session_of(info).http2()->last_taken());
 }
 
-// After the session, the request and the body come the names and values of the fields.
+// Arguments: session, request id, body, and then the header names and values in turn.
 void SessionsHandle::Respond(const Napi::CallbackInfo& info) {
   std::vector<std::string> texts;
   for (size_t i = 3; i < info.Length(); i += 1) texts.push_back(text_of(info[i]));
   std::vector<HttpField> fields;
   for (size_t i = 0; i + 1 < texts.size(); i += 2) fields.push_back({texts[i], texts[i + 1]});
+
   const auto id = static_cast<int32_t>(uint32_of(info[1]));
   session_of(info).http2()->respond(id, fields, octets_of(info[2]));
 }

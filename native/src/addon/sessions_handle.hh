@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// TLS of one thread as JavaScript holds it: the certificate in force, and the sessions that have left
-// the pump, by number. src/runtime/dataplane/stream/native-sessions.ts has the methods.
+// The JavaScript class `Sessions`, one per thread. It holds the current TLS certificate, and the
+// TLS sessions of connections that the stream pump has handed over to JavaScript. JavaScript refers
+// to a session by number. src/runtime/dataplane/stream/native-sessions.ts declares the methods.
 #pragma once
 #include <napi.h>
 
@@ -21,7 +22,8 @@ inline std::span<uint8_t> octets_of(const Napi::Value& value) {
   return {array.Data(), array.ElementLength()};
 }
 
-// A Buffer; null if the thread is being ended. node-addon-api would abort the process then.
+// Copies octets into a Buffer. Returns null if the thread is terminating, where node-addon-api
+// would abort the process.
 inline napi_value copy_of(napi_env env, Bytes octets) {
   napi_value copy = nullptr;
   const void* data = octets.empty() ? static_cast<const void*>("") : octets.data();
@@ -36,9 +38,9 @@ class SessionsHandle : public Napi::ObjectWrap<SessionsHandle> {
   explicit SessionsHandle(const Napi::CallbackInfo& info)
       : Napi::ObjectWrap<SessionsHandle>(info) {}
 
-  // Null without a certificate.
+  // Returns a new session, or null if no certificate is loaded.
   Session* create(bool is_https);
-  // Takes a session that `create` has made, and gives its number; 0 for null.
+  // Takes ownership of a session from `create`, and returns its number; 0 for null.
   uint32_t adopt(Session* session);
 
  private:
@@ -58,7 +60,7 @@ class SessionsHandle : public Napi::ObjectWrap<SessionsHandle> {
   void RefuseMore(const Napi::CallbackInfo& info);
   void Release(const Napi::CallbackInfo& info);
 
-  // The one whose number is the first argument.
+  // Returns the session whose number is the first argument.
   TlsSession& session_of(const Napi::CallbackInfo& info);
 
   std::shared_ptr<TlsServer> server_;

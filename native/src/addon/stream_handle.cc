@@ -12,7 +12,7 @@
 
 #include "src/addon/kernel_handle.hh"
 
-// Of libuv, which Node exports and keeps stable. A handle begins with a pointer for its user.
+// Stable functions of libuv, which Node.js exports. The first field of a handle is a user pointer.
 extern "C" {
 size_t uv_handle_size(int type);
 int uv_prepare_init(uv_loop_s* loop, void* handle);
@@ -34,11 +34,11 @@ namespace {
 
 constexpr int uv_idle_type = 6;
 constexpr int uv_prepare_type = 9;
-constexpr uint32_t given_hooks = 1;
-// If the event loop has no timer.
+constexpr uint32_t hooks_argument_index = 1;
+// The longest wait, which applies if the event loop has no timer.
 constexpr uint32_t wait_ms_max = 60'000;
 
-// From 16 octets and a family.
+// Reads a client address from the first two arguments: 16 octets and a family.
 Address client_of(const Napi::CallbackInfo& info) {
   Address client;
   std::copy_n(octets_of(info[0]).begin(), sizeof client.octets, client.octets);
@@ -48,12 +48,13 @@ Address client_of(const Napi::CallbackInfo& info) {
 
 }  // namespace
 
-// Outlives the handle: libuv closes in a later turn, and a thread that is ended waits for that.
+// The libuv handles that tie the pump to the event loop. A Watch outlives its StreamHandle, because
+// libuv closes handles in a later iteration, and a terminating thread waits for that.
 struct StreamHandle::Watch {
   StreamHandle* owner;
   // Calls the pump where the event loop would wait.
   void* prepare = std::malloc(uv_handle_size(uv_prepare_type));
-  // Keeps the event loop from waiting itself.
+  // Keeps the event loop from blocking, because the pump waits for it.
   void* idle = std::malloc(uv_handle_size(uv_idle_type));
   uint32_t open_handles = 2;
   napi_async_cleanup_hook_handle cleanup = nullptr;
@@ -93,26 +94,28 @@ StreamHandle::StreamHandle(const Napi::CallbackInfo& info)
       sessions_(SessionsHandle::Unwrap(info[7].As<Napi::Object>())),
       slab_(octets_of(info[2])),
       answers_in_script_(info[1].As<Napi::Object>().Get("answer").IsFunction()) {
-  for (size_t i = 0; i < std::size(given_); i += 1) {
-    given_[i] = Napi::Persistent(info[i].As<Napi::Object>());
+  for (size_t i = 0; i < std::size(arguments_); i += 1) {
+    arguments_[i] = Napi::Persistent(info[i].As<Napi::Object>());
   }
   napi_get_uv_event_loop(info.Env(), &loop_);
+
   auto control = info[4].As<Napi::Int32Array>();
   const std::span<uint8_t> balancers = octets_of(info[6]);
   auto overload = info[8].As<Napi::Uint32Array>();
   const std::span<uint8_t> admitted = octets_of(info[9]);
-  const auto given = info[10].As<Napi::Object>();
+
+  const auto options = info[10].As<Napi::Object>();
   const StreamSettings settings = {
-      .reader = uint32_of(given.Get("reader")),
-      .connections_max = uint32_of(given.Get("connectionsMax")),
-      .queued_octets_max = uint32_of(given.Get("queuedOctetsMax")),
-      .admission = {.per_client_max = uint32_of(given.Get("connectionsPerClientMax")),
-                    .per_prefix_max = uint32_of(given.Get("connectionsPerPrefixMax")),
-                    .prefix_v4 = uint32_of(given.Get("prefixV4")),
-                    .prefix_v6 = uint32_of(given.Get("prefixV6")),
-                    .seed = uint32_of(given.Get("seed")),
-                    .threads = uint32_of(given.Get("threads")),
-                    .thread = uint32_of(given.Get("thread"))},
+      .reader = uint32_of(options.Get("reader")),
+      .connections_max = uint32_of(options.Get("connectionsMax")),
+      .queued_octets_max = uint32_of(options.Get("queuedOctetsMax")),
+      .admission = {.per_client_max = uint32_of(options.Get("connectionsPerClientMax")),
+                    .per_prefix_max = uint32_of(options.Get("connectionsPerPrefixMax")),
+                    .prefix_v4 = uint32_of(options.Get("prefixV4")),
+                    .prefix_v6 = uint32_of(options.Get("prefixV6")),
+                    .seed = uint32_of(options.Get("seed")),
+                    .threads = uint32_of(options.Get("threads")),
+                    .thread = uint32_of(options.Get("thread"))},
       .admitted = {reinterpret_cast<Admission::Entry*>(admitted.data()),
                    admitted.size() / sizeof(Admission::Entry)},
       .balancers = {reinterpret_cast<const AllowRow*>(balancers.data()),
@@ -120,6 +123,7 @@ StreamHandle::StreamHandle(const Napi::CallbackInfo& info)
       .settings_sequence = info[5].As<Napi::Int32Array>().Data(),
       .overload = {overload.Data(), overload.ElementLength()},
   };
+
   const ControlWords words(reinterpret_cast<uint32_t*>(control.Data()), control.ElementLength());
   pump_.emplace(*kernel_, static_cast<StreamHooks&>(*this), slab_, octets_of(info[3]), words,
                 settings);
@@ -143,15 +147,17 @@ Napi::Value StreamHandle::Start(const Napi::CallbackInfo& info) {
     delete std::exchange(watch_, nullptr);
     return Napi::Boolean::New(info.Env(), false);
   }
+
   uv_prepare_init(loop_, watch_->prepare);
   uv_idle_init(loop_, watch_->idle);
   Watch::of(watch_->prepare) = Watch::of(watch_->idle) = watch_;
+
   const auto on_end = [](napi_async_cleanup_hook_handle, void* watch) {
     if (StreamHandle* owner = static_cast<Watch*>(watch)->owner; owner != nullptr) owner->stop();
   };
   napi_add_async_cleanup_hook(info.Env(), on_end, watch_, &watch_->cleanup);
   uv_prepare_start(watch_->prepare, [](void* prepare) { Watch::of(prepare)->owner->take_turn(); });
-  // The event loop points to it.
+  // Prevents garbage collection, because the event loop points to this object.
   Ref();
   return Napi::Boolean::New(info.Env(), true);
 }
@@ -170,16 +176,18 @@ void StreamHandle::stop() noexcept {
   pump_->close();
 }
 
-// Not by node-addon-api, which aborts the process if the thread is being ended.
+// Calls the hook `turn`. Uses plain Node-API, because node-addon-api aborts the process if the
+// thread is terminating.
 void StreamHandle::take_turn() noexcept {
   const napi_env env = Env();
   const Napi::HandleScope scope(env);
   napi_value hooks = nullptr;
   napi_value function = nullptr;
   napi_value error = nullptr;
-  napi_get_reference_value(env, given_[given_hooks], &hooks);
+  napi_get_reference_value(env, arguments_[hooks_argument_index], &hooks);
   if (napi_get_named_property(env, hooks, "turn", &function) != napi_ok) return;
   if (napi_make_callback(env, nullptr, hooks, function, 0, nullptr, nullptr) == napi_ok) return;
+
   bool is_thrown = false;
   napi_is_exception_pending(env, &is_thrown);
   if (is_thrown && napi_get_and_clear_last_exception(env, &error) == napi_ok) {
@@ -187,13 +195,14 @@ void StreamHandle::take_turn() noexcept {
   }
 }
 
-// Empty after an exception, which `run` throws when it has ended, or if the thread is being ended.
+// Calls a JavaScript hook. The result is empty if the thread is terminating, or after an exception,
+// which `run` throws when it returns.
 Napi::Value StreamHandle::call(const char* hook,
                                std::initializer_list<napi_value> arguments) noexcept {
   napi_value hooks = nullptr;
   napi_value function = nullptr;
   napi_value result = nullptr;
-  napi_get_reference_value(Env(), given_[given_hooks], &hooks);
+  napi_get_reference_value(Env(), arguments_[hooks_argument_index], &hooks);
   if (napi_get_named_property(Env(), hooks, hook, &function) == napi_ok &&
       napi_call_function(Env(), hooks, function, arguments.size(), arguments.begin(), &result) ==
           napi_ok) {
@@ -212,7 +221,7 @@ void StreamHandle::answer(uint32_t root) noexcept {
   if (!answers_in_script_) return answer_batch(*kernel_, root, slab_, 0, 0, 1);
   const Napi::HandleScope scope(Env());
   call("answer", {Napi::Number::New(Env(), root)});
-  // A sample is finished and sent by the event loop.
+  // The event loop must run to finish and send a sample.
   pump_->end_turn();
 }
 
@@ -221,14 +230,15 @@ bool StreamHandle::is_secondary(const Address& client, uint32_t of_network) noex
   const Napi::Value result =
       call("isSecondary", {copy_of(Env(), client.octets), Napi::Number::New(Env(), client.family),
                            Napi::Number::New(Env(), of_network)});
-  bool is_so = false;
-  return !result.IsEmpty() && napi_get_value_bool(Env(), result, &is_so) == napi_ok && is_so;
+  bool is_allowed = false;
+  return !result.IsEmpty() && napi_get_value_bool(Env(), result, &is_allowed) == napi_ok &&
+         is_allowed;
 }
 
 void StreamHandle::make_room() noexcept {
   const Napi::HandleScope scope(Env());
   call("makeRoom", {});
-  // It may have closed a socket of the event loop.
+  // The hook may have closed a socket of the event loop.
   pump_->end_turn();
 }
 
@@ -239,28 +249,33 @@ Session* StreamHandle::open_session(Role role) noexcept {
 void StreamHandle::hand_over(const Handover& handover) noexcept {
   const Napi::Env env = Env();
   const Napi::HandleScope scope(env);
-  const auto of = [env](double value) -> napi_value { return Napi::Number::New(env, value); };
-  const auto ms = [of](uint64_t ns) { return of(static_cast<double>(ns) / 1e6); };
+  const auto to_number = [env](double value) -> napi_value {
+    return Napi::Number::New(env, value);
+  };
+  const auto to_ms = [to_number](uint64_t ns) { return to_number(static_cast<double>(ns) / 1e6); };
+
   const uint32_t session = sessions_->adopt(handover.session);
   pump_->end_turn();
-  // A call of its own, which closes nothing. So the owner of the descriptor is known if it fails.
-  const Napi::Value socket = call("socketOf", {of(handover.fd)});
+  // A separate call, which closes nothing, so that the owner of the descriptor is known if it
+  // fails.
+  const Napi::Value socket = call("socketOf", {to_number(handover.fd)});
   if (socket.IsEmpty()) {
     if (!is_in_loop(handover.fd)) ::close(handover.fd);
     return;
   }
-  call("handOver",
-       {socket, of(static_cast<uint8_t>(handover.role)), of(session),
-        copy_of(env, handover.client.octets), of(handover.client.family), of(handover.client.port),
-        ms(handover.age_ns), ms(handover.idle_ns), copy_of(env, handover.unsent),
-        copy_of(env, handover.unread), Napi::Boolean::New(env, handover.is_slow)});
+
+  call("handOver", {socket, to_number(static_cast<uint8_t>(handover.role)), to_number(session),
+                    copy_of(env, handover.client.octets), to_number(handover.client.family),
+                    to_number(handover.client.port), to_ms(handover.age_ns),
+                    to_ms(handover.idle_ns), copy_of(env, handover.unsent),
+                    copy_of(env, handover.unread), Napi::Boolean::New(env, handover.is_slow)});
 }
 
-// The event loop closes its descriptors when the thread ends.
+// Whether the event loop owns the descriptor. If so, it closes it when the thread ends.
 bool StreamHandle::is_in_loop(int fd) noexcept {
   const auto clear_if_equal = [](void* handle, void* wanted) {
-    int own = -1;
-    if (uv_fileno(handle, &own) == 0 && own == *static_cast<int*>(wanted)) {
+    int handle_fd = -1;
+    if (uv_fileno(handle, &handle_fd) == 0 && handle_fd == *static_cast<int*>(wanted)) {
       *static_cast<int*>(wanted) = -1;
     }
   };

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A StreamPump as JavaScript holds it. The pump waits in place of the event loop of the thread, until
-// that has an event or a timer (docs/internals/decisions/0022-stream-pump.md).
-// src/runtime/dataplane/stream/native-pump.ts has the methods and hooks, and checks the arguments.
+// The JavaScript class `StreamPump`, which wraps the loop that serves TCP, TLS and HTTPS
+// connections (src/stream/stream_pump.hh). The pump does the waiting for the thread's event loop,
+// and returns when that loop has an event or a timer is due
+// (docs/internals/decisions/0022-stream-pump.md). src/runtime/dataplane/stream/native-pump.ts
+// declares the methods and hooks, and checks the arguments.
 #pragma once
 #include <napi.h>
 
@@ -17,8 +19,9 @@ class StreamHandle : public Napi::ObjectWrap<StreamHandle>, private StreamHooks 
  public:
   static Napi::Function define(Napi::Env env);
 
-  // new StreamPump(kernel: Kernel, hooks, slab: Uint8Array, memory: Uint8Array, control: Int32Array,
-  // nodeSettings: Int32Array, balancers: Uint8Array, sessions: Sessions, settings)
+  // new StreamPump(kernel: Kernel, hooks, slab: Uint8Array, memory: Uint8Array, control:
+  // Int32Array, nodeSettings: Int32Array, balancers: Uint8Array, sessions: Sessions, overload:
+  // Uint32Array, admitted: Uint8Array, settings)
   explicit StreamHandle(const Napi::CallbackInfo& info);
 
  private:
@@ -40,6 +43,7 @@ class StreamHandle : public Napi::ObjectWrap<StreamHandle>, private StreamHooks 
   Napi::Value Sweep(const Napi::CallbackInfo& info);
   void Close(const Napi::CallbackInfo& info);
 
+  // StreamHooks, which the pump calls.
   void follow() noexcept override;
   void answer(uint32_t root) noexcept override;
   bool is_secondary(const Address& client, uint32_t of_network) noexcept override;
@@ -52,8 +56,8 @@ class StreamHandle : public Napi::ObjectWrap<StreamHandle>, private StreamHooks 
   bool is_in_loop(int fd) noexcept;
   void stop() noexcept;
 
-  // The arguments of the constructor but the last.
-  Napi::ObjectReference given_[10];
+  // Keeps the constructor's arguments alive, except the last.
+  Napi::ObjectReference arguments_[10];
   Kernel* kernel_;
   SessionsHandle* sessions_;
   uv_loop_s* loop_ = nullptr;

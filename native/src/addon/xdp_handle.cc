@@ -110,11 +110,12 @@ Napi::Value XdpHandle::Run(const Napi::CallbackInfo& info) {
   const int error = program_.run(octets(info[0]), octets(info[1]), number(info[2]), number(info[3]),
                                  number(info[4]), result);
   if (error != 0) return Napi::Number::New(info.Env(), error);
-  Napi::Array said = Napi::Array::New(info.Env(), 3);
-  said.Set(0u, Napi::Number::New(info.Env(), result.action));
-  said.Set(1u, Napi::Number::New(info.Env(), result.size));
-  said.Set(2u, Napi::Number::New(info.Env(), result.nanoseconds));
-  return said;
+
+  Napi::Array outcome = Napi::Array::New(info.Env(), 3);
+  outcome.Set(0u, Napi::Number::New(info.Env(), result.action));
+  outcome.Set(1u, Napi::Number::New(info.Env(), result.size));
+  outcome.Set(2u, Napi::Number::New(info.Env(), result.nanoseconds));
+  return outcome;
 }
 
 Napi::Value XdpHandle::Cursor(const Napi::CallbackInfo& info) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The program at XDP as JavaScript holds it. Arguments are checked in src/runtime/dataplane/xdp/program.ts and trusted here.
+// The JavaScript class `Xdp`, which loads and controls the XDP program (xdp_program.hh). Arguments
+// are checked in src/runtime/dataplane/xdp/program.ts and trusted here.
 #pragma once
 #include <napi.h>
 
@@ -24,16 +25,16 @@ class XdpHandle : public Napi::ObjectWrap<XdpHandle> {
   explicit XdpHandle(const Napi::CallbackInfo& info) : Napi::ObjectWrap<XdpHandle>(info) {}
 
  private:
-  // load(table, plans, control, settings, limits, overload, tableOctets, answerSizeMax, worker): why
-  // not, or "".
+  // load(table, plans, control, settings, limits, overload, tableOctets, answerSizeMax, worker): an
+  // error message, or "" on success.
   Napi::Value Load(const Napi::CallbackInfo& info);
-  // log(): the last words of the verifier.
+  // log(): the end of the BPF verifier's log.
   Napi::Value Log(const Napi::CallbackInfo& info);
   // changeEntry(isRoute, key: Uint8Array, value: Uint8Array | null): 0 or an errno.
   Napi::Value ChangeEntry(const Napi::CallbackInfo& info);
-  // askNetlink(request: Uint8Array, sizeMax): the reply, or an errno.
+  // askNetlink(protocol, request: Uint8Array, sizeMax): the reply, or an errno.
   Napi::Value AskNetlink(const Napi::CallbackInfo& info);
-  // hasNetworkChanged(): since the last call.
+  // hasNetworkChanged(): whether interfaces, neighbours or routes changed since the last call.
   Napi::Value HasNetworkChanged(const Napi::CallbackInfo& info);
   // attach(interface, native): the descriptor of the link, or a negative errno.
   Napi::Value Attach(const Napi::CallbackInfo& info);
@@ -51,7 +52,7 @@ class XdpHandle : public Napi::ObjectWrap<XdpHandle> {
   // run(frame: Uint8Array, out: Uint8Array, repeat, chance, clockMs): [action, size, nanoseconds], or
   // an errno.
   Napi::Value Run(const Napi::CallbackInfo& info);
-  // cursor(row): steps of that plan row.
+  // cursor(row): the rotation counter of that plan row.
   Napi::Value Cursor(const Napi::CallbackInfo& info);
 
   XdpProgram program_;

@@ -23,41 +23,43 @@ namespace {
 
 using xdp::MapNumber;
 
-// Enough for the last words of the verifier, and for an error with what led to it.
+// Enough for the verifier's summary, or for an error and the steps before it.
 constexpr size_t log_size = 64 * 1024;
 
-std::string failure(const char* what, int error) {
+std::string describe_failure(const char* what, int error) {
   return std::string(what) + ": " + std::strerror(error);
 }
 
 constexpr int64_t second_ns = 1'000'000'000;
 
-// What a time namespace adds to the monotonic clock of this process. The program reads it without.
+// Returns the offset that a time namespace adds to this process's monotonic clock. The XDP program
+// reads the clock without that offset.
 int64_t read_clock_offset_ns() noexcept {
   std::FILE* file = std::fopen("/proc/self/timens_offsets", "re");
   if (file == nullptr) return 0;
   long long secs = 0;
   long long nanos = 0;
-  const int found = std::fscanf(file, "%*s %lld %lld", &secs, &nanos);
+  const int fields_read = std::fscanf(file, "%*s %lld %lld", &secs, &nanos);
   std::fclose(file);
-  return found == 2 ? secs * second_ns + nanos : 0;
+  return fields_read == 2 ? secs * second_ns + nanos : 0;
 }
 
-// The memory of a map, or an empty span.
+// Maps the memory of a BPF map into this process. Returns an empty span on failure.
 template <typename T>
-std::span<T> view(int map, size_t count) noexcept {
+std::span<T> map_into_process(int map, size_t count) noexcept {
   void* at = mmap(nullptr, count * sizeof(T), PROT_READ | PROT_WRITE, MAP_SHARED, map, 0);
   if (at == MAP_FAILED) return {};
   return {static_cast<T*>(at), count};
 }
 
 template <typename T>
-void forget(std::span<T> memory) noexcept {
+void unmap(std::span<T> memory) noexcept {
   if (!memory.empty()) munmap(memory.data(), memory.size_bytes());
 }
 
-// `and` of the largest table becomes that of the table at hand (V1 of xdp/bpf.hh).
-std::vector<uint64_t> fit_table(uint32_t table_octets) {
+// Returns the program with its table mask patched. It is compiled to mask offsets for the largest
+// table; each such `and` gets the mask of the actual table (V1 of xdp/bpf.hh).
+std::vector<uint64_t> fit_program_to_table(uint32_t table_octets) {
   constexpr uint64_t and_with_constant = 0x57;
   std::vector<uint64_t> program(std::begin(xdp::program_instructions),
                                 std::end(xdp::program_instructions));
@@ -66,7 +68,7 @@ std::vector<uint64_t> fit_table(uint32_t table_octets) {
     if (code == and_with_constant && program[i] >> 32 == xdp::table_octets_max - 1) {
       program[i] = (program[i] & 0xffffffff) | uint64_t{table_octets - 1} << 32;
     }
-    // The second half of a long constant is no instruction.
+    // A load of a 64-bit constant takes two words, and the second is no instruction.
     if (code == 0x18) i += 1;
   }
   return program;
@@ -92,22 +94,24 @@ int lay_memory(std::span<uint8_t> memory, const char* name, uint32_t octets) noe
 
 XdpProgram::~XdpProgram() {
   if (!is_left_ && !constants_.empty()) std::atomic_ref(constants_[0].lease_end_ns).store(0);
-  forget(lanes_);
-  forget(tallies_);
-  forget(cursors_);
-  forget(constants_);
+  unmap(lanes_);
+  unmap(tallies_);
+  unmap(cursors_);
+  unmap(constants_);
 }
 
 std::string XdpProgram::make_maps(uint32_t answer_size_max) {
   const auto processors = static_cast<uint32_t>(std::max(1L, sysconf(_SC_NPROCESSORS_CONF)));
-  const auto value = [](const char* name, uint32_t size, uint32_t entries) {
+  const auto shared_array = [](const char* name, uint32_t size, uint32_t entries) {
     return MapShape{name, MapType::array, 4, size, entries, true};
   };
   const std::pair<MapNumber, MapShape> shapes[] = {
-      {MapNumber::constants, value("azimuth_numbers", sizeof(xdp::Constants), 1)},
-      {MapNumber::cursors, value("azimuth_cursors", xdp::cursors_octets + xdp::page_size, 1)},
-      {MapNumber::tallies, value("azimuth_tallies", xdp::tallies_octets + xdp::page_size, 1)},
-      {MapNumber::lanes, value("azimuth_lanes", sizeof(xdp::Lane), processors)},
+      {MapNumber::constants, shared_array("azimuth_numbers", sizeof(xdp::Constants), 1)},
+      {MapNumber::cursors,
+       shared_array("azimuth_cursors", xdp::cursors_octets + xdp::page_size, 1)},
+      {MapNumber::tallies,
+       shared_array("azimuth_tallies", xdp::tallies_octets + xdp::page_size, 1)},
+      {MapNumber::lanes, shared_array("azimuth_lanes", sizeof(xdp::Lane), processors)},
       {MapNumber::doors,
        {"azimuth_doors", MapType::hash, sizeof(xdp::Door), sizeof(xdp::DoorValue), xdp::entries_max,
         false}},
@@ -115,26 +119,29 @@ std::string XdpProgram::make_maps(uint32_t answer_size_max) {
        {"azimuth_routes", MapType::longest_prefix, sizeof(xdp::RouteKey), sizeof(xdp::Route),
         xdp::entries_max, false}},
   };
+
   for (const auto& [map, shape] : shapes) {
-    const int made = create_map(shape);
-    if (made < 0) return failure("a map cannot be made", -made);
-    own_[static_cast<size_t>(map)] = Descriptor(made);
+    const int fd = create_map(shape);
+    if (fd < 0) return describe_failure("a map cannot be made", -fd);
+    own_[static_cast<size_t>(map)] = Descriptor(fd);
   }
-  const auto made = [&](MapNumber map) { return own_[static_cast<size_t>(map)].get(); };
-  lanes_ = view<xdp::Lane>(made(MapNumber::lanes), processors);
-  tallies_ = view<uint64_t>(made(MapNumber::tallies), tallies_max);
-  cursors_ = view<uint32_t>(made(MapNumber::cursors), xdp::cursors_octets / 4);
-  constants_ = view<xdp::Constants>(made(MapNumber::constants), 1);
+
+  const auto fd_of = [&](MapNumber map) { return own_[static_cast<size_t>(map)].get(); };
+  lanes_ = map_into_process<xdp::Lane>(fd_of(MapNumber::lanes), processors);
+  tallies_ = map_into_process<uint64_t>(fd_of(MapNumber::tallies), tallies_max);
+  cursors_ = map_into_process<uint32_t>(fd_of(MapNumber::cursors), xdp::cursors_octets / 4);
+  constants_ = map_into_process<xdp::Constants>(fd_of(MapNumber::constants), 1);
   if (lanes_.empty() || tallies_.empty() || cursors_.empty() || constants_.empty()) {
-    return failure("a map cannot be seen", errno);
+    return describe_failure("a map cannot be seen", errno);
   }
+
   std::copy(std::begin(log2_steps), std::end(log2_steps), constants_[0].log2_steps);
   constants_[0].answer_size_max = answer_size_max;
   constants_[0].clock_mask = ~uint64_t{0};
   constants_[0].lease_end_ns = ~uint64_t{0};
   taken_.resize(lanes_.size());
-  std::random_device chance;
-  for (xdp::Lane& lane : lanes_) lane.chance = chance();
+  std::random_device random;
+  for (xdp::Lane& lane : lanes_) lane.chance = random();
   return {};
 }
 
@@ -142,10 +149,12 @@ std::string XdpProgram::load(const XdpMemory& memory, uint32_t table_octets,
                              uint32_t answer_size_max, uint32_t worker) {
   if (xdp::program_fingerprint != layout_fingerprint) return "it was compiled for another layout";
   if (!can_wait_for_runs()) return "membarrier is not available; boot Linux without nohz_full";
+
   std::string refusal = make_maps(answer_size_max);
   if (!refusal.empty()) return refusal;
   constants_[0].worker = worker;
   clock_offset_ns_ = read_clock_offset_ns();
+
   std::array<int, static_cast<size_t>(MapNumber::count)> maps;
   for (size_t i = 0; i < maps.size(); i += 1) maps[i] = own_[i].get();
   maps[static_cast<size_t>(MapNumber::table)] = memory.table;
@@ -154,7 +163,8 @@ std::string XdpProgram::load(const XdpMemory& memory, uint32_t table_octets,
   maps[static_cast<size_t>(MapNumber::settings)] = memory.settings;
   maps[static_cast<size_t>(MapNumber::limits)] = memory.limits;
   maps[static_cast<size_t>(MapNumber::overload)] = memory.overload;
-  const std::vector<uint64_t> instructions = fit_table(table_octets);
+
+  const std::vector<uint64_t> instructions = fit_program_to_table(table_octets);
   const auto* types = reinterpret_cast<const uint8_t*>(xdp::program_types);
   const ProgramParts parts = {
       .instructions = instructions,
@@ -162,13 +172,15 @@ std::string XdpProgram::load(const XdpMemory& memory, uint32_t table_octets,
       .functions = xdp::program_functions,
       .maps = maps,
   };
+
   log_.reserve(log_size);
   const int program = load_program(parts, log_sums, log_);
   if (program < 0) {
-    // Once more, for whoever has to find out why.
+    // Load again with the full log, which shows the reason.
     load_program(parts, log_steps, log_);
-    return failure("the system does not take the program", -program);
+    return describe_failure("the system does not take the program", -program);
   }
+
   program_ = Descriptor(program);
   return {};
 }
@@ -176,7 +188,8 @@ std::string XdpProgram::load(const XdpMemory& memory, uint32_t table_octets,
 int XdpProgram::change_entry(MapNumber number, const void* key, const void* value) noexcept {
   const int map = own_[static_cast<size_t>(number)].get();
   const int error = value == nullptr ? delete_entry(map, key) : set_entry(map, key, value);
-  // Behind the change: the program asks for the turn before it looks (enter_door).
+  // Invalidates the cached lookups. This must follow the change, because the program reads the
+  // counter before it looks up an entry (enter_door).
   std::atomic_ref(constants_[0].door_turn).fetch_add(1);
   return error;
 }
@@ -202,17 +215,19 @@ void XdpProgram::add_counters(std::span<double> counters, std::span<double> outc
     if (sum != before_[i]) counters[i] += static_cast<double>(sum - before_[i]);
     before_[i] = sum;
   }
+
   for (size_t i = 0; i < outcomes_.size(); i += 1) {
     uint64_t sum = 0;
     for (xdp::Lane& lane : lanes_) {
       sum += std::atomic_ref(lane.outcomes[i]).load(std::memory_order_relaxed);
     }
     if (sum == outcomes_[i]) continue;
-    const auto more = static_cast<double>(sum - outcomes_[i]);
+    const auto added = static_cast<double>(sum - outcomes_[i]);
     outcomes_[i] = sum;
-    counters[xdp::first_outcome + i % xdp::outcomes_max] += more;
-    outcomes[i] += more;
+    counters[xdp::first_outcome + i % xdp::outcomes_max] += added;
+    outcomes[i] += added;
   }
+
   for (size_t i = 0; i < types_.size(); i += 1) {
     uint64_t sum = 0;
     for (xdp::Lane& lane : lanes_) {
@@ -221,6 +236,7 @@ void XdpProgram::add_counters(std::span<double> counters, std::span<double> outc
     if (sum != types_[i]) counters[type_words[i]] += static_cast<double>(sum - types_[i]);
     types_[i] = sum;
   }
+
   for (size_t i = 0; i < zones_.size(); i += 1) {
     uint64_t sum = 0;
     for (xdp::Lane& lane : lanes_) {
@@ -229,6 +245,7 @@ void XdpProgram::add_counters(std::span<double> counters, std::span<double> outc
     if (sum != zones_[i]) counters[zone_tallies_at + i] += static_cast<double>(sum - zones_[i]);
     zones_[i] = sum;
   }
+
   size_t count = 0;
   for (xdp::Lane& lane : lanes_) {
     count =
@@ -237,19 +254,19 @@ void XdpProgram::add_counters(std::span<double> counters, std::span<double> outc
   count = std::min({count, tallies_.size(), counters.size() - policy_tallies_at});
   for (size_t i = 0; i < count; i += 1) {
     if (tallies_[i] == 0) continue;
-    const uint64_t more = std::atomic_ref(tallies_[i]).exchange(0, std::memory_order_relaxed);
-    counters[policy_tallies_at + i] += static_cast<double>(more);
+    const uint64_t added = std::atomic_ref(tallies_[i]).exchange(0, std::memory_order_relaxed);
+    counters[policy_tallies_at + i] += static_cast<double>(added);
   }
 }
 
 uint32_t XdpProgram::take_busiest() noexcept {
-  uint32_t most = 0;
+  uint32_t busiest = 0;
   for (size_t i = 0; i < lanes_.size(); i += 1) {
     const uint32_t taken = std::atomic_ref(lanes_[i].taken).load(std::memory_order_relaxed);
-    most = std::max(most, taken - taken_[i]);
+    busiest = std::max(busiest, taken - taken_[i]);
     taken_[i] = taken;
   }
-  return most;
+  return busiest;
 }
 
 int XdpProgram::run(std::span<const uint8_t> frame, std::span<uint8_t> out, uint32_t repeat,

@@ -19,7 +19,8 @@ namespace {
 
 using small::Octets;
 
-// A string in UTF-8 with a zero behind it; empty if it is too long for a path or has a zero of its own.
+// A JavaScript string as zero-terminated UTF-8. It is empty if the string is too long for a path or
+// contains a zero.
 class ShortText {
  public:
   explicit ShortText(Napi::Value value) noexcept {
@@ -31,60 +32,68 @@ class ShortText {
   Octets octets() const noexcept { return {reinterpret_cast<const uint8_t*>(chars()), size_}; }
 
  private:
-  // With room for one more character, so that a text which was cut is too long.
+  // Has room for one more character, so that a truncated string is seen to be too long.
   std::array<char, PATH_MAX + 5> chars_;
   size_t size_ = 0;
 };
 
-// Node.js has signed numbers. What they make of others is left to it.
-bool has_stamp(const struct stat& found) noexcept {
-  return found.st_mtim.tv_sec >= 0 && found.st_ctim.tv_sec >= 0 && found.st_ino <= INT64_MAX;
+// False for values that Node.js, with its signed numbers, may format differently. JavaScript stamps
+// such files itself.
+bool has_stamp(const struct stat& status) noexcept {
+  return status.st_mtim.tv_sec >= 0 && status.st_ctim.tv_sec >= 0 && status.st_ino <= INT64_MAX;
 }
 
-// The digits of a 64-bit number at most.
+// The most digits that a 64-bit number has.
 constexpr size_t digits_max = 20;
 
 char* put_number(char* at, auto number) noexcept {
   return std::to_chars(at, at + digits_max, number).ptr;
 }
 
-// In nanoseconds, which may not fit into 64 bits.
+// Writes a time in nanoseconds. That number may not fit into 64 bits, so it is written in two
+// parts.
 char* put_time(char* at, const timespec& time) noexcept {
   if (time.tv_sec == 0) return put_number(at, time.tv_nsec);
   char* const end = put_number(at, time.tv_sec);
-  // A leading 1 keeps the zeros, and stands in the place of the last digit of the seconds.
+
+  // Adding 10^9 keeps the leading zeros. Its 1 overwrites the last digit of the seconds, which is
+  // then restored.
   const char last = end[-1];
   at = put_number(end - 1, time.tv_nsec + 1'000'000'000);
   end[-1] = last;
   return at;
 }
 
-Napi::Value stamp_of(Napi::Env env, const struct stat& found) {
+// Returns "mtime-size-ctime-inode".
+Napi::Value format_stamp(Napi::Env env, const struct stat& status) {
   std::array<char, 8 * digits_max> text;
-  char* at = put_time(text.data(), found.st_mtim);
+  char* at = put_time(text.data(), status.st_mtim);
   *at++ = '-';
-  at = put_number(at, found.st_size);
+  at = put_number(at, status.st_size);
   *at++ = '-';
-  at = put_time(at, found.st_ctim);
+  at = put_time(at, status.st_ctim);
   *at++ = '-';
-  at = put_number(at, found.st_ino);
+  at = put_number(at, status.st_ino);
+
   napi_value stamp = nullptr;
   napi_create_string_latin1(env, text.data(), static_cast<size_t>(at - text.data()), &stamp);
   return {env, stamp};
 }
 
-// One octet more than a text may have, so that a longer one shows, and a zero behind it.
+// Room for one octet beyond the longest text, to detect a longer one, and for a final zero.
 using TextRoom = std::array<uint8_t, small::text_size_max + 2>;
 
-// Empty unless it is a small regular file that keeps its size. Never waits for a pipe.
-Octets read_file(const char* path, struct stat& found, TextRoom& room) noexcept {
+// Reads a file into `room`. Returns nothing unless it is a small regular file whose size did not
+// change meanwhile. Never blocks on a pipe.
+Octets read_file(const char* path, struct stat& status, TextRoom& room) noexcept {
   const int file = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC | O_NOCTTY);
   if (file < 0) return {};
-  const bool is_small = fstat(file, &found) == 0 && S_ISREG(found.st_mode) &&
-                        static_cast<uint64_t>(found.st_size) <= small::text_size_max;
-  const bool is_whole = is_small && read(file, room.data(), room.size()) == found.st_size;
+
+  const bool is_small = fstat(file, &status) == 0 && S_ISREG(status.st_mode) &&
+                        static_cast<uint64_t>(status.st_size) <= small::text_size_max;
+  const bool is_whole = is_small && read(file, room.data(), room.size()) == status.st_size;
   close(file);
-  return is_whole ? Octets(room).first(static_cast<size_t>(found.st_size)) : Octets();
+  return is_whole ? Octets(room).first(static_cast<size_t>(status.st_size)) : Octets();
 }
 
 class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
@@ -107,20 +116,22 @@ class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
   }
 
   Napi::Value compile_file(const Napi::CallbackInfo& info) {
-    struct stat found;
-    const Octets text = read_file(ShortText(info[1]).chars(), found, memory_->text);
-    uint32_t* const place = text.empty() || !has_stamp(found) ? nullptr : compile(info, text);
+    struct stat status;
+    const Octets text = read_file(ShortText(info[1]).chars(), status, memory_->text);
+    uint32_t* const place = text.empty() || !has_stamp(status) ? nullptr : compile(info, text);
     if (place == nullptr) return info.Env().Undefined();
+
     place[1] = text.back() == '\n';
-    return stamp_of(info.Env(), found);
+    return format_stamp(info.Env(), status);
   }
 
-  // Gives the words of `place`; null if the zone is declined.
+  // Returns the words of the argument `place`, or null if the zone is declined.
   uint32_t* compile(const Napi::CallbackInfo& info, Octets text) {
     uint32_t* const place = info[3].As<Napi::Uint32Array>().Data();
     const Octets zone =
         small::compile(memory_->draft, ShortText(info[0]).octets(), text, place[0]).octets;
     if (zone.empty()) return nullptr;
+
     std::ranges::copy(zone, info[2].As<Napi::Uint8Array>().Data() + place[0]);
     place[0] += static_cast<uint32_t>(zone.size());
     return place;
@@ -134,7 +145,8 @@ class ZoneCompiler : public Napi::ObjectWrap<ZoneCompiler> {
   std::unique_ptr<Memory> memory_{new Memory};
 };
 
-// One call of Node-API, where Napi::TypedArrayOf makes several. `words` elements of the array make one T.
+// Views a typed array with one Node-API call, where Napi::TypedArrayOf makes several. One T
+// consists of `words` elements of the array.
 template <typename T>
 std::span<T> span_of(Napi::Value array, size_t words = 1) noexcept {
   size_t length = 0;
@@ -164,9 +176,9 @@ Napi::Value stamp_files(const Napi::CallbackInfo& info) {
   Napi::Array stamps = Napi::Array::New(env, count);
   for (uint32_t i = 0; i < count; i += 1) {
     const Napi::HandleScope scope(env);
-    struct stat found;
-    const bool is_known = stat(ShortText(files.Get(i)).chars(), &found) == 0 && has_stamp(found);
-    stamps.Set(i, is_known ? stamp_of(env, found) : Napi::String::New(env, ""));
+    struct stat status;
+    const bool is_known = stat(ShortText(files.Get(i)).chars(), &status) == 0 && has_stamp(status);
+    stamps.Set(i, is_known ? format_stamp(env, status) : Napi::String::New(env, ""));
   }
   return stamps;
 }

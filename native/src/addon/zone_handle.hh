@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Zone files for JavaScript: their stamps, and small zones compiled (small_zone.hh).
+// The zone functions that JavaScript calls: stamping zone files, compiling small zones
+// (small_zone.hh) and reading transferred records. A stamp is a string of a file's times, size and
+// inode, which changes when the file does.
 //
 // Other side: src/reconciler/compile/native-zones.ts.
 #pragma once
@@ -11,8 +13,9 @@ namespace azimuth {
 // stampFiles(files: string[]): the stamp of each, as src/reconciler/compile/stamps.ts makes it; "" if it is unknown.
 Napi::Value stamp_files(const Napi::CallbackInfo& info);
 
-// The class ZoneCompiler. Its methods write a zone to `octets` at place[0], where `zoneSizeMax` octets
-// are free, and move place[0] behind it. They change nothing if they decline the zone.
+// Defines the class ZoneCompiler. Its methods write a compiled zone to `octets` at place[0], where
+// `zoneSizeMax` octets must be free, and advance place[0] past it. They change nothing if they
+// decline the zone.
 //
 //   compileText(apex, text: string of Latin-1, octets: Uint8Array, place: Uint32Array)
 //   compileFile(apex, file, octets, place): the file's stamp; place[1] is 1 if it ends a line, else 0
