@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/table/open/open-variants.ts, and of checkNodata in open-zone.ts: a block of variants.
+// Verifies a block of variants: the precomputed signatures for each answer that a steered RRset, or
+// one with address hints, can give. The block is a header, the signing keys, the pilots of a
+// perfect hash, the entries and, if steered, a NODATA proof. Twins:
+// src/serving/table/open/open-variants.ts, and checkNodata in open-zone.ts.
 #include "src/image/image_part.hh"
 #include "src/variant_key.hh"
 
@@ -16,16 +19,17 @@ struct Block {
   size_t entries = 0;
 };
 
-// They cover `type`, and their signatures fill an entry.
+// Whether all keys cover `type`, and their signatures exactly fill one entry.
 bool keys_fit(const Part& part, const Block& block, uint32_t type) noexcept {
   uint32_t size = sizeof(VariantEntry);
   for (size_t key = block.at + sizeof(Variants); key < block.pilots; key += sizeof(VariantKey)) {
-    if (network(part, key + offsetof(VariantKey, fields)) != type) return false;
+    if (wire_u16(part, key + offsetof(VariantKey, fields)) != type) return false;
     size += half(part, key + offsetof(VariantKey, signature_size));
   }
   return ((size + 3) & ~uint32_t{3}) == block.head.stride;
 }
 
+// Whether the perfect hash maps each entry to its own position.
 bool all_are_found(const Part& part, const Block& block) noexcept {
   size_t entry = block.entries;
   for (uint32_t place = 0; place < block.head.count; place += 1, entry += block.head.stride) {
@@ -37,17 +41,23 @@ bool all_are_found(const Part& part, const Block& block) noexcept {
   return true;
 }
 
+// Checks the signed NSEC or NSEC3 record that proves NODATA. It must have no fix-ups.
 Opened check_nodata(const Part& part, const Block& block) noexcept {
-  const Part own = {part.octets.first(block.at + block.head.length), part.ref};
+  const Part up_to_block_end = {part.octets.first(block.at + block.head.length), part.ref};
   const auto at = static_cast<uint32_t>(block.at + block.head.nodata + nsec3_hash_size);
-  const Opened bad = found(TableFault::rrset, part, at);
-  if (!holds(own, at, 1, sizeof(RRset) + rr_head_size)) return bad;
-  const uint32_t type = network(own, at + sizeof(RRset) + 2) == type_nsec ? type_nsec : type_nsec3;
-  if (const Opened o = check_rrset(own, at, type, false, 1, 1); !sound(o)) return o;
-  if (const Opened o = check_signatures(own, at, 1); !sound(o)) return o;
-  if (half(own, at + offsetof(RRset, fixup_count)) != 0) return bad;
-  const size_t end = at + sizeof(RRset) + half(own, at + offsetof(RRset, length));
-  return half(own, ((end + 3) & ~size_t{3}) + offsetof(RRset, fixup_count)) == 0 ? Opened{} : bad;
+  const Opened bad = fault_at(TableFault::rrset, part, at);
+  if (!holds(up_to_block_end, at, 1, sizeof(RRset) + rr_head_size)) return bad;
+
+  const uint32_t type =
+      wire_u16(up_to_block_end, at + sizeof(RRset) + 2) == type_nsec ? type_nsec : type_nsec3;
+  if (const Opened o = check_rrset(up_to_block_end, at, type, false, 1, 1); !sound(o)) return o;
+  if (const Opened o = check_signatures(up_to_block_end, at, 1); !sound(o)) return o;
+
+  if (half(up_to_block_end, at + offsetof(RRset, fixup_count)) != 0) return bad;
+  const size_t end = at + sizeof(RRset) + half(up_to_block_end, at + offsetof(RRset, length));
+  return half(up_to_block_end, ((end + 3) & ~size_t{3}) + offsetof(RRset, fixup_count)) == 0
+             ? Opened{}
+             : bad;
 }
 
 }  // namespace
@@ -60,18 +70,21 @@ Opened check_variants(const Part& part, uint32_t node, uint32_t number) noexcept
   const uint32_t flags = half(part, ref + offsetof(RRsetRef, flags));
   const bool is_steered = has(flags, RRsetFlag::Steered);
   if (!(is_steered || has(flags, RRsetFlag::Hints)) || !holds(part, list, count, 4)) {
-    return found(TableFault::node, part, ref);
+    return fault_at(TableFault::node, part, ref);
   }
-  const Opened bad = found(TableFault::rrset, part, ref);
+
+  const Opened bad = fault_at(TableFault::rrset, part, ref);
   Block block;
   block.at = size_t{node} + word(part, list + number * 4);
   if (!holds(part, block.at, 1, sizeof(Variants))) return bad;
   std::memcpy(&block.head, part.octets.subspan(block.at, sizeof(Variants)).data(),
               sizeof(Variants));
+
   const Variants& head = block.head;
   if (head.length % 4 != 0 || !holds(part, block.at, head.length, 1)) return bad;
   if (head.key_count == 0 || head.key_count > variant_keys_max) return bad;
   if ((head.bucket_mask & (head.bucket_mask + 1)) != 0) return bad;
+
   block.pilots = block.at + sizeof(Variants) + head.key_count * sizeof(VariantKey);
   block.entries = block.pilots + (size_t{head.bucket_mask} + 1) * 4;
   const size_t end = block.entries - block.at + size_t{head.count} * head.stride;
@@ -79,6 +92,7 @@ Opened check_variants(const Part& part, uint32_t node, uint32_t number) noexcept
   if (head.flattened % 4 != 0 || head.flattened >= head.length) return bad;
   const size_t answered = head.flattened == 0 ? head.length : head.flattened;
   if (is_steered ? end >= answered : end != answered) return bad;
+
   if (!keys_fit(part, block, half(part, ref + offsetof(RRsetRef, type)))) return bad;
   if (!all_are_found(part, block)) return bad;
   return is_steered ? check_nodata(part, block) : Opened{};
