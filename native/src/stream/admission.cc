@@ -12,10 +12,10 @@ namespace azimuth {
 
 namespace {
 
-// For connections that have come and have not replaced another one yet.
+// Room for new connections that have arrived but have not yet displaced an old one.
 constexpr uint32_t spare_connections = 8;
 
-// For words that other threads read.
+// Atomic access, because other threads read these words.
 uint32_t load(uint32_t& word) noexcept {
   return std::atomic_ref(word).load(std::memory_order_relaxed);
 }
@@ -61,8 +61,9 @@ uint32_t Admission::elsewhere() const noexcept {
 }
 
 bool Admission::enter(const Address& client) noexcept {
-  // A search ends at a free entry, so one has to stay.
+  // A search ends at a free entry, so one must always remain.
   if (used_ + 2 >= entries_.size()) return false;
+
   uint32_t& connections = connections_of(limits_.thread);
   store(connections, connections + 1);
   for (const bool is_network : {false, true}) {
@@ -102,7 +103,7 @@ uint32_t Admission::count_of(const Entry& key) const noexcept {
   for (uint32_t thread = 0; thread < limits_.threads; thread += 1) {
     const std::span<Entry> entries = entries_of(thread);
     Entry& entry = entries[find(entries, key)];
-    // Its owner may have given a free place to another key meanwhile.
+    // Compare the key again, because the owning thread may have filled a free entry meanwhile.
     if (const uint32_t count = load(entry.count); is_same(entry, key)) sum += count;
   }
   return sum;
@@ -110,14 +111,16 @@ uint32_t Admission::count_of(const Entry& key) const noexcept {
 
 Admission::Entry Admission::key_of(const Address& client, bool is_network) const noexcept {
   const bool v4 = client.family == 4;
-  const uint32_t whole = v4 ? 32 : 128;
+  const uint32_t address_bits = v4 ? 32 : 128;
   const uint32_t prefix = v4 ? limits_.prefix_v4 : limits_.prefix_v6;
-  const uint32_t bits = is_network ? std::min(prefix, whole) : whole;
+  const uint32_t bits = is_network ? std::min(prefix, address_bits) : address_bits;
+
   uint8_t octets[16] = {};
   std::memcpy(octets, client.octets, bits / 8);
   if (bits % 8 != 0) {
     octets[bits / 8] = static_cast<uint8_t>(client.octets[bits / 8] & (0xff00u >> (bits % 8)));
   }
+
   Entry key = {{}, 2u * client.family + is_network, 0};
   std::memcpy(key.words, octets, sizeof octets);
   return key;
@@ -137,7 +140,7 @@ uint32_t Admission::find(std::span<Entry> entries, const Entry& key) const noexc
   return place;
 }
 
-// Moves later entries into the gap, so that no search ends too early.
+// Closes the gap of a freed entry by moving later entries back, so that no search ends too early.
 void Admission::remove(uint32_t place) noexcept {
   used_ -= 1;
   for (uint32_t at = (place + 1) & mask(); entries_[at].count != 0; at = (at + 1) & mask()) {

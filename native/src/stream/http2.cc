@@ -15,10 +15,10 @@ namespace azimuth {
 
 namespace {
 
-// All of the following is the same in every nghttp2 1.
+// Declarations from nghttp2.h, which are the same in every version 1.x.
 using Peer = Nghttp2Session;
 struct Callbacks;
-// The beginning of every frame.
+// The header that every nghttp2 frame begins with.
 struct Frame {
   size_t length;
   int32_t stream;
@@ -82,10 +82,10 @@ constexpr uint8_t flag_end_stream = 1;
 constexpr uint32_t provided_all = 1;
 constexpr int skip_stream = -521;
 constexpr uint32_t enhance_your_calm = 11;
-// No push, requests at a time, and octets of their fields (RFC 9113 §6.5.2).
+// No server push, at most 100 concurrent requests, and 128 KiB of header fields (RFC 9113 §6.5.2).
 constexpr Setting own_settings[] = {{2, 0}, {3, 100}, {6, 131'072}};
 
-// Of the requests of a connection that have no response yet. The longest one fits.
+// Limit on the unanswered requests of one connection. The longest single request fits.
 constexpr size_t request_octets_max = 128 * 1024;
 constexpr size_t fields_max = 8;
 constexpr std::string_view message_type = "application/dns-message";
@@ -102,9 +102,10 @@ int base64url_digit(char letter) noexcept {
   return letter == '-' ? 62 : letter == '_' ? 63 : -1;
 }
 
-// Without padding (RFC 8484 §6). Empty if the text is anything else.
+// Decodes base64url without padding (RFC 8484 §6). Returns nothing if the text is invalid.
 std::vector<uint8_t> from_base64url(std::string_view text) {
   if (text.size() % 4 == 1) return {};
+
   std::vector<uint8_t> octets;
   octets.reserve(text.size() * 3 / 4);
   uint32_t bits = 0;
@@ -121,43 +122,48 @@ std::vector<uint8_t> from_base64url(std::string_view text) {
   return octets;
 }
 
-// Beyond the message if the name does not end in it.
+// Returns the offset after the name at `at`. It is beyond the message if the name is cut off.
 size_t name_end_in(Bytes message, size_t at) noexcept {
   while (at < message.size() && message[at] != 0 && message[at] < 0xc0) at += 1u + message[at];
   return at + (at < message.size() && message[at] != 0 ? 2 : 1);
 }
 
-// Twin of src/serving/answer/freshness.ts, for answers of the kernel.
-uint32_t freshness(Bytes message) noexcept {
+// Returns for how many seconds HTTP caches may keep a response of the kernel: its lowest relevant
+// TTL. Twin: src/serving/answer/freshness.ts.
+uint32_t compute_max_age(Bytes message) noexcept {
   constexpr uint32_t ttl_max = 0x7fff'ffff;
   constexpr uint32_t nxdomain = 3;
   constexpr uint32_t soa = 6;
+
   if (message.size() < header_size) return 0;
   if ((message[3] & 15u) != 0 && (message[3] & 15u) != nxdomain) return 0;
+
   size_t at = header_size;
   for (uint32_t i = read_u16(&message[4]); i > 0; i -= 1) at = name_end_in(message, at) + 4;
+
   const uint32_t answers = read_u16(&message[6]);
   const uint32_t count = answers + read_u16(&message[8]);
-  uint32_t least = count == 0 ? 0 : ttl_max;
+  uint32_t lowest_ttl = count == 0 ? 0 : ttl_max;
   for (uint32_t i = 0; i < count; i += 1) {
     at = name_end_in(message, at);
     if (at + 10 > message.size()) return 0;
     const bool is_denial = i >= answers && read_u16(&message[at]) == soa;
     const uint32_t ttl = read_u32(&message[at + 4]);
-    if (i < answers || answers == 0 || is_denial) least = std::min(least, ttl > ttl_max ? 0 : ttl);
+    if (i < answers || answers == 0 || is_denial)
+      lowest_ttl = std::min(lowest_ttl, ttl > ttl_max ? 0 : ttl);
     at += 10 + read_u16(&message[at + 8]);
     if (at > message.size()) return 0;
-    if (is_denial) least = std::min(least, read_u32(&message[at - 4]));
+    if (is_denial) lowest_ttl = std::min(lowest_ttl, read_u32(&message[at - 4]));
   }
-  return least;
+  return lowest_ttl;
 }
 
-// RFC 9110 §5.6.7. Node.js never leaves the locale "C".
+// Returns the value of the Date header (RFC 9110 §5.6.7). Node.js always keeps the locale "C".
 std::string_view date_now() noexcept {
-  thread_local time_t known = 0;
+  thread_local time_t formatted_at = 0;
   thread_local char text[32] = {};
-  if (const time_t now = time(nullptr); now != known) {
-    known = now;
+  if (const time_t now = time(nullptr); now != formatted_at) {
+    formatted_at = now;
     tm parts = {};
     strftime(text, sizeof text, "%a, %d %b %Y %H:%M:%S GMT", gmtime_r(&now, &parts));
   }
@@ -166,82 +172,89 @@ std::string_view date_now() noexcept {
 
 }  // namespace
 
+// The callbacks of nghttp2. Their last argument is the Http2 object.
 struct Http2Callbacks {
-  static Http2& of(void* own) { return *static_cast<Http2*>(own); }
+  static Http2& http2_of(void* user_data) { return *static_cast<Http2*>(user_data); }
 
-  // Also for trailers.
-  static int begin(Peer*, const Frame* frame, void* own) {
-    of(own).streams_[frame->stream].id = frame->stream;
+  // Called at the start of headers, and also of trailers.
+  static int begin(Peer*, const Frame* frame, void* user_data) {
+    http2_of(user_data).streams_[frame->stream].id = frame->stream;
     return 0;
   }
 
-  // nghttp2 lets each pseudo-header pass only once.
+  // Stores the fields that matter. nghttp2 passes each pseudo-header only once.
   static int field(Peer*, const Frame* frame, const char* name, size_t name_size, const char* value,
-                   size_t size, uint8_t, void* own) {
-    Http2::Stream* stream = of(own).find(frame->stream);
+                   size_t size, uint8_t, void* user_data) {
+    Http2::Stream* stream = http2_of(user_data).find(frame->stream);
     if (stream == nullptr || stream->is_answered) return 0;
-    const std::string_view which(name, name_size);
-    if (which == ":method") {
+
+    const std::string_view field_name(name, name_size);
+    if (field_name == ":method") {
       stream->method.assign(value, size);
-    } else if (which == ":path") {
+    } else if (field_name == ":path") {
       stream->target.assign(value, size);
-    } else if (which == "content-type" && !stream->has_type) {
+    } else if (field_name == "content-type" && !stream->has_type) {
       stream->content_type.assign(value, size);
       stream->has_type = true;
     } else {
       return 0;
     }
-    of(own).hold_request(*stream, size);
+    http2_of(user_data).hold_request(*stream, size);
     return 0;
   }
 
-  // As Node.js does. nghttp2 would reset the stream.
+  // Ignores an invalid field, as Node.js does. By default nghttp2 would reset the stream.
   static int ignore(Peer*, const Frame*, const char*, size_t, const char*, size_t, uint8_t, void*) {
     return 0;
   }
 
-  static int data(Peer*, uint8_t, int32_t id, const uint8_t* octets, size_t size, void* own) {
-    Http2::Stream* stream = of(own).find(id);
+  static int data(Peer*, uint8_t, int32_t id, const uint8_t* octets, size_t size, void* user_data) {
+    Http2::Stream* stream = http2_of(user_data).find(id);
     if (stream == nullptr || stream->is_whole || stream->is_answered) return 0;
+
     const size_t taken = std::min(size, tcp_size_max + 1 - stream->body.size());
     stream->body.insert(stream->body.end(), octets, octets + taken);
-    if (!of(own).hold_request(*stream, taken)) return 0;
+    if (!http2_of(user_data).hold_request(*stream, taken)) return 0;
     stream->is_whole = stream->body.size() > tcp_size_max;
-    if (stream->is_whole) of(own).enqueue(*stream);
+    if (stream->is_whole) http2_of(user_data).enqueue(*stream);
     return 0;
   }
 
-  static int frame(Peer*, const Frame* frame, void* own) {
+  static int frame(Peer*, const Frame* frame, void* user_data) {
     if (frame->type != frame_headers && frame->type != frame_data) return 0;
-    Http2::Stream* stream = of(own).find(frame->stream);
+    Http2::Stream* stream = http2_of(user_data).find(frame->stream);
     if (stream == nullptr || stream->is_whole) return 0;
+
     stream->is_whole = (frame->flags & flag_end_stream) != 0 || stream->method != "POST";
-    // An unusual POST may be refused without its body.
-    if (stream->is_whole || (frame->type == frame_headers && !of(own).is_usual_post(*stream))) {
-      of(own).enqueue(*stream);
+    // An unusual POST is queued before its body arrives, because it may be refused without it.
+    if (stream->is_whole ||
+        (frame->type == frame_headers && !http2_of(user_data).is_usual_post(*stream))) {
+      http2_of(user_data).enqueue(*stream);
     }
     return 0;
   }
 
-  static int close(Peer*, int32_t id, uint32_t, void* own) {
-    if (Http2::Stream* stream = of(own).find(id)) {
-      of(own).drop_request(*stream);
-      of(own).drop_reply(*stream);
+  static int close(Peer*, int32_t id, uint32_t, void* user_data) {
+    if (Http2::Stream* stream = http2_of(user_data).find(id)) {
+      http2_of(user_data).drop_request(*stream);
+      http2_of(user_data).drop_reply(*stream);
     }
-    of(own).streams_.erase(id);
+    http2_of(user_data).streams_.erase(id);
     return 0;
   }
 
+  // Gives nghttp2 the next part of a response body.
   static ssize_t provide(Peer*, int32_t id, uint8_t* octets, size_t room, uint32_t* flags, void**,
-                         void* own) {
-    Http2::Stream* stream = of(own).find(id);
+                         void* user_data) {
+    Http2::Stream* stream = http2_of(user_data).find(id);
     if (stream == nullptr) return skip_stream;
+
     const size_t size = std::min(room, stream->reply.size() - stream->sent);
     std::memcpy(octets, stream->reply.data() + stream->sent, size);
     stream->sent += size;
     if (stream->sent == stream->reply.size()) {
       *flags |= provided_all;
-      of(own).drop_reply(*stream);
+      http2_of(user_data).drop_reply(*stream);
     }
     return static_cast<ssize_t>(size);
   }
@@ -250,20 +263,22 @@ struct Http2Callbacks {
 bool Http2::is_available() noexcept { return nghttp2().is_whole; }
 
 Http2::Http2(std::string_view path) noexcept : path_(path) {
-  const Nghttp2& n = nghttp2();
+  const Nghttp2& library = nghttp2();
   Callbacks* callbacks = nullptr;
-  has_failed_ = n.callbacks_new(&callbacks) != 0;
+  has_failed_ = library.callbacks_new(&callbacks) != 0;
   if (has_failed_) return;
-  n.on_begin(callbacks, Http2Callbacks::begin);
-  n.on_field(callbacks, Http2Callbacks::field);
-  n.on_invalid_field(callbacks, Http2Callbacks::ignore);
-  n.on_data(callbacks, Http2Callbacks::data);
-  n.on_frame(callbacks, Http2Callbacks::frame);
-  n.on_close(callbacks, Http2Callbacks::close);
-  if (n.server_new(&session_, callbacks, this) != 0) session_ = nullptr;
-  n.callbacks_free(callbacks);
-  has_failed_ =
-      session_ == nullptr || n.settings(session_, 0, own_settings, std::size(own_settings)) != 0;
+
+  library.on_begin(callbacks, Http2Callbacks::begin);
+  library.on_field(callbacks, Http2Callbacks::field);
+  library.on_invalid_field(callbacks, Http2Callbacks::ignore);
+  library.on_data(callbacks, Http2Callbacks::data);
+  library.on_frame(callbacks, Http2Callbacks::frame);
+  library.on_close(callbacks, Http2Callbacks::close);
+
+  if (library.server_new(&session_, callbacks, this) != 0) session_ = nullptr;
+  library.callbacks_free(callbacks);
+  has_failed_ = session_ == nullptr ||
+                library.settings(session_, 0, own_settings, std::size(own_settings)) != 0;
 }
 
 Http2::~Http2() { nghttp2().session_free(session_); }
@@ -308,11 +323,13 @@ void Http2::enqueue(Stream& stream) noexcept {
   stream.is_queued = true;
 }
 
-// False if the request is reset, because the connection holds too much.
+// Adds `octets` to the request's size. If the connection then holds too much, resets the stream and
+// returns false.
 bool Http2::hold_request(Stream& stream, size_t octets) noexcept {
   stream.request_octets += octets;
   request_octets_ += octets;
   if (request_octets_ <= request_octets_max) return true;
+
   drop_request(stream);
   stream.is_answered = true;
   nghttp2().reset(session_, 0, stream.id, enhance_your_calm);
@@ -354,6 +371,7 @@ bool Http2::is_usual_post(const HttpRequest& request) const noexcept {
 Bytes Http2::take_query() noexcept {
   const HttpRequest* request = first();
   if (request == nullptr || !request->is_whole) return {};
+
   std::vector<uint8_t>& message = find(request->id)->body;
   if (!is_usual_post(*request)) {
     constexpr std::string_view key = "?dns=";
@@ -362,13 +380,14 @@ Bytes Http2::take_query() noexcept {
     if (!target.substr(path_.size()).starts_with(key)) return {};
     message = from_base64url(target.substr(path_.size() + key.size()));
   }
+
   if (message.size() < header_size || message.size() > tcp_size_max) return {};
   take();
   return message;
 }
 
 void Http2::respond_with(Bytes answer) noexcept {
-  const std::string age = "max-age=" + std::to_string(freshness(answer));
+  const std::string age = "max-age=" + std::to_string(compute_max_age(answer));
   const HttpField ok[] = {
       {":status", "200"}, {"content-type", message_type}, {"cache-control", age}};
   const HttpField bad[] = {{":status", "400"}};
@@ -378,23 +397,26 @@ void Http2::respond_with(Bytes answer) noexcept {
 void Http2::respond(int32_t id, std::span<const HttpField> fields, Bytes body) noexcept {
   Stream* stream = find(id);
   if (stream == nullptr || stream->is_answered || has_failed_) return;
+
   stream->is_answered = true;
   stream->reply.assign(body.begin(), body.end());
   reply_octets_ += body.size();
   drop_request(*stream);
-  NameValue all[fields_max + 2];
+
+  NameValue headers[fields_max + 2];
   size_t count = 0;
-  const auto add = [&all, &count](std::string_view name, std::string_view value) {
-    all[count++] = {name.data(), value.data(), name.size(), value.size(), 0};
+  const auto add = [&headers, &count](std::string_view name, std::string_view value) {
+    headers[count++] = {name.data(), value.data(), name.size(), value.size(), 0};
   };
   for (const auto& [name, value] : fields.first(std::min(fields.size(), fields_max)))
     add(name, value);
   const std::string length = std::to_string(body.size());
   add("content-length", length);
   add("date", date_now());
+
   const Provider provider = {nullptr, Http2Callbacks::provide};
   has_failed_ =
-      nghttp2().respond(session_, id, all, count, body.empty() ? nullptr : &provider) != 0;
+      nghttp2().respond(session_, id, headers, count, body.empty() ? nullptr : &provider) != 0;
 }
 
 }  // namespace azimuth

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// HTTP/2 of one connection, by the nghttp2 of Node.js (host_library.hh): octets to requests, and
-// responses to octets. Twin: workers/stream/http2.ts, with the same limits.
+// HTTP/2 for one DNS over HTTPS connection, using the nghttp2 inside Node.js (host_library.hh). It
+// turns received octets into requests, and responses into octets to send. Twin:
+// workers/stream/http2.ts, with the same limits.
 //
 // Only the usual forms of a query are recognized here (RFC 8484 §4.1). All other requests are left
 // to src/runtime/dataplane/stream/https-query.ts.
@@ -20,9 +21,9 @@ struct HttpRequest {
   std::string method;
   std::string target;
   std::string content_type;
-  // At most one octet more than a message can have.
+  // At most one octet longer than the longest DNS message.
   std::vector<uint8_t> body;
-  // The body has ended, or is too long. A POST that is taken before comes once more.
+  // The body has ended, or is too long. A POST that is taken earlier is queued again at that point.
   bool is_whole = false;
 };
 
@@ -35,7 +36,7 @@ class Http2 {
  public:
   static bool is_available() noexcept;
 
-  // `path` is that of queries, and outlives this.
+  // `path` is the URL path for DNS queries, and must outlive this object.
   explicit Http2(std::string_view path) noexcept;
   Http2(const Http2&) = delete;
   Http2& operator=(const Http2&) = delete;
@@ -52,13 +53,13 @@ class Http2 {
 
   // The next request, or null. Valid until `receive` or `send`.
   const HttpRequest* first() noexcept;
-  // Takes the request that `first` has given.
+  // Removes the request that `first` returned from the queue.
   void take() noexcept;
   int32_t last_taken() const noexcept { return last_taken_; }
   // `fields` begin with the status. Nothing happens if the client has cancelled the request.
   void respond(int32_t id, std::span<const HttpField> fields, Bytes body) noexcept;
 
-  // As in Session.
+  // These implement take_query, respond and held of Session.
   Bytes take_query() noexcept;
   void respond_with(Bytes answer) noexcept;
   size_t held() const noexcept { return reply_octets_; }
@@ -85,6 +86,7 @@ class Http2 {
   std::string_view path_;
   struct Nghttp2Session* session_ = nullptr;
   std::unordered_map<int32_t, Stream> streams_;
+  // Ids of the streams with a waiting request, from index `queue_at_` on.
   std::vector<int32_t> queue_;
   size_t queue_at_ = 0;
   size_t request_octets_ = 0;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The life of a connection in the pump: how it is accepted, waited for and closed.
+// The life cycle of connections in the stream pump (stream_pump.hh): accepting them, waiting for
+// them with epoll, and closing them. stream_serve.cc reads and answers their queries.
 #include "src/stream/stream_pump.hh"
 
 #include <fcntl.h>
@@ -23,16 +24,18 @@ namespace azimuth {
 namespace {
 
 constexpr int events_max = 64;
-// Connections taken from one listener before the open ones have their turn.
+// The most connections accepted from one listener before the open ones are served again.
 constexpr uint32_t accepts_max = 16;
-// The upper word of an event has one of these, and for a listener its role. The lower one has the
-// descriptor of a listener, or the number of a connection.
+// The upper half of an epoll event's data holds one of these marks and, for a listener, its role.
+// The lower half holds the descriptor of a listener, or the number of a connection.
 constexpr uint64_t listener_mark = uint64_t{1} << 32;
 constexpr uint64_t yield_mark = uint64_t{2} << 32;
 constexpr uint32_t role_shift = 40;
-// The head of the rings, and a new connection that has not replaced another one yet.
+// One entry for the head of the rings, and one for a new connection that has not yet displaced
+// another.
 constexpr uint32_t spare_connections = 2;
-// For so long after an answer the client's next query may be on its way.
+// A connection counts as in use for this long after an answer, because another query may be in
+// flight.
 constexpr uint64_t in_use_ns = 1'000'000'000;
 
 Address address_of(const Peer& peer) noexcept {
@@ -47,8 +50,8 @@ Address address_of(const Peer& peer) noexcept {
   return address;
 }
 
-bool watch(int poll_fd, int operation, int fd, uint32_t events, uint64_t what) noexcept {
-  epoll_event event = {events, {.u64 = what}};
+bool watch(int poll_fd, int operation, int fd, uint32_t events, uint64_t event_data) noexcept {
+  epoll_event event = {events, {.u64 = event_data}};
   return epoll_ctl(poll_fd, operation, fd, &event) == 0;
 }
 
@@ -82,16 +85,19 @@ int StreamPump::listen(int fd, Role role) noexcept {
   if (listener_count_ == listeners_.size()) return -ENOBUFS;
   const int copy = fcntl(fd, F_DUPFD_CLOEXEC, 0);
   if (copy < 0) return -errno;
-  // Accepted connections inherit both. Without the second one, the system would keep megabytes for a
-  // client that does not read.
+
+  // Accepted connections inherit both options. Without the second, the system would buffer
+  // megabytes for a client that does not read.
   const int on = 1;
   setsockopt(copy, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   setsockopt(copy, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &settings_.queued_octets_max, sizeof(uint32_t));
+
   if (!watch(poll_fd_, EPOLL_CTL_ADD, copy, EPOLLIN, listener_event(copy, role))) {
     const int error = errno;
     ::close(copy);
     return -error;
   }
+
   listeners_[listener_count_++] = {copy, role};
   return copy;
 }
@@ -100,7 +106,7 @@ void StreamPump::unlisten(int fd) noexcept {
   for (uint32_t i = 0; i < listener_count_; i += 1) {
     if (listeners_[i].fd != fd) continue;
     listeners_[i] = listeners_[--listener_count_];
-    // Closing alone would not end the watch while a new process has the socket too.
+    // Closing alone would not remove it from epoll while a successor process shares the socket.
     unwatch(fd);
     ::close(fd);
     return;
@@ -113,6 +119,7 @@ bool StreamPump::yield_to(int fd) noexcept {
 
 void StreamPump::unwatch(int fd) noexcept { watch(poll_fd_, EPOLL_CTL_DEL, fd, 0, 0); }
 
+// Sets the epoll events of all listeners. With 0, accepting is paused.
 void StreamPump::poll_listeners(uint32_t events) noexcept {
   is_paused_ = events == 0;
   for (const auto& [fd, role] : std::span(listeners_.data(), listener_count_)) {
@@ -123,8 +130,10 @@ void StreamPump::poll_listeners(uint32_t events) noexcept {
 void StreamPump::run(uint32_t others, uint32_t wait_ms) noexcept {
   others_ = others;
   is_turn_over_ = false;
-  // The thread may have shortened the idle time.
+  // Forces `follow` to refresh the settings, because JavaScript may have shortened the idle
+  // timeout.
   followed_load_ = 0;
+
   uint64_t now = monotonic_ns();
   const uint64_t until = now + uint64_t{wait_ms} * 1'000'000;
   std::array<epoll_event, events_max> events;
@@ -132,23 +141,26 @@ void StreamPump::run(uint32_t others, uint32_t wait_ms) noexcept {
     const auto left_ms = static_cast<int>((until - now + 999'999) / 1'000'000);
     const int count = epoll_wait(poll_fd_, events.data(), events_max, left_ms);
     if (count <= 0) return;
+
     for (const epoll_event& event : std::span(events.data(), static_cast<size_t>(count))) {
-      const uint64_t what = event.data.u64;
-      const auto number = static_cast<uint32_t>(what);
-      if (what == yield_mark) {
+      const uint64_t event_data = event.data.u64;
+      const auto number = static_cast<uint32_t>(event_data);
+      if (event_data == yield_mark) {
         end_turn();
-      } else if ((what & listener_mark) != 0) {
-        accept_waiting({static_cast<int>(number), static_cast<Role>(what >> role_shift)});
+      } else if ((event_data & listener_mark) != 0) {
+        accept_waiting({static_cast<int>(number), static_cast<Role>(event_data >> role_shift)});
       } else if (connections_[number].is_open) {
-        // It may be a later connection with this number. Then it is read once in vain.
+        // The number may have been reused by a newer connection. That costs only one empty read.
         serve(number);
       }
     }
+
     now = monotonic_ns();
   } while (!is_turn_over_ && now < until);
 }
 
-// The idle time depends on the number of connections only while more than half are in use.
+// Refreshes the kernel's settings if the node's settings or the idle timeout may have changed. The
+// timeout depends on the number of connections only while more than half are in use.
 void StreamPump::follow() noexcept {
   const int32_t sequence = std::atomic_ref(*settings_.settings_sequence).load();
   const uint32_t load = std::max(2 * (size_ + others_ + elsewhere()), settings_.connections_max);
@@ -159,7 +171,8 @@ void StreamPump::follow() noexcept {
   observe_settings(kernel_);
 }
 
-// An accept that finds nothing has made a socket in vain. It is cheaper to ask how many wait.
+// Accepts the waiting connections. It first reads the length of the queue, because an accept that
+// finds nothing is expensive: it creates a socket in vain.
 void StreamPump::accept_waiting(const Listener& listener) noexcept {
   tcp_info info = {};
   socklen_t size = sizeof info;
@@ -168,27 +181,30 @@ void StreamPump::accept_waiting(const Listener& listener) noexcept {
   while (left != 0 && accept(listener)) left -= 1;
 }
 
-// False if none was waiting.
+// Accepts and serves one connection. Returns false if none could be accepted.
 bool StreamPump::accept(const Listener& listener) noexcept {
   const uint64_t since = monotonic_ns();
   Peer peer = {};
   socklen_t size = sizeof peer;
   const int fd = accept4(listener.fd, &peer.any, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
   if (fd < 0) {
-    // The listener stays readable, and the thread would spin. The next sweep tries again.
+    // Pause accepting, or the readable listener would make the thread spin. The next sweep resumes
+    // it.
     if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM)
       poll_listeners(0);
     return false;
   }
+
   const Address client = address_of(peer);
   if (!admit(client, listener.role, since)) {
     reset_at_close(fd);
     ::close(fd);
     return true;
   }
+
   const uint32_t number = add(fd, client, listener.role, since);
   if (size_ + others_ + elsewhere() > settings_.connections_max) hooks_.make_room();
-  // Its query has usually come already, and is answered before the next wait.
+  // The first query has usually arrived already, so it is answered before the next wait.
   if (connections_[number].is_open) serve(number);
   if (connections_[number].is_open && !watch(poll_fd_, EPOLL_CTL_ADD, fd, EPOLLIN, number)) {
     end(number);
@@ -196,16 +212,18 @@ bool StreamPump::accept(const Listener& listener) noexcept {
   return true;
 }
 
-// Whether a new connection may stay. The client of a balancer is counted when its header has come.
+// Whether a new connection may stay. A balancer's client is counted later, after the PROXY header.
 bool StreamPump::admit(const Address& client, Role role, uint64_t now) noexcept {
-  // Only if the thread, which is being ended, has not made room.
+  // This happens only if the thread is terminating and has not made room.
   if (size_ > settings_.connections_max) return false;
+
   if (awaits_header(role)) {
     const bool is_balancer = is_in_networks(settings_.balancers, client);
     if (!is_balancer) kernel_.count(offsetof(Counters, proxy_refused));
     return is_balancer;
   }
-  if (!may(client, now)) return false;
+
+  if (!has_time_left(client, now)) return false;
   const bool is_counted = count_client(client);
   charge(client, now, monotonic_ns());
   return is_counted;
@@ -227,12 +245,14 @@ uint32_t StreamPump::add(int fd, const Address& client, Role role, uint64_t now)
   const uint32_t number = free_ != 0 ? free_ : ++highest_;
   Connection& connection = connections_[number];
   if (number == free_) free_ = connection.born.behind;
+
   connection.session = nullptr;
   connection.fd = fd;
   connection.client = client;
   connection.partial_size = 0;
   connection.role = role;
   connection.is_open = true;
+
   link_last(&Connection::used, number, now);
   link_last(&Connection::born, number, now);
   size_ += 1;
@@ -251,13 +271,15 @@ bool StreamPump::expire_idlest() noexcept {
   return size_ != 0 && end_or_hand_over(first_of(&Connection::used), false);
 }
 
-// The system resets a closed socket when more arrives on it, and drops what it has not delivered. So
-// JavaScript closes a connection that is in use, step by step. Whether it has ended here.
+// Closes a connection and returns true, or hands it over to JavaScript for a graceful close if it
+// is in use or has unsent data. The system would reset a closed socket when more data arrives, and
+// drop the undelivered answers.
 bool StreamPump::end_or_hand_over(uint32_t number, bool is_in_use) noexcept {
   const Connection& connection = connections_[number];
   const Session* session = connection.session;
   int unsent = 0;
   ioctl(connection.fd, SIOCOUTQNSD, &unsent);
+
   const bool is_served = session != nullptr || connection.role == Role::Tcp;
   if (is_served && (is_in_use || unsent > 0 || (session != nullptr && session->held() != 0))) {
     hand_over(number, {.unread = {connection.partial, connection.partial_size}});
@@ -269,6 +291,7 @@ bool StreamPump::end_or_hand_over(uint32_t number, bool is_in_use) noexcept {
 
 uint32_t StreamPump::sweep(uint64_t age_ns_max) noexcept {
   if (is_paused_) poll_listeners(EPOLLIN);
+
   const uint64_t now = monotonic_ns();
   uint32_t closed = 0;
   while (size_ != 0) {
@@ -317,9 +340,11 @@ void StreamPump::end(uint32_t number, bool is_client_there) noexcept {
   if (is_secure && (session == nullptr || session->protocol() == Protocol::Handshake)) {
     kernel_.count(offsetof(Counters, tls_failed));
   }
+
   const Bytes last = session != nullptr && is_client_there ? session->shut_down() : Bytes();
-  // They leave in one segment with the FIN.
+  // MSG_MORE puts these octets into one segment with the FIN.
   if (!last.empty()) send(connection.fd, last.data(), last.size(), MSG_NOSIGNAL | MSG_MORE);
+
   delete session;
   ::close(connection.fd);
   if (!awaits_header(connection.role)) admission_.leave(connection.client);

@@ -1,20 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Serves connections: accepts, reads, has each message answered, and writes. stream_pump.cc has the
-// life of a connection, stream_serve.cc the way of its octets.
+// The stream pump: the native loop that serves DNS over TCP, TLS and HTTPS. It accepts connections,
+// reads queries, has them answered, and writes the responses. stream_pump.cc handles the life cycle
+// of connections, and stream_serve.cc their data.
 //
-// It keeps a connection only while that is ordinary and needs no buffer of its own. These make it
-// hand the connection over to JavaScript, for good: a slow request, a client that does not read, a
-// malformed frame or the beginning of a long one, a PROXY header that is not whole and valid,
-// HTTP/1.1, a request of HTTP/2 that is no query, and an end while answers are on their way.
-// workers/stream is also the twin of all that is done here.
+// The pump keeps only ordinary connections that need no buffer of their own. It hands a connection
+// over to JavaScript, permanently, in these cases: a slow request (one that the kernel cannot
+// answer itself, such as a transfer), a client that does not read, a malformed frame or the
+// beginning of a long one, an incomplete or invalid PROXY header, HTTP/1.1, an HTTP/2 request that
+// is no query, and a close while answers are in flight. workers/stream takes those, and is also the
+// twin of this code.
 //
 // Invariants
-//   S1  Only sessions allocate, and no call waits for one client.
-//   S2  A handover loses and repeats no octet: it has those that were not sent and not answered.
-//   S3  The admission counts all connections of the thread whose client is known, also those outside
-//       of the pump. The owner of a connection makes it leave when it ends.
-//   S4  The reader is offline while the pump waits, and in every hook but `answer`.
+//   S1  Only sessions allocate, and no call blocks on one client.
+//   S2  A handover loses and repeats no octet. It carries all unsent and all unanswered octets.
+//   S3  The Admission counts every connection of the thread whose client is known, including those
+//       outside the pump. The current owner of a connection calls `leave` when it ends.
+//   S4  The thread holds no table (is offline, publish.hh) while the pump waits, and in every hook
+//       but `answer`.
 #pragma once
 #include <array>
 #include <cstdint>
@@ -30,15 +33,15 @@
 
 namespace azimuth {
 
-// Of a frame that is not whole. Nearly every query is shorter, also with padding.
+// The most octets kept of an incomplete frame. Nearly every query is shorter, even with padding.
 constexpr uint32_t partial_max = 188;
-// Read from one connection before the others have their turn.
+// The most octets read from one connection before the others are served.
 constexpr uint32_t chunk_max = 16 * 1024;
-// Answers are written when so many octets wait, and at the end of a chunk.
+// Answers are written when this many octets have gathered, and at the end of a chunk.
 constexpr uint32_t gathered_max = 16 * 1024;
 
-// Of a listener and its connections. The last three become the first three after a PROXY header.
-// Twin: STREAM_ROLES of src/runtime/dataplane/stream/native-pump.ts.
+// The protocol of a listener and its connections. The last three become the first three after a
+// PROXY header. Twin: STREAM_ROLES of src/runtime/dataplane/stream/native-pump.ts.
 enum class Role : uint8_t { Tcp, Tls, Https, Proxy, ProxyTls, ProxyHttps };
 
 constexpr bool awaits_header(Role role) noexcept { return role >= Role::Proxy; }
@@ -48,18 +51,19 @@ constexpr Role after_header(Role role) noexcept {
 
 struct StreamSettings {
   uint32_t reader = 0;
-  uint32_t connections_max = 0;  // Of all threads.
+  uint32_t connections_max = 0;  // For all threads together.
   uint32_t queued_octets_max = 0;
   AdmissionLimits admission = {};
   std::span<Admission::Entry> admitted = {};
   // The networks that may send PROXY headers.
   std::span<const AllowRow> balancers = {};
-  // Changes with the settings of the node, of which the kernel has a copy.
+  // A counter that changes with the node's settings, of which the kernel has a copy.
   int32_t* settings_sequence = nullptr;
-  // For samples of queries.
+  // Overload memory, which receives samples of queries.
   std::span<uint32_t> overload = {};
 };
 
+// The state of a connection that passes from the pump to JavaScript.
 struct Handover {
   int fd;
   Role role;
@@ -67,25 +71,26 @@ struct Handover {
   Address client;
   uint64_t age_ns;
   uint64_t idle_ns;
-  Bytes unsent;  // As for the socket.
+  Bytes unsent;  // Ready for the socket, so already encrypted.
   Bytes unread;  // Plain text.
   bool is_slow;  // The slot has a request for the slow path, which came before `unread`.
 };
 
-// What the pump asks of its thread. A hook may call the pump, but not `run`.
+// The callbacks from the pump to its thread. A hook may call any method of the pump except `run`.
 class StreamHooks {
  public:
-  // Renews the settings of the kernel: those of the node or the idle time may have changed.
+  // Refreshes the kernel's settings, because the node's settings or the idle timeout may have
+  // changed.
   virtual void follow() noexcept = 0;
-  // Answers the slot.
+  // Answers the request in the pump's slot.
   virtual void answer(uint32_t root) noexcept = 0;
-  // Whether a client beyond its limits may have another connection.
+  // Whether a client over its limits is a secondary server that may have another connection.
   virtual bool is_secondary(const Address& client, uint32_t of_network) noexcept = 0;
-  // The server has one connection too many.
+  // Closes a connection, because the server has one too many.
   virtual void make_room() noexcept = 0;
   // A new session for Tls or Https, which the pump deletes; null if there is none.
   virtual Session* open_session(Role role) noexcept = 0;
-  // Descriptor and session are the thread's from now on.
+  // Passes ownership of the descriptor and the session to the thread.
   virtual void hand_over(const Handover& handover) noexcept = 0;
 
  protected:
@@ -94,46 +99,51 @@ class StreamHooks {
 
 class StreamPump {
  public:
-  // Octets of `memory` for so many connections. Pages are touched as they are needed.
+  // Returns the size of `memory` for this many connections. Its pages are touched only when needed.
   static size_t memory_for(uint32_t connections_max) noexcept;
 
-  // All are the caller's, and outlive the pump. `slab` has one slot with room for tcp_size_max.
-  // `memory` is zero, and aligned to 8. Of `kernel` only the settings, limits and counters are used.
+  // The caller owns all arguments, and they outlive the pump. `slab` has one slot with room for
+  // tcp_size_max. `memory` is zeroed and aligned to 8. Only the settings, limits and counters of
+  // `kernel` are used.
   StreamPump(Kernel& kernel, StreamHooks& hooks, std::span<uint8_t> slab, std::span<uint8_t> memory,
              ControlWords control, const StreamSettings& settings) noexcept;
   StreamPump(const StreamPump&) = delete;
   StreamPump& operator=(const StreamPump&) = delete;
   ~StreamPump() { close(); }
 
-  // Accepts from a copy of a listening socket. Gives the copy, or a negative errno.
+  // Starts accepting from a duplicate of a listening socket. Returns the duplicate, or a negative
+  // errno.
   int listen(int fd, Role role) noexcept;
   void unlisten(int fd) noexcept;
-  // A turn ends when this descriptor is readable. False if the system refuses it.
+  // Makes `run` return whenever this descriptor is readable. False if epoll refuses it.
   bool yield_to(int fd) noexcept;
 
-  // One turn: serves what is there, and what comes within `wait_ms`. It ends earlier if the thread
-  // has other work. `others`: connections outside of the pump.
+  // Runs one turn: serves connections for up to `wait_ms`, or until the thread has other work.
+  // `others` is the number of the thread's connections outside the pump.
   void run(uint32_t others, uint32_t wait_ms) noexcept;
-  // For hooks: the thread has other work.
+  // Lets a hook end the turn, because the thread has other work.
   void end_turn() noexcept { is_turn_over_ = true; }
 
   uint32_t size() const noexcept { return size_; }
+  // Connections of the other threads.
   uint32_t elsewhere() const noexcept { return admission_.elsewhere(); }
+  // Counts a connection of this client if its limits allow another.
   bool enter(const Address& client) noexcept;
   void leave(const Address& client) noexcept { admission_.leave(client); }
-  // Since the last answer on the connection that is idle the longest; 0 if there is none.
+  // How long the idlest connection has gone without an answer; 0 if there is none.
   uint64_t idle_ns() const noexcept;
   void close_idlest() noexcept;
-  // Closes it, or hands it over if its client has not received everything. Whether it is closed.
+  // Closes the idlest connection and returns true, or hands it over if it has unsent data.
   bool expire_idlest() noexcept;
-  // Closes those that are older, and gives their number. Those in use are handed over instead. To be
-  // called now and then.
+  // Closes the connections older than `age_ns_max`, and returns their number. Those in use are
+  // handed over instead. Call it periodically.
   uint32_t sweep(uint64_t age_ns_max) noexcept;
   // Closes listeners and connections.
   void close() noexcept;
 
  private:
-  // A place in a ring of connections, which is sorted by `since_ns`. Number 0 is its head.
+  // A link of a ring: a circular list of connections, sorted by `since_ns`. Connection 0 is its
+  // head. `before` and `behind` are the numbers of the previous and the next connection.
   struct Link {
     uint64_t since_ns;
     uint32_t before;
@@ -141,8 +151,9 @@ class StreamPump {
   };
   // Numbered from 1.
   struct Connection {
+    // In the ring by time of the last answer.
     Link used;
-    Link born;  // Of one that is free, `behind` is the next free one.
+    Link born;  // In the ring by age. In a free connection, `behind` is the next free one.
     Session* session;
     int fd;
     Address client;
@@ -156,7 +167,7 @@ class StreamPump {
     int fd;
     Role role;
   };
-  // How far a chunk was served.
+  // The progress and outcome of serving one chunk.
   struct Served {
     Bytes unread = {};
     Bytes unsent = {};
@@ -184,7 +195,7 @@ class StreamPump {
   void conclude(uint32_t number, const Served& served) noexcept;
   void hand_over(uint32_t number, const Served& served) noexcept;
   bool end_or_hand_over(uint32_t number, bool is_in_use) noexcept;
-  bool may(const Address& client, uint64_t now) noexcept;
+  bool has_time_left(const Address& client, uint64_t now) noexcept;
   void charge(const Address& client, uint64_t since, uint64_t now) noexcept;
 
   void unlink(Ring ring, uint32_t number) noexcept;
@@ -206,18 +217,21 @@ class StreamPump {
   Sampler sampler_;
   int poll_fd_;
 
-  // For each role the addresses that are served, and those that were.
+  // For each role, the current listen addresses and the former ones.
   std::array<Listener, 16 * sockets_max> listeners_ = {};
   uint32_t listener_count_ = 0;
   bool is_paused_ = false;
   bool is_turn_over_ = false;
   uint32_t size_ = 0;
+  // The thread's connections outside the pump.
   uint32_t others_ = 0;
+  // The highest connection number so far, and the first of the free list (0 if it is empty).
   uint32_t highest_ = 0;
   uint32_t free_ = 0;
-  // What the settings of the kernel were renewed for.
+  // The settings sequence and the load at the last refresh of the kernel's settings.
   int32_t followed_sequence_ = 0;
   uint32_t followed_load_ = 0;
+  // Shared by all connections: encrypted input, plain input, and gathered answers.
   std::array<uint8_t, chunk_max> wire_;
   std::array<uint8_t, partial_max + chunk_max + tls_record_max> in_;
   std::array<uint8_t, gathered_max + 2 + tcp_size_max> out_;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The way of a chunk of octets through the pump:
+// The data path of the stream pump (stream_pump.hh). It reads one chunk from a connection, answers
+// the queries in it, and writes the responses:
 //
 //   read ─► (PROXY header) ─► time limit ─► (TLS) ─► frames or HTTP/2 ─► kernel ─► (TLS) ─► write
 #include <sys/socket.h>
@@ -29,28 +30,35 @@ void StreamPump::serve(uint32_t number) noexcept {
   const ssize_t received = recv(connection.fd, chunk, chunk_max, 0);
   if (received < 0 && (errno == EAGAIN || errno == EINTR)) return;
   if (received <= 0) return end(number, false);
+
   const uint64_t since = monotonic_ns();
   Served served = {.unread = {chunk, static_cast<size_t>(received)}};
   if (awaits_header(connection.role) && !read_header(number, served, since)) return;
-  if (!may(connection.client, since)) {
-    // A handshake that is refused has not failed.
+
+  if (!has_time_left(connection.client, since)) {
+    // Changing the role keeps `end` from counting a refused handshake as a failed one.
     if (connection.session == nullptr) connection.role = Role::Tcp;
     return end(number);
   }
+
   if (is_secure) {
     if (connection.session == nullptr) connection.session = hooks_.open_session(connection.role);
     if (connection.session == nullptr) return end(number);
     served.unread = decrypt(connection, served.unread);
   }
+
+  // Put the incomplete frame from the previous chunk in front of the new octets.
   if (const uint32_t kept = connection.partial_size; kept != 0) {
     std::memcpy(&in_[partial_max - kept], connection.partial, kept);
     served.unread = {&in_[partial_max - kept], kept + served.unread.size()};
   }
+
   if (connection.role == Role::Https) {
     answer_requests(connection, served, since);
   } else {
     answer_frames(connection, served, since);
   }
+
   const uint64_t now = monotonic_ns();
   charge(connection.client, since, now);
   if (served.is_broken) return end(number, false);
@@ -59,10 +67,12 @@ void StreamPump::serve(uint32_t number) noexcept {
     unlink(&Connection::used, number);
     link_last(&Connection::used, number, now);
   }
+
   conclude(number, served);
 }
 
-// Whether the connection has octets to be served after its header.
+// Consumes the PROXY header. Returns whether the connection is still in the pump and has more
+// octets to serve.
 bool StreamPump::read_header(uint32_t number, Served& served, uint64_t now) noexcept {
   Connection& connection = connections_[number];
   const uint32_t size = read_proxy_header(served.unread, connection.client);
@@ -70,10 +80,11 @@ bool StreamPump::read_header(uint32_t number, Served& served, uint64_t now) noex
     hand_over(number, served);
     return false;
   }
+
   kernel_.count(offsetof(Counters, proxy_accepted));
   if (count_client(connection.client)) {
-    const bool has_time = may(connection.client, now);
-    // A handshake that is refused has not failed.
+    const bool has_time = has_time_left(connection.client, now);
+    // Role::Tcp keeps `end` from counting a refused handshake as a failed one.
     connection.role = has_time ? after_header(connection.role) : Role::Tcp;
     served.unread = served.unread.subspan(size);
     if (has_time) return !served.unread.empty();
@@ -96,7 +107,8 @@ Bytes StreamPump::decrypt(Connection& connection, Bytes wire) noexcept {
   return plain.first(size);
 }
 
-// Stops at a frame that is not whole or malformed, after a slow request, and when the socket is full.
+// Answers length-prefixed messages. Stops at an incomplete or malformed frame, after a slow
+// request, and when the socket is full.
 void StreamPump::answer_frames(const Connection& connection, Served& served,
                                uint64_t now) noexcept {
   uint32_t gathered = 0;
@@ -108,6 +120,7 @@ void StreamPump::answer_frames(const Connection& connection, Served& served,
     const Bytes reply = answer(connection, served.unread.subspan(2, length), root, now, served);
     served.unread = served.unread.subspan(2 + length);
     if (reply.empty()) continue;
+
     out_[gathered] = static_cast<uint8_t>(reply.size() >> 8);
     out_[gathered + 1] = static_cast<uint8_t>(reply.size());
     std::memcpy(&out_[gathered + 2], reply.data(), reply.size());
@@ -116,11 +129,13 @@ void StreamPump::answer_frames(const Connection& connection, Served& served,
     is_full = !flush(connection, gathered, served);
     gathered = 0;
   }
+
   go_offline(control_, settings_.reader);
   if (!is_full) flush(connection, gathered, served);
 }
 
-// Stops at a request that is no ordinary query, after a slow one, and when responses cannot leave.
+// Answers HTTP/2 requests. Stops at one that is no ordinary query, after a slow one, and when
+// responses cannot be sent.
 void StreamPump::answer_requests(const Connection& connection, Served& served,
                                  uint64_t now) noexcept {
   Session& session = *connection.session;
@@ -134,11 +149,12 @@ void StreamPump::answer_requests(const Connection& connection, Served& served,
     session.respond(reply);
     if (session.held() >= gathered_max) is_flowing = flush(connection, 0, served);
   }
+
   go_offline(control_, settings_.reader);
   if (is_flowing) flush(connection, 0, served);
 }
 
-// Empty if the message is dropped or slow.
+// Answers one message. The result is empty if it is dropped or slow.
 Bytes StreamPump::answer(const Connection& connection, Bytes message, uint32_t root, uint64_t now,
                          Served& served) noexcept {
   auto& slot = *reinterpret_cast<PacketSlot*>(slab_.data());
@@ -153,19 +169,22 @@ Bytes StreamPump::answer(const Connection& connection, Bytes message, uint32_t r
   slot.unix_secs = unix_secs();
   slot.now_ms = WrappedMs::from_ns(now);
   std::memcpy(&slab_[sizeof(PacketSlot)], message.data(), message.size());
+
   hooks_.answer(root);
   sampler_.note(now, 1, slot.random, [&](uint32_t) -> const PacketSlot& { return slot; });
+
   served.is_slow = slot.verdict == static_cast<uint8_t>(Verdict::Slow);
   if (served.is_slow || slot.size_out == 0 || slot.size_out > tcp_size_max) return {};
   served.answers += 1;
   return slab_.subspan(sizeof(PacketSlot), slot.size_out);
 }
 
-// Writes what was gathered, and what a session has to send. Whether the system has taken all of it.
+// Writes `size` gathered octets and the session's pending output. True if the system took it all.
 bool StreamPump::flush(const Connection& connection, uint32_t size, Served& served) noexcept {
   const Bytes plain(out_.data(), size);
   const Bytes wire = connection.session == nullptr ? plain : connection.session->seal(plain);
   if (wire.empty()) return true;
+
   const ssize_t sent = send(connection.fd, wire.data(), wire.size(), MSG_NOSIGNAL);
   served.is_broken = sent < 0 && errno != EAGAIN && errno != EINTR;
   served.unsent = wire.subspan(sent < 0 ? 0 : static_cast<size_t>(sent));
@@ -181,9 +200,11 @@ void StreamPump::conclude(uint32_t number, const Served& served) noexcept {
   const bool needs_buffer = !served.unsent.empty() || left.size() > partial_max;
   const bool is_other_http =
       session != nullptr && (session->protocol() == Protocol::Http1 || session->has_request());
+
   if (served.is_slow || needs_buffer || is_malformed || is_other_http) {
     return hand_over(number, served);
   }
+
   std::memcpy(connection.partial, left.data(), left.size());
   connection.partial_size = static_cast<uint16_t>(left.size());
   if (session != nullptr && session->has_ended()) end_or_hand_over(number, false);
@@ -203,14 +224,16 @@ void StreamPump::hand_over(uint32_t number, const Served& served) noexcept {
       .unread = served.unread,
       .is_slow = served.is_slow,
   };
+
   unwatch(connection.fd);
   release(number);
   others_ += 1;
   hooks_.hand_over(handover);
 }
 
-// Whether the client has time left. Each piece of work begins with it, so it renews the settings.
-bool StreamPump::may(const Address& client, uint64_t now) noexcept {
+// Whether the client is within its limit of processing time. All work for a client begins with this
+// call, so it also refreshes the settings.
+bool StreamPump::has_time_left(const Address& client, uint64_t now) noexcept {
   follow();
   const auto now_ms = WrappedMs::from_ns(now);
   if (limit_time(kernel_, client.octets, client.family, now_ms) == Limit::pass) return true;
@@ -218,6 +241,7 @@ bool StreamPump::may(const Address& client, uint64_t now) noexcept {
   return false;
 }
 
+// Charges the time from `since` to `now` to the client's limit.
 void StreamPump::charge(const Address& client, uint64_t since, uint64_t now) noexcept {
   const auto micros = static_cast<uint32_t>((now - since + 999) / 1000);
   if (!charge_time(kernel_, client.octets, client.family, WrappedMs::from_ns(now), micros)) return;

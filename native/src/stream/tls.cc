@@ -11,7 +11,8 @@ namespace azimuth {
 
 namespace {
 
-// These types are opaque, and all of the following is the same in every OpenSSL 3.
+// Declarations from OpenSSL's headers, which are the same in every version 3.x. The types are
+// opaque.
 struct Context;
 struct Bio;
 struct BioMethod;
@@ -102,9 +103,9 @@ constexpr long verified = 0;
 constexpr int tls12 = 0x0303;
 constexpr int tls13 = 0x0304;
 
-// The first one, and the renegotiations that Node.js allows a client of TLS 1.2.
+// The initial handshake, plus the renegotiations that Node.js allows a TLS 1.2 client.
 constexpr uint32_t handshakes_max = 4;
-// Of answers that wait for the end of a renegotiation.
+// The most octets of answers that may wait for the end of a renegotiation.
 constexpr size_t unsealed_max = 1024 * 1024;
 
 const OpenSsl& openssl() noexcept {
@@ -112,48 +113,57 @@ const OpenSsl& openssl() noexcept {
   return functions;
 }
 
-// Without it OpenSSL would ask at the terminal.
+// Without this callback, OpenSSL would prompt for a password on the terminal.
 int no_password(char*, int, int, void*) { return 0; }
 
 bool use_chain(Context* context, Bytes pem) noexcept {
   const OpenSsl& o = openssl();
-  Bio* text = o.bio_of_memory(pem.data(), static_cast<int>(pem.size()));
-  if (text == nullptr) return false;
-  Certificate* one = o.read_first(text, nullptr, no_password, nullptr);
-  bool is_used = one != nullptr && o.use_certificate(context, one) == 1;
-  o.certificate_free(one);
-  while (is_used && (one = o.read_further(text, nullptr, no_password, nullptr)) != nullptr) {
-    is_used = o.control(context, control_add_chain, 1, one) == 1;
-    o.certificate_free(one);
+  Bio* source = o.bio_of_memory(pem.data(), static_cast<int>(pem.size()));
+  if (source == nullptr) return false;
+
+  Certificate* certificate = o.read_first(source, nullptr, no_password, nullptr);
+  bool is_used = certificate != nullptr && o.use_certificate(context, certificate) == 1;
+  o.certificate_free(certificate);
+  while (is_used &&
+         (certificate = o.read_further(source, nullptr, no_password, nullptr)) != nullptr) {
+    is_used = o.control(context, control_add_chain, 1, certificate) == 1;
+    o.certificate_free(certificate);
   }
-  o.bio_free(text);
+
+  o.bio_free(source);
   return is_used;
 }
 
 bool use_key(Context* context, Bytes pem) noexcept {
   const OpenSsl& o = openssl();
-  Bio* text = o.bio_of_memory(pem.data(), static_cast<int>(pem.size()));
-  if (text == nullptr) return false;
-  Key* key = o.read_key(text, nullptr, no_password, nullptr);
+  Bio* source = o.bio_of_memory(pem.data(), static_cast<int>(pem.size()));
+  if (source == nullptr) return false;
+
+  Key* key = o.read_key(source, nullptr, no_password, nullptr);
   const bool is_used = key != nullptr && o.use_key(context, key) == 1;
   o.key_free(key);
-  o.bio_free(text);
+  o.bio_free(source);
   return is_used;
 }
 
 bool trust_clients(Context* context, Bytes pem) noexcept {
   const OpenSsl& o = openssl();
-  Bio* text = o.bio_of_memory(pem.data(), static_cast<int>(pem.size()));
-  if (text == nullptr) return false;
-  // Without a scope, OpenSSL fails each resumed handshake of a server that asks for certificates.
+  Bio* source = o.bio_of_memory(pem.data(), static_cast<int>(pem.size()));
+  if (source == nullptr) return false;
+
+  // Without a session id context, OpenSSL fails every resumption when client certificates are
+  // requested.
   const std::string_view scope = "azimuth";
   bool is_used = o.set_scope(context, scope.data(), static_cast<unsigned>(scope.size())) == 1;
-  Certificate* one = nullptr;
-  while (is_used && (one = o.read_first(text, nullptr, no_password, nullptr)) != nullptr) {
-    is_used = o.store_add(o.store_of(context), one) == 1 && o.name_authority(context, one) == 1;
-    o.certificate_free(one);
+  Certificate* certificate = nullptr;
+  while (is_used &&
+         (certificate = o.read_first(source, nullptr, no_password, nullptr)) != nullptr) {
+    is_used = o.store_add(o.store_of(context), certificate) == 1 &&
+              o.name_authority(context, certificate) == 1;
+    o.certificate_free(certificate);
   }
-  o.bio_free(text);
+
+  o.bio_free(source);
   return is_used;
 }
 
@@ -168,7 +178,8 @@ struct TlsServer {
   BioMethod* method = openssl().method_new(bio_source_and_sink, "session");
   std::string https_path;
   bool asks_clients = false;
-  // What was sealed last. An idle session keeps no buffer.
+  // The last encrypted output of any session. It is shared, so that an idle session keeps no
+  // buffer.
   std::vector<uint8_t> sealed;
 
   ~TlsServer() {
@@ -177,6 +188,7 @@ struct TlsServer {
   }
 };
 
+// The callbacks of OpenSSL. They read and write a session's buffers instead of a socket.
 struct TlsCallbacks {
   static TlsSession& of(Bio* bio) { return *static_cast<TlsSession*>(openssl().bio_data(bio)); }
 
@@ -188,6 +200,7 @@ struct TlsCallbacks {
       openssl().bio_set_flags(bio, bio_retry_read);
       return -1;
     }
+
     std::memcpy(octets, session.input_.data(), size);
     session.input_ = session.input_.subspan(size);
     return static_cast<int>(size);
@@ -201,15 +214,18 @@ struct TlsCallbacks {
 
   static long control(Bio*, int command, long, void*) { return command == bio_control_flush; }
 
-  // A client that offers only other protocols is refused (RFC 7301 §3.2).
+  // Selects the protocol by ALPN. A client that offers only others is refused (RFC 7301 §3.2).
   static int select(Ssl* ssl, const uint8_t** chosen, uint8_t* size, const uint8_t* offered,
                     unsigned offered_size, void*) {
-    const std::string_view own = of(openssl().bio_of(ssl)).is_https_ ? "\2h2\10http/1.1" : "\3dot";
-    const int result = openssl().select_protocol(
-        chosen, size, own.data(), static_cast<unsigned>(own.size()), offered, offered_size);
+    const std::string_view supported =
+        of(openssl().bio_of(ssl)).is_https_ ? "\2h2\10http/1.1" : "\3dot";
+    const int result =
+        openssl().select_protocol(chosen, size, supported.data(),
+                                  static_cast<unsigned>(supported.size()), offered, offered_size);
     return result == alpn_negotiated ? extension_ok : extension_fatal;
   }
 
+  // Counts handshakes, and fails the session after too many renegotiations.
   static void note(const Ssl* ssl, int what, int) {
     if ((what & info_handshake_start) == 0) return;
     TlsSession& session = of(openssl().bio_of(ssl));
@@ -222,6 +238,7 @@ struct TlsCallbacks {
 std::shared_ptr<TlsServer> load_tls(const TlsOptions& options) {
   const OpenSsl& o = openssl();
   if (!o.is_whole || o.version_major() != 3) return nullptr;
+
   auto server = std::make_shared<TlsServer>();
   Context* context = server->context;
   const bool is_usable =
@@ -233,17 +250,19 @@ std::shared_ptr<TlsServer> load_tls(const TlsOptions& options) {
                 const_cast<uint8_t*>(options.ticket_keys.data())) == 1 &&
       use_chain(context, options.chain) && use_key(context, options.key) &&
       (options.client_ca.empty() || trust_clients(context, options.client_ca));
-  // The end of the chain is an error too, and Node.js would take it for one of its own.
+  // Reading to the end of the chain leaves an error too, which Node.js would mistake for its own.
   o.clear_errors();
   if (!is_usable) return nullptr;
+
   server->https_path = options.https_path;
   server->asks_clients = !options.client_ca.empty();
   o.method_set_read(server->method, TlsCallbacks::read);
   o.method_set_write(server->method, TlsCallbacks::write);
   o.method_set_ctrl(server->method, TlsCallbacks::control);
+
   o.set_options(context, option_server_preference | option_client_renegotiation);
   o.control(context, control_mode, mode_release_buffers, nullptr);
-  // Sessions are resumed by tickets, which need no memory here.
+  // Disables the session cache. Sessions resume by tickets, which need no memory here.
   o.control(context, control_session_cache, 0, nullptr);
   o.on_alpn(context, TlsCallbacks::select, nullptr);
   o.on_info(context, TlsCallbacks::note);
@@ -257,6 +276,7 @@ TlsSession::TlsSession(std::shared_ptr<TlsServer> server, bool is_https)
   Bio* bio = ssl_ == nullptr ? nullptr : o.bio_new(server_->method);
   has_failed_ = bio == nullptr;
   if (has_failed_) return;
+
   o.bio_set_data(bio, this);
   o.bio_set_init(bio, 1);
   o.set_bio(ssl_, bio, bio);
@@ -271,6 +291,7 @@ uint32_t TlsSession::open(Bytes wire, std::span<uint8_t> plain) noexcept {
   input_ = wire;
   is_starved_ = false;
   size_t size = 0;
+
   // OpenSSL does not read ahead, so nothing is left in it when the input is used up.
   while (!input_.empty() && !is_closed_ && !has_failed_) {
     const bool is_handshake = protocol_ == Protocol::Handshake;
@@ -284,6 +305,7 @@ uint32_t TlsSession::open(Bytes wire, std::span<uint8_t> plain) noexcept {
       size += static_cast<size_t>(result);
     }
   }
+
   input_ = {};
   if (!http2_) return static_cast<uint32_t>(size);
   http2_->receive(plain.first(size));
@@ -295,11 +317,13 @@ void TlsSession::begin_protocol() noexcept {
   unsigned size = 0;
   openssl().selected_protocol(ssl_, &name, &size);
   protocol_ = is_https_ ? Protocol::Http1 : Protocol::Frames;
+
   if (std::string_view(name, size) != "h2") return;
   protocol_ = Protocol::Http2;
   http2_.emplace(server_->https_path);
 }
 
+// Handles a failed OpenSSL call. It ends the session, unless OpenSSL merely needs more input.
 void TlsSession::end_unless_starved(int result) noexcept {
   if (is_starved_) return;
   (openssl().error_of(ssl_, result) == error_closed ? is_closed_ : has_failed_) = true;
@@ -318,6 +342,7 @@ void TlsSession::encrypt() noexcept {
     has_failed_ = unsealed_.size() > unsealed_max;
     return;
   }
+
   // Each response ends a record: dnsperf 2.10 takes only one answer from a record.
   while (http2_ && http2_->send(unsealed_)) write_unsealed();
   write_unsealed();
@@ -339,6 +364,7 @@ Bytes TlsSession::shut_down() noexcept {
     http2_->go_away();
     encrypt();
   }
+
   if (!has_failed_ && openssl().is_established(ssl_) != 0 && openssl().shutdown(ssl_) < 0) {
     openssl().clear_errors();
   }
@@ -363,11 +389,12 @@ bool TlsSession::is_tls13() const noexcept {
 
 std::vector<uint8_t> TlsSession::client_certificate() const {
   const OpenSsl& o = openssl();
-  const Certificate* shown = ssl_ == nullptr ? nullptr : o.peer_certificate(ssl_);
-  if (shown == nullptr || o.verify_result(ssl_) != verified) return {};
-  std::vector<uint8_t> der(static_cast<size_t>(std::max(0, o.encode(shown, nullptr))));
+  const Certificate* certificate = ssl_ == nullptr ? nullptr : o.peer_certificate(ssl_);
+  if (certificate == nullptr || o.verify_result(ssl_) != verified) return {};
+
+  std::vector<uint8_t> der(static_cast<size_t>(std::max(0, o.encode(certificate, nullptr))));
   uint8_t* end = der.data();
-  if (!der.empty()) o.encode(shown, &end);
+  if (!der.empty()) o.encode(certificate, &end);
   return der;
 }
 

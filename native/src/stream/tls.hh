@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// TLS for the pump, by the OpenSSL of Node.js (host_library.hh). Twin: workers/stream/tls.ts, with
-// the options of src/runtime/net/tls-files.ts.
+// TLS for the stream pump, using the OpenSSL inside Node.js (host_library.hh). It implements
+// Session (session.hh). Twin: workers/stream/tls.ts, with the options of
+// src/runtime/net/tls-files.ts.
 #pragma once
 #include <memory>
 #include <optional>
@@ -14,19 +15,19 @@
 namespace azimuth {
 
 struct TlsOptions {
-  Bytes chain;          // PEM: the certificate, then those between it and the root.
+  Bytes chain;          // PEM: the certificate, then its intermediates.
   Bytes key;            // PEM.
-  std::string suites;   // Of TLS 1.3.
-  std::string ciphers;  // Of TLS 1.2.
+  std::string suites;   // Cipher suites for TLS 1.3.
+  std::string ciphers;  // Cipher suites for TLS 1.2.
   std::string https_path;
   Bytes ticket_keys;  // 80 octets: a name, and the keys of HMAC and AES.
   Bytes client_ca;    // PEM. If not empty, clients of DNS over TLS are asked for a certificate.
 };
 
-// One certificate with its key, and the key of its tickets. Its sessions keep it after a reload.
+// One certificate with its key and its ticket keys. Open sessions keep the old one after a reload.
 struct TlsServer;
 
-// Null if there is no OpenSSL 3, or if that refuses the options.
+// Returns null if there is no OpenSSL 3, or if it rejects the options.
 std::shared_ptr<TlsServer> load_tls(const TlsOptions& options);
 
 class TlsSession final : public Session {
@@ -47,9 +48,9 @@ class TlsSession final : public Session {
   size_t held() const noexcept override { return http2_ ? http2_->held() : 0; }
 
   bool is_tls13() const noexcept;
-  // DER. Empty unless the client has shown a certificate that `client_ca` vouches for.
+  // The client's certificate in DER. Empty unless it was verified against `client_ca`.
   std::vector<uint8_t> client_certificate() const;
-  // Null with another protocol.
+  // Null unless the protocol is HTTP/2.
   Http2* http2() noexcept { return http2_ ? &*http2_ : nullptr; }
 
  private:
@@ -65,13 +66,13 @@ class TlsSession final : public Session {
   struct Ssl* ssl_ = nullptr;
   std::optional<Http2> http2_;
   Bytes input_;
-  // Plain text waits only during a renegotiation.
+  // Plain text to encrypt. It stays here only during a renegotiation.
   std::vector<uint8_t> unsealed_;
   std::vector<uint8_t> output_;
   uint32_t handshakes_ = 0;
   Protocol protocol_ = Protocol::Handshake;
   bool is_https_;
-  // OpenSSL has asked for more than there was.
+  // OpenSSL has asked for more input than was available.
   bool is_starved_ = false;
   bool is_closed_ = false;
   bool has_failed_ = false;
