@@ -21,21 +21,22 @@ bool is_link_local(const in6_addr& address) noexcept {
   return address.s6_addr[0] == 0xfe && (address.s6_addr[1] & 0xc0) == 0x80;
 }
 
-// Turns the packet information of a request into that of its answer: the address that was asked
-// becomes the source. The interface is left to routing, except where an address is only good on
-// one. False if there is nothing to say, so that the system chooses.
-bool answer_from(msghdr& header) noexcept {
+// Turns the packet information (IP_PKTINFO) of a request into that of its response, so that the
+// queried address becomes the source. Routing chooses the interface, except for a link-local
+// address. Returns false if the system should choose the source too.
+bool set_response_source(msghdr& header) noexcept {
   cmsghdr* info = CMSG_FIRSTHDR(&header);
   if (info == nullptr) return false;
   if (info->cmsg_level == IPPROTO_IP && info->cmsg_type == IP_PKTINFO) {
     in_pktinfo v4;
     std::memcpy(&v4, CMSG_DATA(info), sizeof v4);
-    // ipi_spec_dst is an address of this machine even where a broadcast was asked.
+    // ipi_spec_dst is a local address even if the query was a broadcast.
     v4.ipi_ifindex = 0;
     std::memcpy(CMSG_DATA(info), &v4, sizeof v4);
     header.msg_controllen = CMSG_SPACE(sizeof v4);
     return true;
   }
+
   if (info->cmsg_level != IPPROTO_IPV6 || info->cmsg_type != IPV6_PKTINFO) return false;
   in6_pktinfo v6;
   std::memcpy(&v6, CMSG_DATA(info), sizeof v6);
@@ -73,7 +74,7 @@ int Batch::receive(int fd, int flags, Chance& chance, CounterWords counters) noe
   return received;
 }
 
-// Gives back to the system what the last receive has taken: sizes are in and out.
+// Resets the sizes that the last receive overwrote, since recvmmsg uses them as input and output.
 void Batch::rearm() noexcept {
   for (uint32_t i = 0; i < used_; i += 1) {
     msghdr& header = messages_[i].msg_hdr;
@@ -85,11 +86,12 @@ void Batch::rearm() noexcept {
   used_ = 0;
 }
 
-// Fills the slots' heads, and closes gaps (batch.hh B1).
+// Fills in the header of each slot, and drops requests from port 0 without leaving a gap (B1).
 void Batch::admit(uint32_t received, Chance& chance, CounterWords counters) noexcept {
   count_ = received;
-  // Nothing came: the clock is not needed.
+  // Nothing arrived, so the clocks need not be read.
   if (received == 0) return;
+
   const uint32_t wall_secs = unix_secs();
   received_ns_ = monotonic_ns();
   const auto now_ms = WrappedMs::from_ns(received_ns_);
@@ -103,25 +105,27 @@ void Batch::admit(uint32_t received, Chance& chance, CounterWords counters) noex
       if (i != count_) copy_slot(*this, count_, i);
       continue;
     }
-    PacketSlot& to = slot(i);
-    to.port = ntohs(peer.v4.sin_port);
+
+    PacketSlot& request = slot(i);
+    request.port = ntohs(peer.v4.sin_port);
     if (peer.any.sa_family == AF_INET) {
-      to.family = 4;
-      std::memcpy(to.client, &peer.v4.sin_addr, 4);
+      request.family = 4;
+      std::memcpy(request.client, &peer.v4.sin_addr, 4);
     } else {
-      to.family = 6;
-      std::memcpy(to.client, &peer.v6.sin6_addr, 16);
+      request.family = 6;
+      std::memcpy(request.client, &peer.v6.sin6_addr, 16);
     }
-    to.transport = static_cast<uint8_t>(Transport::Udp);
-    to.random = chance.next();
-    // What is beyond the slot was cut; the parser finds the end missing.
-    to.size_in = std::min(messages_[i].msg_len, udp_size_max);
-    to.size_out = 0;
-    to.room = udp_size_max;
-    to.unix_secs = wall_secs;
-    to.now_ms = now_ms;
-    to.verdict = static_cast<uint8_t>(Verdict::Ok);
-    to.flags = 0;
+
+    request.transport = static_cast<uint8_t>(Transport::Udp);
+    request.random = chance.next();
+    // A longer datagram was truncated, which the parser detects.
+    request.size_in = std::min(messages_[i].msg_len, udp_size_max);
+    request.size_out = 0;
+    request.room = udp_size_max;
+    request.unix_secs = wall_secs;
+    request.now_ms = now_ms;
+    request.verdict = static_cast<uint8_t>(Verdict::Ok);
+    request.flags = 0;
     i += 1;
   }
 }
@@ -148,7 +152,7 @@ void Batch::copy_slot(const Batch& other, uint32_t from, uint32_t to) noexcept {
   if (message.msg_hdr.msg_controllen != 0) infos_[to] = other.infos_[from];
 }
 
-// Runs of slots with an answer: nearly always a single one.
+// Sends each run of consecutive slots that have a response. There is nearly always just one run.
 uint64_t Batch::send(CounterWords counters) noexcept {
   uint32_t first = 0;
   uint32_t sent = 0;
@@ -157,22 +161,23 @@ uint64_t Batch::send(CounterWords counters) noexcept {
     if (first < i) sent += send_run(first, i, counters);
     first = i + 1;
   }
+
   const uint64_t now = monotonic_ns();
   if (sent != 0) add_durations(counters, offsetof(Counters, answer_time), now - received_ns_, sent);
   return now;
 }
 
-// Makes the header of a request that of its answer. False if there is none.
+// Turns the message header of a request into that of its response. False if there is no response.
 bool Batch::prepare(uint32_t index) noexcept {
   const uint32_t size = slot(index).size_out;
   if (size == 0 || size > udp_size_max) return false;
   octets_[index].iov_len = size;
   msghdr& header = messages_[index].msg_hdr;
-  if (header.msg_controllen != 0 && !answer_from(header)) header.msg_controllen = 0;
+  if (header.msg_controllen != 0 && !set_response_source(header)) header.msg_controllen = 0;
   return true;
 }
 
-// How many of them the system has taken.
+// Sends slots [first, end), and returns how many the system accepted.
 uint32_t Batch::send_run(uint32_t first, uint32_t end, CounterWords counters) noexcept {
   uint32_t total = 0;
   while (first < end) {
@@ -182,7 +187,7 @@ uint32_t Batch::send_run(uint32_t first, uint32_t end, CounterWords counters) no
       total += static_cast<uint32_t>(sent);
       continue;
     }
-    // No room: what is behind would find none either. Else one client cannot be reached.
+    // If the buffer is full, the rest would fail too. Any other error affects only one client.
     const bool is_full = errno == EAGAIN || errno == ENOBUFS;
     const uint32_t lost = is_full ? end - first : 1;
     add_count(counters, offsetof(Counters, dropped_send), lost);

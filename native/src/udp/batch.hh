@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// One batch of datagrams: what a single recvmmsg takes into slots, and a single sendmmsg sends back
-// out of the same octets.
+// One batch of UDP datagrams. A single recvmmsg reads the requests into slots (a PacketSlot header
+// followed by the message). The responses overwrite them in place, and a single sendmmsg sends
+// them.
 //
 // Invariants
-//   B1  Requests of port 0 are dropped and counted, and leave no gap: slots [0, count) are requests.
-//   B2  An answer leaves from the address that was asked: each socket has one, and a wildcard
-//       socket sends the packet information of the request back (RFC 2181 §4).
-//   B3  What the system refuses to send is counted. It never holds up what is behind it.
-//   B4  All requests of a batch were received at one moment, and its answers depart at another: two
-//       clock reads for a batch, not for each answer.
+//   B1  Requests from port 0 are dropped and counted, and leave no gap: slots [0, count) are
+//       requests.
+//   B2  A response is sent from the address that was queried. A socket is bound to one address, or
+//       is a wildcard and sends the request's packet information back (RFC 2181 §4).
+//   B3  A response that the system refuses is counted, and never delays those after it.
+//   B4  All requests of a batch share one time of arrival, and all responses one time of departure.
+//       So the clock is read per batch, not per response.
 #pragma once
 #include <netinet/in.h>
 #include <sys/socket.h>
@@ -33,7 +35,7 @@ constexpr size_t batch_size = size_t{batch_max} * slot_stride;
 
 using CounterWords = std::span<double>;
 
-// The word of a counter is named by its offset in Counters.
+// Adds to the counter at `offset` in Counters.
 inline void add_count(CounterWords counters, size_t offset, double by) noexcept {
   counters[offset / sizeof(double)] += by;
 }
@@ -56,14 +58,14 @@ inline uint64_t monotonic_ns() noexcept {
   return static_cast<uint64_t>(now.tv_sec) * 1'000'000'000 + static_cast<uint64_t>(now.tv_nsec);
 }
 
-// The coarse clock is a load, and good to 4 ms.
+// The coarse clock costs only a memory load, and is accurate to 4 ms.
 inline uint32_t unix_secs() noexcept {
   timespec wall = {};
   clock_gettime(CLOCK_REALTIME_COARSE, &wall);
   return static_cast<uint32_t>(wall.tv_sec);
 }
 
-// A chance for each packet: a Weyl sequence and a mix behind it.
+// A fast random number for each packet: a Weyl sequence, followed by a mixing step.
 class Chance {
  public:
   explicit Chance(uint32_t seed) noexcept : state_(seed) {}
@@ -76,30 +78,30 @@ class Chance {
   uint32_t state_;
 };
 
-// The address of a client, as the system gives it.
+// The address of a client, in the system's format.
 union Peer {
   sockaddr any;
   sockaddr_in v4;
   sockaddr_in6 v6;
 };
 
-// Not initialised before `bind`: a pump has many that it may never need.
+// Uninitialised until `bind`, because a pump has many batches that it may never need.
 class Batch {
  public:
   // `slots` has batch_size octets and outlives the batch.
   void bind(std::span<uint8_t> slots) noexcept;
 
-  // Takes up to batch_max datagrams of a socket; `flags` as recvmmsg has them. `count` says how
-  // many requests lie in the slots; the result is how many datagrams the system gave, or -1.
+  // Receives up to batch_max datagrams, with the `flags` of recvmmsg. Returns their number, or -1.
+  // Afterwards `count` is the number of requests kept in the slots.
   int receive(int fd, int flags, Chance& chance, CounterWords counters) noexcept;
 
-  // Sends the answers of the slots that have one, through the socket that they came from. How long
-  // they took is counted (B4); the result is the time after it, as monotonic_ns has it.
+  // Sends the responses through the socket of their requests, and records their latency (B4).
+  // Returns the monotonic_ns after sending.
   uint64_t send(CounterWords counters) noexcept;
 
-  // Becomes an empty batch of the socket and the moment of `other`, for `append`.
+  // Becomes an empty batch with the socket and arrival time of `other`, ready for `append`.
   void begin_like(const Batch& other) noexcept;
-  // Copies request `index` of another batch behind its own; there must be room.
+  // Appends a copy of request `index` of another batch. There must be room.
   void append(const Batch& other, uint32_t index) noexcept;
 
   // Keeps the requests for which `stays(index)` is true, in their order.
@@ -118,9 +120,9 @@ class Batch {
     return *reinterpret_cast<PacketSlot*>(slots_.data() + size_t{index} * slot_stride);
   }
   uint32_t count() const noexcept { return count_; }
-  // As monotonic_ns has it.
+  // The arrival time, by monotonic_ns.
   uint64_t received_ns() const noexcept { return received_ns_; }
-  // The socket it was taken from.
+  // The socket that the batch was read from.
   int fd() const noexcept { return fd_; }
 
  private:
@@ -137,7 +139,7 @@ class Batch {
   std::span<uint8_t> slots_;
   int fd_;
   uint32_t count_;
-  // Headers that the last receive has changed.
+  // The number of message headers that the last receive changed.
   uint32_t used_;
   uint64_t received_ns_;
   std::array<mmsghdr, batch_max> messages_;

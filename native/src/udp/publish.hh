@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The reader's half of publication: which epoch it is in, and that it is in none.
+// The reader's side of publishing a new table without locks. Before each batch, a reader (an
+// answering thread) announces the epoch (table version) that it uses. Before it sleeps, it
+// announces that it uses none ("offline"). From this the writer knows when old table memory may be
+// reused.
 //
-// Invariants P1 to P4 and their proof stand in src/serving/table/publish.ts, the twin of this file. All
-// three words are read and written in one total order (seq_cst), as JavaScript's Atomics are: with
-// less, the store of `observed` could be seen after the load of `root`, and P2 would not hold.
+// The twin src/serving/table/publish.ts has the invariants P1 to P4 and their proof. All three
+// words are accessed with seq_cst, like JavaScript's Atomics. With weaker ordering, the store of
+// `observed` could become visible after the load of `root`, which would break P2.
 #pragma once
 #include <atomic>
 #include <cstddef>
@@ -16,7 +19,7 @@
 
 namespace azimuth {
 
-// Words of the control block, as the owner of the memory hands them out: Int32Array there.
+// The words of the control block, which is an Int32Array in JavaScript.
 using ControlWords = std::span<uint32_t>;
 
 constexpr size_t control_words = (sizeof(ControlBlock) + workers_max * sizeof(Reader)) / 4;
@@ -27,14 +30,15 @@ constexpr size_t observed_word(uint32_t reader) noexcept {
   return (sizeof(ControlBlock) + reader * sizeof(Reader) + offsetof(Reader, observed)) / 4;
 }
 
-// Takes the root for one batch, and says so (publish.ts P2). Reader `reader` only, between batches.
+// Announces the current epoch, and returns the root of the table for one batch (publish.ts P2).
+// Only reader `reader` may call it, between batches.
 inline uint32_t observe_root(ControlWords control, uint32_t reader) noexcept {
   const uint32_t epoch = std::atomic_ref(control[offsetof(ControlBlock, epoch) / 4]).load();
   std::atomic_ref(control[observed_word(reader)]).store(epoch);
   return std::atomic_ref(control[offsetof(ControlBlock, root) / 4]).load();
 }
 
-// Says that the reader holds nothing: before it sleeps (publish.ts P4).
+// Announces that the reader holds no table. Call it before sleeping (publish.ts P4).
 inline void go_offline(ControlWords control, uint32_t reader) noexcept {
   std::atomic_ref(control[observed_word(reader)]).store(epoch_max);
 }

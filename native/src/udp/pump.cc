@@ -37,12 +37,13 @@ int Pump::descriptor(uint32_t socket) const noexcept {
   return socket < socket_count_ ? sockets_[socket].fd() : -1;
 }
 
+// Adds the socket that was just opened to the poll set, and sets `bound` to its port.
 void Pump::added(uint16_t& bound) noexcept {
   const Socket& socket = sockets_[socket_count_];
   bound = socket.port();
   polled_[socket_count_] = {socket.fd(), POLLIN, 0};
   socket_count_ += 1;
-  // A negative descriptor is passed over by poll.
+  // The event loop comes last. poll ignores a negative descriptor.
   polled_[socket_count_] = {settings_.loop_fd, POLLIN, 0};
 }
 
@@ -56,14 +57,16 @@ void Pump::close() noexcept {
 Turn Pump::run(const Answerer& answerer, uint32_t wait_ms) noexcept {
   Turn turn;
   if (socket_count_ == 0) return turn;
+
   const uint64_t start = monotonic_ns();
-  uint64_t look = start + look_ns;
+  uint64_t next_check_ns = start + look_ns;
   for (uint32_t i = 0; i < turn_batches_max; i += 1) {
-    uint32_t most_ms = i == 0 ? wait_ms : std::min<uint32_t>(wait_ms, warm_wait_ms);
-    // A slow request waits for the end of the turn, so the pump does not sleep on it.
-    if (slow_count_ != 0) most_ms = std::min(most_ms, is_gathering() ? gather_ms : 0);
-    Batch* batch = next(most_ms);
+    uint32_t timeout_ms = i == 0 ? wait_ms : std::min<uint32_t>(wait_ms, warm_wait_ms);
+    // A slow request is handed over only at the end of the turn, so the pump must not sleep long.
+    if (slow_count_ != 0) timeout_ms = std::min(timeout_ms, is_gathering() ? gather_ms : 0);
+    Batch* batch = next(timeout_ms);
     if (batch == nullptr) break;
+
     const uint32_t root = observe_root(control_, settings_.reader);
     const auto first = static_cast<uint32_t>(batch - batches_.data()) * batch_max;
     turn.received += batch->count();
@@ -71,19 +74,23 @@ Turn Pump::run(const Answerer& answerer, uint32_t wait_ms) noexcept {
       turn.breach = true;
       break;
     }
+
     const uint64_t now = batch->send(counters_);
     sent_ns_ = now;
-    // A late pump samples what it reads, since it answers only a part.
+    // A late pump samples in `drain` instead, since it answers only a part of what it reads.
     if (!is_late_) triage_.sample(*batch);
-    if (const Observer& to = settings_.observer; to.sent != nullptr) to.sent(to.context, now);
-    // Else the next batch might find no room.
+    if (const Observer& observer = settings_.observer; observer.sent != nullptr)
+      observer.sent(observer.context, now);
+
+    // Otherwise the slow requests of the next batch might find no room.
     if (slow_count_ + batch_max > slow_max) break;
-    if (now < look) continue;
+    if (now < next_check_ns) continue;
     if (now >= start + turn_ns_max) break;
-    // One that does not wait may be the last: it takes all that is there.
+    // A turn without waiting may be the last one, so it takes everything that has arrived.
     if (wait_ms != 0 && is_wanted()) break;
-    look = now + look_ns;
+    next_check_ns = now + look_ns;
   }
+
   go_offline(control_, settings_.reader);
   return turn;
 }
@@ -98,10 +105,12 @@ void Pump::keep_slow(uint32_t first, uint32_t count) noexcept {
     uint8_t* from = slab_.data() + size_t{i} * slot_stride;
     auto& slot = *reinterpret_cast<PacketSlot*>(from);
     if (slot.verdict != static_cast<uint8_t>(Verdict::Slow)) continue;
+
     uint8_t* to = slab_.data() + slow_at + size_t{slow_count_} * slot_stride;
     std::memcpy(to, from, sizeof(PacketSlot) + std::min(slot.size_in, udp_size_max));
     slow_sockets_[slow_count_] = socket_of(batches_[i / batch_max]);
     slow_count_ += 1;
+
     slot.verdict = static_cast<uint8_t>(Verdict::Drop);
     slot.size_out = 0;
   }
@@ -126,13 +135,14 @@ uint8_t Pump::socket_of(const Batch& batch) const noexcept {
   return 0;
 }
 
-// The next batch, from whichever socket; null if nothing came in time.
+// Returns the next batch from any socket; null if nothing arrived in time.
 Batch* Pump::next(uint32_t wait_ms) noexcept {
   if (is_late_) {
     if (Batch* batch = next_late(); batch != nullptr) return batch;
   }
   if (is_finishing_) return nullptr;
   if (Batch* batch = receive_ready(); batch != nullptr) return batch;
+
   go_offline(control_, settings_.reader);
   if (settings_.spin_us != 0 && wait_ms != 0) {
     if (Batch* batch = spin(); batch != nullptr) return batch;
@@ -141,7 +151,7 @@ Batch* Pump::next(uint32_t wait_ms) noexcept {
   return sleep(wait_ms);
 }
 
-// A batch of one socket; null if it has nothing.
+// Receives a batch from one socket; null if it has nothing.
 Batch* Pump::receive(uint32_t index, int flags) noexcept {
   current_ = index;
   Batch& batch = batches_[0];
@@ -156,7 +166,7 @@ Batch* Pump::receive(uint32_t index, int flags) noexcept {
   return batch.count() == 0 ? nullptr : &batch;
 }
 
-// A batch of a socket that is known to have something; sockets take turns.
+// Receives from a socket that is known to have data. The sockets take turns.
 Batch* Pump::receive_ready() noexcept {
   for (uint32_t i = 1; i <= socket_count_; i += 1) {
     const uint32_t index = (current_ + i) % socket_count_;
@@ -166,9 +176,10 @@ Batch* Pump::receive_ready() noexcept {
   return nullptr;
 }
 
+// The warm wait for a single socket: one blocking call.
 Batch* Pump::receive_one() noexcept {
   Batch* batch = receive(0, MSG_WAITFORONE);
-  // Time is up, or a signal came: look after the event loop.
+  // After a timeout or a signal, go cold, so that the event loop is watched again.
   warm_ = batch != nullptr;
   return batch;
 }
@@ -183,32 +194,35 @@ Batch* Pump::spin() noexcept {
   return nullptr;
 }
 
+// Waits in poll for the sockets, and for the event loop too if the pump is cold or expects replies.
 Batch* Pump::sleep(uint32_t wait_ms) noexcept {
   uint32_t count = socket_count_;
-  uint32_t most_ms = wait_ms;
+  uint32_t timeout_ms = wait_ms;
   if (is_gathering()) {
-    // Without the event loop, whose descriptor is readable as soon as the first reply is there.
-    most_ms = std::min(wait_ms, gather_ms);
+    // Leave out the event loop, which would end the wait at the first reply.
+    timeout_ms = std::min(wait_ms, gather_ms);
   } else if (warm_ && due_ == 0) {
-    most_ms = std::min<uint32_t>(wait_ms, warm_wait_ms);
-    // Unless something comes.
+    timeout_ms = std::min<uint32_t>(wait_ms, warm_wait_ms);
+    // Go cold, unless a datagram arrives.
     warm_ = false;
   } else {
     count += 1;
   }
-  if (poll(polled_.data(), count, static_cast<int>(most_ms)) <= 0) return nullptr;
+
+  if (poll(polled_.data(), count, static_cast<int>(timeout_ms)) <= 0) return nullptr;
   for (uint32_t i = 0; i < socket_count_; i += 1) ready_[i] = polled_[i].revents != 0;
   Batch* batch = receive_ready();
   warm_ = batch != nullptr;
   return batch;
 }
 
-// Looks now and then whether the queue of a socket is long.
+// Counts a full batch. After every full_max in a row, checks whether the socket's queue is long.
 void Pump::note_full(uint32_t index) noexcept {
   full_count_[index] += 1;
   if (full_count_[index] % full_max == 0 && sockets_[index].is_behind()) begin_late();
 }
 
+// Enters late mode. The batches for requests that are put aside are set up on first use.
 void Pump::begin_late() noexcept {
   is_late_ = true;
   begin_round();
@@ -232,52 +246,59 @@ void Pump::begin_draining(uint32_t index) noexcept {
   has_put_aside_ = false;
 }
 
-// Requests with priority, or the newest batch of the others; null when none is left.
+// Returns the next batch in late mode: requests with priority, or else the newest batch of the
+// others. Returns null and leaves late mode when nothing is left.
 Batch* Pump::next_late() noexcept {
   while (draining_ < socket_count_ && !is_finishing_) {
     while (drains_left_ != 0) {
       if (Batch* batch = drain(); batch != nullptr) return batch;
     }
+
     const bool has_put_aside = has_put_aside_;
     begin_draining(draining_ + 1);
     if (!has_put_aside) continue;
-    // At once, or the batches of the next socket would cover it.
+    // Answer it at once, or the batches of the next socket would bury it.
     has_taken_newest_ = true;
     return take_newest();
   }
+
   if (late_count_ == 0) {
     is_late_ = false;
     return nullptr;
   }
-  const bool has_time = !has_taken_newest_;
+
+  const bool is_round_idle = !has_taken_newest_;
   begin_round();
-  return has_time ? take_newest() : next_late();
+  return is_round_idle ? take_newest() : next_late();
 }
 
-// Its place is taken by the next one, when it has been answered.
+// Removes the newest batch from the ring. It must be answered before another reuses its place.
 Batch* Pump::take_newest() noexcept {
   late_count_ -= 1;
   return &late(late_count_);
 }
 
-// Takes one batch from the socket that the round has reached; gives its requests with priority, if any.
+// Receives one batch from the socket being drained. Returns its requests with priority, if any, and
+// puts the others aside.
 Batch* Pump::drain() noexcept {
   const uint32_t index = draining_;
   Batch& batch = batches_[0];
   const int received = batch.receive(sockets_[index].fd(), MSG_DONTWAIT, chance_, counters_);
   triage_.sample(batch);
+
   batch.filter([&](uint32_t i) {
     if (triage_.admit(batch.slot(i))) return true;
     put_aside(batch, i);
     return false;
   });
+
   full_count_[index] = 0;
   ready_[index] = received == static_cast<int>(batch_max);
   drains_left_ = ready_[index] ? drains_left_ - 1 : 0;
   return batch.count() == 0 ? nullptr : &batch;
 }
 
-// Lays a request on top of those that wait. The oldest batch gives way if there is no room.
+// Adds a request to the newest waiting batch. If the ring is full, the oldest batch is dropped.
 void Pump::put_aside(const Batch& batch, uint32_t index) noexcept {
   if (late_room_ == 0) {
     if (late_count_ == late_max) {
@@ -289,6 +310,7 @@ void Pump::put_aside(const Batch& batch, uint32_t index) noexcept {
     late_count_ += 1;
     late_room_ = batch_max;
   }
+
   late(late_count_ - 1).append(batch, index);
   late_room_ -= 1;
   has_put_aside_ = true;

@@ -1,43 +1,44 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Moves datagrams between sockets and the slab: receives a batch, has it answered in place, and
-// sends the answers.
+// The UDP pump: the native loop that receives a batch of queries into the slab (its buffer of
+// slots), has them answered in place, and sends the responses. One call of `run` is a "turn".
+// Between turns, the thread runs its JavaScript event loop. A slow request is one that the kernel
+// cannot answer itself.
 //
 //   next ──► observe the root ──► answer ──► send ──┐      a turn, without leaving native code
 //    ▲  └─ offline while it sleeps                  │
 //    └──────────────────────────────────────────────┘
 //
-// How it waits, and why there are two ways
-//   warm   One socket with traffic: a single call sleeps until a datagram is there and takes all that
-//          are (MSG_WAITFORONE). A poll before each batch would be one system call more, and so would
-//          a read that finds the queue empty. Several sockets need poll, which costs for each descriptor,
-//          so the event loop is left out.
-//   cold   Nothing came for a while, or slow requests are under way: poll on all sockets
-//          and on the event loop of this thread. So an idle thread hears a message at once, and a busy one after a turn.
+// The pump waits in one of two ways:
+//   warm   There is traffic. With one socket, a single call sleeps until a datagram arrives and takes
+//          all that are queued (MSG_WAITFORONE). That saves a poll, or an empty read, per batch.
+//          Several sockets need poll, whose cost grows with each descriptor, so the event loop is
+//          left out.
+//   cold   Nothing has arrived for a while, or slow requests are in progress. It polls all sockets
+//          and the event loop. So an idle thread sees a message at once, and a busy one after a turn.
 //
-// What it does when it is late
-//   Once batch after batch comes full, and an eighth of the socket's buffer waits, it works in rounds.
-//   A round empties the sockets, so that the system drops nothing at random. Requests with priority
-//   (triage.hh) are answered at once, and the others are put aside. Of those, the newest batch of each
-//   socket is answered: its clients still wait, and a flood to one address leaves the others their
-//   turn. With the oldest first every answer would be as late as the queue is long. Older batches get
-//   the rounds that find nothing new. What finds no room among the late_max newest batches is dropped
-//   and counted.
+// The pump is "late" when batch after batch is full and an eighth of a socket's buffer is in use. It
+// then works in rounds. A round empties the sockets, so that the system drops nothing at random.
+// Requests with priority (triage.hh) are answered at once, and the others are put aside. Of those,
+// the newest batch of each socket is answered: its clients are still waiting, and a flood to one
+// address does not starve the others. Answering the oldest first would delay every response by the
+// whole queue. Older batches are answered in rounds that find nothing new. Only the late_max newest
+// batches are kept; the rest is dropped and counted.
 //
 // Invariants
-//   U1  A turn ends: as soon as nothing comes, when a look finds work for the event loop, which runs
-//       between turns only, and at the latest after turn_ns_max or turn_batches_max
-//       batches. It is looked for and not run on suspicion, because a run costs as much as answers to
-//       a dozen clients, who would wait for it: it was a large part of the slowest hundredth.
-//   U2  Whenever the thread may sleep, and between turns, the reader is offline; the root is
-//       observed after the datagrams are there and before they are answered (P2, P4 in
+//   U1  A turn ends when nothing arrives, when a periodic check finds work for the event loop, and
+//       at the latest after turn_ns_max or turn_batches_max batches. The event loop is not run
+//       without such a check, because one run costs as much as a dozen answers, which shows in the
+//       99th percentile of latency.
+//   U2  The reader is offline (publish.hh) between turns and whenever the thread may sleep. The
+//       root is observed after the datagrams have arrived and before they are answered (P2, P4 in
 //       src/serving/table/publish.ts).
 //   U3  Nothing is allocated after the last `add`.
-//   U4  The pump reads and writes slots, never what a request means: that is for kernel and triage.
-//   U5  What is slow is copied out of its batch and answered later, by `send`. At most slow_max of a
-//       turn; the rest is left to who answers.
+//   U4  The pump never interprets a request. Only the kernel and the triage do.
+//   U5  Slow requests are copied out of their batch and answered later through `send`. At most
+//       slow_max are kept per turn, and the answerer must handle the rest.
 //
-// Twin: workers/udp/dgram.ts, as far as two pumps of so different a make can be twins.
+// Twin: workers/udp/dgram.ts, which does the same job with a quite different design.
 #pragma once
 #include <poll.h>
 
@@ -54,53 +55,54 @@ namespace azimuth {
 
 // Batches that can wait to be answered, newest first, when the pump is late.
 constexpr uint32_t late_max = 64;
-// Slow requests that a turn may keep for whoever answers them later.
+// The most slow requests that one turn keeps for a later answer.
 constexpr uint32_t slow_max = 4 * batch_max;
-// Where the slots of the kept ones begin: behind all batches.
+// The offset in the slab of the slots for slow requests, after all batches.
 constexpr size_t slow_at = (1 + late_max) * batch_size;
 constexpr size_t slab_size = slow_at + slow_max * slot_stride;
-// Addresses of one pump: a machine with more has a wildcard to listen on.
+// The most addresses of one pump. A machine with more can listen on a wildcard.
 constexpr uint32_t sockets_max = 64;
-// Timers have no descriptor that could be looked at: they wait that long at most.
+// The longest turn. Timers have no descriptor to poll, so they may be delayed by this much.
 constexpr uint64_t turn_ns_max = 250'000'000;
-// How often it is looked whether the event loop has something to do.
+// How often a busy pump checks whether the event loop has work.
 constexpr uint64_t look_ns = 4'000'000;
-// Also bounds a turn if the clock stood still.
+// Bounds a turn even if the clock stops.
 constexpr uint32_t turn_batches_max = 65536;
 // How long a turn with traffic waits for more before it ends, and the pump becomes cold.
 constexpr int warm_wait_ms = 20;
-// So many slow requests and replies are handed over one by one; more wait gather_ms for others.
+// Up to few_slow slow requests and replies are handed over at once. With more, the pump waits
+// gather_ms, so that they are handed over together.
 constexpr uint32_t few_slow = 8;
 constexpr uint32_t gather_ms = 1;
-// After so many full batches in a row it is looked how long the queue is.
+// After this many full batches in a row, the pump checks the length of the socket's queue.
 constexpr uint32_t full_max = 8;
-// Batches that a round takes from one socket.
+// The most batches that one round takes from one socket.
 constexpr uint32_t drain_max = 4 * late_max;
 
-// Called with the time whenever the answers of a batch have left (pacer.hh).
+// Called with the current time after each batch is sent (for pacer.hh).
 struct Observer {
   void (*sent)(void* context, uint64_t now) noexcept = nullptr;
   void* context = nullptr;
 };
 
 struct PumpSettings {
-  uint32_t reader = 0;   // Whose words of the control block are written.
-  uint32_t seed = 0;     // Of the chance that goes with each packet.
-  uint32_t spin_us = 0;  // Looks for datagrams that long before it sleeps; 0 sleeps at once.
+  uint32_t reader = 0;   // This thread's index in the control block.
+  uint32_t seed = 0;     // Seeds the random number of each packet.
+  uint32_t spin_us = 0;  // How long to busy-poll before sleeping; 0 sleeps at once.
   int loop_fd = -1;      // Readable when the thread's event loop has something to do; -1 for none.
   SocketOptions socket = {};
   TriageMemory triage = {};
   Observer observer = {};
 };
 
-// Answers `count` slots of the slab, from slot `first` on, out of the table at `root`. False ends the
-// turn: a breach.
+// Answers `count` slots of the slab, starting at slot `first`, from the table at `root`. It returns
+// false after a breach (an internal error), which ends the turn.
 struct Answerer {
   bool (*answer)(void* context, uint32_t root, uint32_t first, uint32_t count) noexcept = nullptr;
   void* context = nullptr;
 };
 
-// Requests of a turn; `breach` if the answerer gave up.
+// The result of a turn: the number of requests, and whether the answerer failed.
 struct Turn {
   uint32_t received = 0;
   bool breach = false;
@@ -108,8 +110,8 @@ struct Turn {
 
 class Pump {
  public:
-  // The memories are the caller's, and outlive the pump. `slab` has slab_size octets, a multiple of
-  // 4 in memory; `counters` are the words of a Counters.
+  // The caller owns the buffers, and they outlive the pump. `slab` has slab_size octets and is
+  // aligned to 4. `counters` are the words of a Counters.
   Pump(std::span<uint8_t> slab, ControlWords control, CounterWords counters,
        const PumpSettings& settings) noexcept;
   Pump(const Pump&) = delete;
@@ -128,27 +130,28 @@ class Pump {
   // each further one; 0 takes what has arrived and does not wait.
   Turn run(const Answerer& answerer, uint32_t wait_ms) noexcept;
 
-  // For the answerer: copies those of the slots out whose verdict is SLOW, as far as there is room
-  // (U5). They become DROP in their batch; what is left SLOW is to be answered there.
+  // For the answerer: copies out the slots whose verdict is Slow, as far as there is room (U5), and
+  // sets their verdict to Drop. The answerer must answer those that remain Slow.
   void keep_slow(uint32_t first, uint32_t count) noexcept;
 
-  // Between turns: how many slots lie at slow_at; `sockets` gets the index of each one's socket. They
-  // are good until the next turn.
+  // Call between turns. Returns the number of slow requests at slow_at, and writes the index of
+  // each one's socket to `sockets`. The slots are valid until the next turn.
   uint32_t take_slow(std::span<uint8_t> sockets) noexcept;
 
   // Sends one datagram from a socket; 0 or an errno. From a wildcard the system chooses the source.
   int send(uint32_t socket, const Address& to, std::span<const uint8_t> octets) noexcept;
 
-  // How many slow requests another thread has. Its replies come through the event loop, so the pump waits
-  // on that, too, even while it is warm. Many are gathered for a moment: a turn for each costs more.
+  // Sets how many slow requests another thread is working on. Its replies arrive through the event
+  // loop, so the pump polls that too, even while warm. Many replies are gathered for a moment,
+  // because a turn for each would cost more.
   void expect(uint32_t replies) noexcept { due_ = replies; }
 
-  // Receives no more: further turns answer what was taken before, and then nothing.
+  // Stops receiving. Further turns only answer the requests that were already read.
   void finish() noexcept { is_finishing_ = true; }
-  // When the answers of the last batch had left, as monotonic_ns has it.
+  // When the last batch was sent, by monotonic_ns.
   uint64_t sent_ns() const noexcept { return sent_ns_; }
 
-  // Ends listening on all addresses. What was not answered is lost.
+  // Closes all sockets. Unanswered requests are lost.
   void close() noexcept;
 
  private:
@@ -189,26 +192,29 @@ class Pump {
   // The socket that was served last.
   uint32_t current_ = 0;
   bool warm_ = false;
+  // Replies that are expected from another thread; see `expect`.
   uint32_t due_ = 0;
 
-  // The first is that of every day; the others are a ring, oldest first, of what is late.
+  // The first batch is for normal operation. The others form a ring, oldest first, of the requests
+  // put aside while late.
   std::array<Batch, 1 + late_max> batches_;
   uint32_t late_first_ = 0;
   uint32_t late_count_ = 0;
-  // The socket that the round has reached, the batches that it may still give, and whether a request of
-  // it was put aside.
+  // The socket being drained, how many more batches may be read from it, and whether any of its
+  // requests was put aside.
   uint32_t draining_ = 0;
   uint32_t drains_left_ = 0;
   bool has_put_aside_ = false;
-  // Of any socket, in this round.
+  // Whether this round has answered the newest batch of any socket.
   bool has_taken_newest_ = false;
-  // Requests that the newest late batch still takes: only those of the same socket and round.
+  // Free slots in the newest late batch. It takes only requests of the same socket and round.
   uint32_t late_room_ = 0;
   std::array<uint8_t, slow_max> slow_sockets_ = {};
   uint32_t slow_count_ = 0;
   uint64_t sent_ns_ = 0;
   bool is_late_ = false;
   bool is_finishing_ = false;
+  // Whether the batches of the ring are initialised.
   bool late_bound_ = false;
 };
 

@@ -18,14 +18,14 @@ namespace azimuth {
 
 namespace {
 
-bool set(int fd, int level, int name, int value) noexcept {
+bool set_option(int fd, int level, int name, int value) noexcept {
   return setsockopt(fd, level, name, &value, sizeof value) == 0;
 }
 
 OpenFailure failed(const char* what) noexcept { return {errno, what}; }
 
-// An address as the system has it.
-struct Name {
+// An Address in the system's format.
+struct SocketAddress {
   union {
     sockaddr any;
     sockaddr_in v4;
@@ -33,7 +33,7 @@ struct Name {
   };
   socklen_t size;
 
-  explicit Name(const Address& address) noexcept {
+  explicit SocketAddress(const Address& address) noexcept {
     if (address.family == 4) {
       v4.sin_family = AF_INET;
       v4.sin_port = htons(address.port);
@@ -48,9 +48,9 @@ struct Name {
   }
 };
 
-// The limit of net.core.*mem_max does not hold for who may administer the network.
+// Tries the forced option first, which lets CAP_NET_ADMIN exceed net.core.*mem_max.
 bool set_buffer(int fd, int forced, int plain, int octets) noexcept {
-  return set(fd, SOL_SOCKET, forced, octets) || set(fd, SOL_SOCKET, plain, octets);
+  return set_option(fd, SOL_SOCKET, forced, octets) || set_option(fd, SOL_SOCKET, plain, octets);
 }
 
 bool is_wildcard(const Address& address) noexcept {
@@ -63,9 +63,10 @@ bool is_wildcard(const Address& address) noexcept {
 
 OpenFailure Socket::open(const Address& address, const SocketOptions& options) noexcept {
   family_ = address.family;
-  // Blocking: where a read may not wait, the call says so.
+  // The socket is blocking. A read that must not block passes MSG_DONTWAIT.
   fd_ = ::socket(family_ == 4 ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (fd_ < 0) return failed("socket");
+
   OpenFailure failure = prepare(is_wildcard(address));
   if (failure.error == 0) failure = tune(options);
   if (failure.error == 0) failure = bind(address);
@@ -91,8 +92,8 @@ bool Socket::is_behind() const noexcept {
   uint32_t memory[SK_MEMINFO_VARS] = {};
   socklen_t size = sizeof memory;
   if (getsockopt(fd_, SOL_SOCKET, SO_MEMINFO, memory, &size) != 0) return false;
-  const uint32_t many = std::max(memory[SK_MEMINFO_RCVBUF] / 8, behind_octets_min);
-  return memory[SK_MEMINFO_RMEM_ALLOC] > many;
+  const uint32_t threshold = std::max(memory[SK_MEMINFO_RCVBUF] / 8, behind_octets_min);
+  return memory[SK_MEMINFO_RMEM_ALLOC] > threshold;
 }
 
 void Socket::close() noexcept {
@@ -103,20 +104,21 @@ void Socket::close() noexcept {
 OpenFailure Socket::prepare(bool wildcard) noexcept {
   const bool v4 = family_ == 4;
   // One socket per thread and address: the system spreads clients over them.
-  if (!set(fd_, SOL_SOCKET, SO_REUSEPORT, 1)) return failed("SO_REUSEPORT");
-  if (!v4 && !set(fd_, IPPROTO_IPV6, IPV6_V6ONLY, 1)) return failed("IPV6_V6ONLY");
-  // Only where it is not known beforehand which address was asked (RFC 2181 §4).
-  if (wildcard &&
-      !(v4 ? set(fd_, IPPROTO_IP, IP_PKTINFO, 1) : set(fd_, IPPROTO_IPV6, IPV6_RECVPKTINFO, 1))) {
+  if (!set_option(fd_, SOL_SOCKET, SO_REUSEPORT, 1)) return failed("SO_REUSEPORT");
+  if (!v4 && !set_option(fd_, IPPROTO_IPV6, IPV6_V6ONLY, 1)) return failed("IPV6_V6ONLY");
+
+  // Only a wildcard socket must be given the address that was queried (RFC 2181 §4).
+  if (wildcard && !(v4 ? set_option(fd_, IPPROTO_IP, IP_PKTINFO, 1)
+                       : set_option(fd_, IPPROTO_IPV6, IPV6_RECVPKTINFO, 1))) {
     return failed(v4 ? "IP_PKTINFO" : "IPV6_RECVPKTINFO");
   }
-  // RFC 9715 §3.1: a forged "fragmentation needed" must not make us fragment, so nobody is listened
-  // to who tells the path's MTU. OMIT fragments at the interface's MTU alone, and answers of 1232
-  // octets never reach that.
-  if (v4 ? !set(fd_, IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_OMIT) &&
-               !set(fd_, IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_DONT)
-         : !set(fd_, IPPROTO_IPV6, IPV6_MTU_DISCOVER, IPV6_PMTUDISC_OMIT) &&
-               !set(fd_, IPPROTO_IPV6, IPV6_MTU_DISCOVER, IPV6_PMTUDISC_DONT)) {
+
+  // Ignore the path MTU, so that a forged "fragmentation needed" cannot make us fragment (RFC 9715
+  // §3.1). OMIT fragments only at the interface's MTU, which responses of 1232 octets never reach.
+  if (v4 ? !set_option(fd_, IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_OMIT) &&
+               !set_option(fd_, IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_DONT)
+         : !set_option(fd_, IPPROTO_IPV6, IPV6_MTU_DISCOVER, IPV6_PMTUDISC_OMIT) &&
+               !set_option(fd_, IPPROTO_IPV6, IPV6_MTU_DISCOVER, IPV6_PMTUDISC_DONT)) {
     return failed(v4 ? "IP_MTU_DISCOVER" : "IPV6_MTU_DISCOVER");
   }
   return {};
@@ -126,30 +128,34 @@ OpenFailure Socket::tune(const SocketOptions& options) noexcept {
   const int octets = options.buffer_octets;
   if (octets > 0 && !set_buffer(fd_, SO_RCVBUFFORCE, SO_RCVBUF, octets)) return failed("SO_RCVBUF");
   if (octets > 0 && !set_buffer(fd_, SO_SNDBUFFORCE, SO_SNDBUF, octets)) return failed("SO_SNDBUF");
+
   if (options.wait_ms > 0) {
     const timeval wait = {options.wait_ms / 1000, options.wait_ms % 1000 * 1000};
     if (setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait) != 0) {
       return failed("SO_RCVTIMEO");
     }
   }
-  // Asked for by name, so a refusal is told and not passed over.
-  if (options.incoming_cpu >= 0 && !set(fd_, SOL_SOCKET, SO_INCOMING_CPU, options.incoming_cpu)) {
+
+  // The operator asked for these options explicitly, so a refusal is reported.
+  if (options.incoming_cpu >= 0 &&
+      !set_option(fd_, SOL_SOCKET, SO_INCOMING_CPU, options.incoming_cpu)) {
     return failed("SO_INCOMING_CPU");
   }
-  if (options.busy_poll_us > 0 && !set(fd_, SOL_SOCKET, SO_BUSY_POLL, options.busy_poll_us)) {
+  if (options.busy_poll_us > 0 &&
+      !set_option(fd_, SOL_SOCKET, SO_BUSY_POLL, options.busy_poll_us)) {
     return failed("SO_BUSY_POLL");
   }
   return {};
 }
 
 OpenFailure Socket::bind(const Address& address) noexcept {
-  const Name name(address);
+  const SocketAddress name(address);
   if (::bind(fd_, &name.any, name.size) != 0) return failed("bind");
   return read_name();
 }
 
 OpenFailure Socket::read_name() noexcept {
-  Name name{Address{}};
+  SocketAddress name{Address{}};
   socklen_t size = sizeof name.v6;
   if (getsockname(fd_, &name.any, &size) != 0) return failed("getsockname");
   family_ = name.any.sa_family == AF_INET ? 4 : 6;
@@ -158,7 +164,7 @@ OpenFailure Socket::read_name() noexcept {
 }
 
 int Socket::send(const Address& to, std::span<const uint8_t> octets) const noexcept {
-  const Name name(to);
+  const SocketAddress name(to);
   const ssize_t sent =
       sendto(fd_, octets.data(), octets.size(), MSG_DONTWAIT, &name.any, name.size);
   return sent < 0 ? errno : 0;

@@ -23,6 +23,7 @@ void Triage::begin_round() noexcept {
   has_priority_ = load(offsetof(OverloadHead, has_priority)) != 0;
   key_ = load(offsetof(OverloadHead, key));
   observe_settings(memory_.settings, settings_);
+
   if (first_ != 0) first_by_network_.fill(0);
   first_ = 0;
   first_by_cookie_ = 0;
@@ -30,9 +31,11 @@ void Triage::begin_round() noexcept {
 
 bool Triage::admit(const PacketSlot& slot) noexcept {
   if (!has_priority_ || first_ == first_max) return false;
+
   const uint32_t hash = network_hash(key_, sender_of(slot));
   uint16_t& of_network = first_by_network_[hash % first_by_network_.size()];
   if (of_network == first_by_network_max) return false;
+
   if (is_in_filter(load(filter_word_at(hash)), hash)) {
     add_count(counters_, offsetof(Counters, first_regular), 1);
   } else if (first_by_cookie_ < first_by_cookie_max && has_valid_cookie(slot)) {
@@ -41,6 +44,7 @@ bool Triage::admit(const PacketSlot& slot) noexcept {
   } else {
     return false;
   }
+
   of_network += 1;
   first_ += 1;
   return true;
