@@ -24,7 +24,8 @@ constexpr uint32_t highest_ttl = 0x7fff'ffff;
 
 enum class LastField : uint8_t { ipv4, ipv6, name, strings };
 
-// The RDATA of each is some 16-bit numbers and one more field, as in RDATA_ROWS of src/dns/protocol/rdata.ts.
+// The RDATA of each supported type is `numbers` 16-bit numbers and one last field, as in RDATA_ROWS
+// of src/dns/protocol/rdata.ts.
 struct TypeRow {
   uint32_t type;
   std::string_view text;
@@ -32,7 +33,7 @@ struct TypeRow {
   LastField last;
 };
 
-// No type of a signer is among them, so a zone that drops its signatures keeps all of a run.
+// No DNSSEC type is listed, so a zone that drops its signatures keeps every record of a run.
 constexpr std::array<TypeRow, 8> type_rows = {{
     {type_a, " IN A ", 0, LastField::ipv4},
     {type_aaaa, " IN AAAA ", 0, LastField::ipv6},
@@ -53,7 +54,7 @@ constexpr std::array<bool, 256> is_plain = [] {
   return plain;
 }();
 
-// Appends to a span. What does not fit is counted but not written.
+// Appends to a span. Octets that do not fit are counted but not written.
 struct Output {
   std::span<uint8_t> room;
   size_t size;
@@ -77,7 +78,7 @@ struct Output {
   }
 };
 
-// Uncompressed, with its root label.
+// An uncompressed name, including its root label.
 struct Name {
   std::array<uint8_t, name_size_max> room;
   size_t size = 0;
@@ -85,7 +86,8 @@ struct Name {
   Octets octets() const noexcept { return Octets(room).first(size); }
 };
 
-// Moves `at` behind the name. False if it is malformed, or its text needs an escape.
+// Decompresses the name at `at`, and moves `at` past it. False if it is malformed, or if its text
+// form would need an escape.
 bool read_name(Octets message, size_t& at, Name& name) noexcept {
   size_t from = at;
   size_t lowest = at;
@@ -96,7 +98,7 @@ bool read_name(Octets message, size_t& at, Name& name) noexcept {
       if (from + 1 >= message.size()) return false;
       if (!has_jumped) at = from + 2;
       has_jumped = true;
-      // Each pointer leads further back, so the walk ends.
+      // Each pointer must lead further back, so the loop terminates.
       from = read_u16(&message[from]) & 0x3fff;
       if (from >= lowest) return false;
       lowest = from;
@@ -119,7 +121,7 @@ bool read_name(Octets message, size_t& at, Name& name) noexcept {
   return false;
 }
 
-// Lengths of labels are below "A", and stay.
+// Label lengths are below "A", so they are not affected.
 void lower_name(Name& name) noexcept {
   for (uint8_t& octet : std::span(name.room).first(name.size)) {
     if (octet >= 'A' && octet <= 'Z') octet = static_cast<uint8_t>(octet + 0x20);
@@ -146,7 +148,7 @@ void put_ipv4(Output& text, Octets address) noexcept {
   }
 }
 
-// RFC 5952, as ipv6Text of src/base/common/address.ts.
+// Writes the text form of RFC 5952, like ipv6Text of src/base/common/address.ts.
 void put_ipv6(Output& text, Octets address) noexcept {
   constexpr size_t groups = 8;
   size_t gap_at = groups;
@@ -195,7 +197,8 @@ bool put_strings(Output& text, Octets strings) noexcept {
   return false;
 }
 
-// The RDATA is `message` from `at` to its end. False if it does not have the shape of its type.
+// Writes the RDATA, which runs from `at` to the end of `message`, as text and as uncompressed
+// octets. False if it does not match its type.
 bool put_rdata(const TypeRow& row, Octets message, size_t at, Output& text,
                Output& octets) noexcept {
   if (at + 2 * row.numbers > message.size()) return false;
@@ -224,7 +227,7 @@ bool put_rdata(const TypeRow& row, Octets message, size_t at, Output& text,
   return true;
 }
 
-// Returns the position of the owner. Neighbours share it.
+// Stores the owner and returns its offset. Consecutive records with the same owner share one copy.
 uint32_t put_owner(const Zone& zone, size_t record_count, Octets owner, Output& octets) noexcept {
   if (record_count > 0) {
     const Record& last = zone.records[record_count - 1];
@@ -236,7 +239,8 @@ uint32_t put_owner(const Zone& zone, size_t record_count, Octets owner, Output& 
   return at;
 }
 
-// False leaves the place as it was. The room behind the place may have been written to.
+// Reads one record. On failure `place` is unchanged, but the free space after it may have been
+// written.
 bool read_record(Octets message, const Zone& zone, Place& place) noexcept {
   size_t at = place.message_at;
   Name owner;

@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reads a run of usual records from a message of an AXFR, straight into the input of the compiler and into
-// the lines of the zone's file. It stops in front of any other record, which the reference then reads.
+// The fast path for incoming zone transfers. It reads a run of consecutive records of common types
+// from an AXFR message. Each record is appended both to the zone compiler's input and to the text
+// of the zone file. It stops before any other record, which the TypeScript code (the reference)
+// then reads.
 //
 // The reference is src/dns/protocol/message.ts, src/serving/transfer/receive.ts, and line-writer.ts and received.ts in src/dns/zone.
 // Other side: src/runtime/dataplane/native-runs.ts.
 //
 // Invariants
-//   same-octets  A record is taken only if the reference accepts it without a finding, and then gives the
-//                same octets (test/parity/record-runs.test.ts). So all messages come from the reference.
+//   same-octets  A record is accepted only if the reference accepts it without an error or warning,
+//                and the output is then identical (test/parity/record-runs.test.ts). So all error
+//                messages come from the reference.
 //   untrusted    The message may be any octets. Each read and each write is checked against its span.
 #pragma once
 #include <cstdint>
@@ -27,7 +30,7 @@ struct Record {
 };
 static_assert(sizeof(Record) == 6 * sizeof(uint32_t));
 
-// Moves with each record that is taken.
+// The progress through the message and the output. It advances with each accepted record.
 struct Place {
   uint32_t message_at;
   uint32_t records_left;
@@ -38,7 +41,7 @@ struct Place {
 };
 static_assert(sizeof(Place) == 6 * sizeof(uint32_t));
 
-// Holds the earlier records, and the room for more.
+// The output buffers, with the earlier records and room for more.
 struct Zone {
   std::span<const uint8_t> apex;  // Lower case.
   std::span<uint8_t> text;

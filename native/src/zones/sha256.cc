@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// FIPS 180-4 §6.2. On x86-64 the processor's instructions are used where it has them: without them the
-// digests take as long as all the rest of a small zone.
+// SHA-256 (FIPS 180-4 §6.2). On x86-64 it uses the SHA instructions where available. Without them,
+// the digests take as long as all the rest of compiling a small zone.
 #include "src/zones/sha256.hh"
 
 #include <algorithm>
@@ -45,13 +45,14 @@ void compress_portable(State& state, Block block) noexcept {
     w[i] = w[i - 16] + (rotr(far, 7) ^ rotr(far, 18) ^ far >> 3) + w[i - 7] +
            (rotr(near, 17) ^ rotr(near, 19) ^ near >> 10);
   }
+
   State s = state;
   for (size_t i = 0; i < 64; i += 1) {
     const auto [a, b, c, d, e, f, g, h] = s;
-    const uint32_t one =
+    const uint32_t t1 =
         h + (rotr(e, 6) ^ rotr(e, 11) ^ rotr(e, 25)) + (g ^ (e & (f ^ g))) + constants[i] + w[i];
-    const uint32_t two = (rotr(a, 2) ^ rotr(a, 13) ^ rotr(a, 22)) + ((a & b) | (c & (a | b)));
-    s = {one + two, a, b, c, d + one, e, f, g};
+    const uint32_t t2 = (rotr(a, 2) ^ rotr(a, 13) ^ rotr(a, 22)) + ((a & b) | (c & (a | b)));
+    s = {t1 + t2, a, b, c, d + t1, e, f, g};
   }
   for (size_t i = 0; i < state.size(); i += 1) state[i] += s[i];
 }
@@ -76,6 +77,7 @@ __attribute__((target("sha,ssse3"))) void compress_native(State& state, Block bl
                                         _mm_alignr_epi8(w[i - 1], w[i - 2], 4));
     w[i] = _mm_sha256msg2_epu32(mixed, w[i - 1]);
   }
+
   const __m128i abcd = load(&state[0]);
   const __m128i efgh = load(&state[4]);
   __m128i abef = _mm_shuffle_epi32(_mm_unpacklo_epi64(efgh, abcd), 0xb1);
@@ -86,6 +88,7 @@ __attribute__((target("sha,ssse3"))) void compress_native(State& state, Block bl
     cdgh = _mm_sha256rnds2_epu32(cdgh, abef, added);
     abef = _mm_sha256rnds2_epu32(abef, cdgh, _mm_shuffle_epi32(added, 0x0e));
   }
+
   abef = _mm_shuffle_epi32(abef, 0xb1);
   cdgh = _mm_shuffle_epi32(cdgh, 0xb1);
   auto* to = reinterpret_cast<__m128i*>(state.data());
@@ -117,6 +120,7 @@ Sha256 hash(std::span<const uint8_t> octets, Compress compress_block) noexcept {
   for (; octets.size() >= block_size; octets = octets.subspan(block_size)) {
     compress_block(state, octets.first<block_size>());
   }
+
   std::array<uint8_t, block_size> block = {};
   std::ranges::copy(octets, block.begin());
   block[octets.size()] = 0x80;
@@ -126,6 +130,7 @@ Sha256 hash(std::span<const uint8_t> octets, Compress compress_block) noexcept {
   }
   for (size_t i = 0; i < 8; i += 1) block[56 + i] = static_cast<uint8_t>(bits >> (56 - 8 * i));
   compress_block(state, block);
+
   Sha256 out;
   for (size_t i = 0; i < out.size(); i += 1) {
     out[i] = static_cast<uint8_t>(state[i / 4] >> (24 - 8 * (i % 4)));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The whole way of a small zone in one view.
+// The entry point of the fast compiler for small zones (small_zone.hh). It runs the steps in order,
+// and verifies their output.
 #include "src/zones/small_zone.hh"
 
 #include "src/image/image_part.hh"
@@ -9,10 +10,11 @@ namespace azimuth::small {
 
 namespace {
 
-// What is wrong in our own octets is found before a reader can meet it.
+// Checks the compiled segments, so that a defect of this compiler never reaches the kernel.
 bool verify(const Draft& draft, Octets segments, Ref base) noexcept {
   const Part header = trusted_part(segments, 0);
   if (!sound(check_zone(header))) return false;
+
   ZoneContext zone = {
       .apex_hash = draft.apex_hash,
       .apex_size = static_cast<uint32_t>(draft.apex.size()),
@@ -29,6 +31,7 @@ bool verify(const Draft& draft, Octets segments, Ref base) noexcept {
 
 Compiled compile(Draft& draft, Octets apex, Octets text, Ref base) noexcept {
   if (!scan(draft, apex, text) || !gather_nodes(draft) || !has_no_finding(draft)) return {};
+
   const Octets segments = Octets(draft.out).first(build(draft, base));
   if (segments.empty()) return {};
   if (!verify(draft, segments, base)) return {.octets = {}, .is_unsound = true};

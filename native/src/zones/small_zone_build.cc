@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Nodes to segments. Twin of rrset.ts, name-ends.ts, slots.ts, build-shard.ts and buildZoneHeader in
-// src/serving/table, which say why the octets are as they are.
+// The build step of the small zone compiler (small_zone.hh): it writes the nodes as table segments,
+// a header followed by the shards. Twin of rrset.ts, name-ends.ts, slots.ts, build-shard.ts and
+// buildZoneHeader in src/serving/table, which explain the format.
 #include <cstring>
 #include <utility>
 
@@ -16,12 +17,12 @@ namespace {
 
 constexpr size_t digest_size = sizeof(Segment::digest);
 
-// Appends to `out` of a Draft, which has room (Z3).
+// Appends to `out` of a Draft, which always has room (Z3).
 struct Out {
   std::span<uint8_t> octets;
   uint32_t at = 0;
 
-  // Leaves zeros, and gives the offset of the first.
+  // Appends `size` zeros, and returns the offset of the first.
   uint32_t skip(size_t size) noexcept {
     std::ranges::fill(octets.subspan(at, size), uint8_t{0});
     return std::exchange(at, at + static_cast<uint32_t>(size));
@@ -45,9 +46,11 @@ struct Out {
 
 constexpr uint16_t narrow(size_t value) noexcept { return static_cast<uint16_t>(value); }
 
-// An RRset that is being written.
+// The name compression state of the RRset being written. A "place" is the target of a pointer: an
+// offset from the first RR, or place_apex or place_owner. A fix-up is the offset of a pointer,
+// which the kernel patches for each response.
 struct Template {
-  // The rest of a name, whose last `tail` octets are the apex or the owner.
+  // A name suffix that later names can point to. Its last `tail` octets are the apex or the owner.
   struct End {
     const uint8_t* octets;
     size_t size;
@@ -64,48 +67,53 @@ struct Template {
 
 constexpr uint32_t no_place = ~uint32_t{0};
 
-uint32_t own_place(const Draft& draft, const Record& record, Octets name) noexcept {
+// Returns the place for a name that is the apex or the record's owner, else no_place.
+uint32_t find_apex_or_owner_place(const Draft& draft, const Record& record, Octets name) noexcept {
   if (equal_folded(name, draft.apex)) return place_apex;
   return equal_folded(name, record.owner) && !is_wildcard(name) ? place_owner : no_place;
 }
 
-uint32_t earlier_place(const Template& its, Octets name, size_t tail) noexcept {
-  for (const Template::End& end : std::span(its.ends).first(its.end_count)) {
+uint32_t find_earlier_place(const Template& state, Octets name, size_t tail) noexcept {
+  for (const Template::End& end : std::span(state.ends).first(state.end_count)) {
     if (end.size != name.size() || end.tail != tail) continue;
     if (std::memcmp(end.octets, name.data(), name.size() - tail) == 0) return end.place;
   }
   return no_place;
 }
 
-void put_name(Out& out, Template& its, const Draft& draft, const Record& record,
+// Writes a name, compressed against the apex, the owner and the earlier names of the RRset.
+void put_name(Out& out, Template& state, const Draft& draft, const Record& record,
               Octets name) noexcept {
   uint32_t place = no_place;
-  Octets own = name;
-  for (; own[0] != 0; own = parent_of(own)) {
-    place = own_place(draft, record, own);
+  Octets suffix = name;
+  for (; suffix[0] != 0; suffix = parent_of(suffix)) {
+    place = find_apex_or_owner_place(draft, record, suffix);
     if (place != no_place) break;
   }
-  const size_t tail = place == no_place ? 0 : own.size();
-  for (; name.size() > own.size(); name = parent_of(name)) {
-    if (const uint32_t earlier = earlier_place(its, name, tail); earlier != no_place) {
+
+  const size_t tail = place == no_place ? 0 : suffix.size();
+  for (; name.size() > suffix.size(); name = parent_of(name)) {
+    if (const uint32_t earlier = find_earlier_place(state, name, tail); earlier != no_place) {
       place = earlier;
       break;
     }
-    const uint32_t here = out.append(name.first(1u + name[0])) - its.first;
-    if (its.end_count == its.ends.size() || here > place_max) continue;
-    its.ends[its.end_count] = {name.data(), name.size(), tail, here};
-    its.end_count += 1;
+    const uint32_t label_at = out.append(name.first(1u + name[0])) - state.first;
+    if (state.end_count == state.ends.size() || label_at > place_max) continue;
+    state.ends[state.end_count] = {name.data(), name.size(), tail, label_at};
+    state.end_count += 1;
   }
+
   if (place == no_place) {
     out.skip(1);
     return;
   }
-  its.fixups[its.fixup_count] = narrow(out.at - its.first);
-  its.fixup_count += 1;
+
+  state.fixups[state.fixup_count] = narrow(out.at - state.first);
+  state.fixup_count += 1;
   write_u16(&out.octets[out.skip(2)], 0xc000 | place);
 }
 
-void put_record(Out& out, Template& its, const Draft& draft, const Record& record,
+void put_record(Out& out, Template& state, const Draft& draft, const Record& record,
                 uint32_t ttl) noexcept {
   uint8_t* head = &out.octets[out.skip(rr_head_size)];
   const uint32_t start = out.at;
@@ -115,46 +123,51 @@ void put_record(Out& out, Template& its, const Draft& draft, const Record& recor
     rest = rest.subspan(record.row->name_at);
     for (uint32_t i = 0; i < record.row->name_count; i += 1) {
       const Octets name = first_name(rest);
-      put_name(out, its, draft, record, name);
+      put_name(out, state, draft, record, name);
       rest = rest.subspan(name.size());
     }
   }
   out.append(rest);
-  for (const uint32_t half :
+
+  for (const uint32_t value :
        {0xc00cu, record.type, class_in, ttl >> 16, ttl & 0xffff, out.at - start}) {
-    write_u16(head, half);
+    write_u16(head, value);
     head += 2;
   }
 }
 
 uint32_t put_rrset(Out& out, const Draft& draft, std::span<const Record> rrset,
                    uint32_t ttl) noexcept {
-  const uint32_t here = out.skip(sizeof(RRset));
-  Template its;
-  its.first = out.at;
-  its.end_count = 0;
-  its.fixup_count = 0;
-  for (const Record& record : rrset) put_record(out, its, draft, record, ttl);
+  const uint32_t rrset_at = out.skip(sizeof(RRset));
+  Template state;
+  state.first = out.at;
+  state.end_count = 0;
+  state.fixup_count = 0;
+
+  for (const Record& record : rrset) put_record(out, state, draft, record, ttl);
   const TypeRow& row = *rrset.front().row;
-  out.set(here, RRset{narrow(rrset.size()), narrow(out.at - its.first), narrow(its.fixup_count),
-                      narrow(row.is_followed ? row.name_at : 0)});
+  out.set(rrset_at, RRset{narrow(rrset.size()), narrow(out.at - state.first),
+                          narrow(state.fixup_count), narrow(row.is_followed ? row.name_at : 0)});
+
   out.align(2);
-  for (const uint16_t fixup : std::span(its.fixups).first(its.fixup_count))
+  for (const uint16_t fixup : std::span(state.fixups).first(state.fixup_count))
     out.set(out.skip(2), fixup);
   out.align(4);
-  return here;
+  return rrset_at;
 }
 
 void put_node(Out& out, const Draft& draft, const DraftNode& node, uint32_t shard) noexcept {
   uint8_t count = 0;
   for (auto rest = node.records; !rest.empty(); rest = rest.subspan(first_rrset(rest).size()))
     count += 1;
+
   const Octets labels = node.owner.first(node.owner.size() - draft.apex.size());
   out.set(out.skip(sizeof(Node)),
           Node{narrow(node.flags), count, static_cast<uint8_t>(labels.size())});
   size_t ref = out.skip(count * sizeof(RRsetRef));
   out.append(labels);
   out.align(4);
+
   for (auto rest = node.records; !rest.empty(); ref += sizeof(RRsetRef)) {
     const std::span<const Record> rrset = first_rrset(rest);
     const Record& first = rrset.front();
@@ -166,19 +179,20 @@ void put_node(Out& out, const Draft& draft, const DraftNode& node, uint32_t shar
   }
 }
 
-// Robin-hood order; gives the slots that the longest of the changed searches looks at.
+// Inserts an entry in Robin Hood order. Returns the longest probe length among the entries it
+// moved.
 uint32_t put_slot(Out& out, size_t slots, uint32_t mask, Slot entry) noexcept {
   uint32_t longest = 0;
   for (uint32_t slot = mix_hash(entry.hash) & mask, distance = 0;;
        slot = (slot + 1) & mask, distance += 1) {
-    const Slot there = out.get<Slot>(slots + slot * sizeof(Slot));
-    const uint32_t its_distance = (slot - mix_hash(there.hash)) & mask;
-    if (there.target != 0 && its_distance >= distance) continue;
+    const Slot occupant = out.get<Slot>(slots + slot * sizeof(Slot));
+    const uint32_t occupant_distance = (slot - mix_hash(occupant.hash)) & mask;
+    if (occupant.target != 0 && occupant_distance >= distance) continue;
     out.set(slots + slot * sizeof(Slot), entry);
     longest = std::max(longest, distance + 1);
-    if (there.target == 0) return longest;
-    entry = there;
-    distance = its_distance;
+    if (occupant.target == 0) return longest;
+    entry = occupant;
+    distance = occupant_distance;
   }
 }
 
@@ -186,17 +200,19 @@ void end_segment(Out& out, uint32_t start, SegmentKind kind) noexcept {
   out.set(start, Segment{static_cast<uint32_t>(kind), out.at - start, {}});
 }
 
-// Sets the digest of the segment at `start` to that of all that was written from `from` on.
+// Sets the digest of the segment at `start` to the hash of all octets written from `from` on.
 void seal(Out& out, uint32_t start, uint32_t from) noexcept {
   const Sha256 digest = sha256(out.octets.subspan(from, out.at - from));
   std::copy_n(digest.begin(), digest_size, &out.octets[start + offsetof(Segment, digest)]);
 }
 
-// False if the names need more slots than usual.
+// Writes one shard. False if its longest probe exceeds probe_max; the reference then takes the
+// zone.
 bool put_shard(Out& out, const Draft& draft, std::span<const DraftNode> nodes) noexcept {
   ZoneShard head = {
       .slot_count = 1, .probe_max = 0, .node_count = static_cast<uint32_t>(nodes.size())};
   while (head.slot_count * 4 < head.node_count * 5) head.slot_count *= 2;
+
   const uint32_t start = out.skip(segment_size + sizeof head);
   const uint32_t slots = out.skip(head.slot_count * sizeof(Slot));
   for (const DraftNode& node : nodes) {
@@ -204,17 +220,19 @@ bool put_shard(Out& out, const Draft& draft, std::span<const DraftNode> nodes) n
     head.probe_max = std::max(head.probe_max, probe);
     put_node(out, draft, node, start);
   }
+
   out.set(start + segment_size, head);
   end_segment(out, start, SegmentKind::ZoneShard);
   seal(out, start, start);
   return head.probe_max <= probe_max;
 }
 
-// Without its refs and its digest.
+// Writes the Zone segment, except for the refs of its shards and its digest.
 Zone put_header(Out& out, const Draft& draft) noexcept {
   const std::span<const Record> at_apex = find_node(draft, draft.apex)->records;
   const Record& soa = *std::ranges::find(at_apex, type_soa, &Record::type);
   const Octets numbers = soa.rdata.last(20);
+
   Zone head = {};
   out.skip(segment_size + sizeof head);
   head.serial = read_u32(&numbers[0]);
@@ -226,6 +244,7 @@ Zone put_header(Out& out, const Draft& draft) noexcept {
   head.apex = out.append(draft.apex);
   out.align(4);
   head.negative_soa = put_rrset(out, draft, {&soa, 1}, std::min(soa.ttl, read_u32(&numbers[16])));
+
   out.set(segment_size, head);
   end_segment(out, 0, SegmentKind::Zone);
   return head;
@@ -237,6 +256,7 @@ size_t build(Draft& draft, Ref base) noexcept {
   Out out = {.octets = draft.out};
   const Zone head = put_header(out, draft);
   const Octets header = out.octets.first(out.at);
+
   const uint32_t shard_count = 1u << head.shard_bits;
   std::array<uint32_t, 2 * records_max / shard_owners_max> starts;
   std::span<const DraftNode> rest = draft.nodes;
@@ -249,7 +269,9 @@ size_t build(Draft& draft, Ref base) noexcept {
     rest = rest.subspan(count);
   }
   out.align(segment_align);
-  // Behind the end: the header without its refs and the digests of the shards make its digest.
+
+  // The zone's digest covers the header without its refs, and the digests of the shards. These are
+  // assembled in the free space after the segments.
   const uint32_t size = out.append(header);
   for (uint32_t shard = 0; shard < shard_count; shard += 1) {
     out.append(out.octets.subspan(starts[shard] + offsetof(Segment, digest), digest_size));

@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Rules out every finding of src/dns/zone/check*.ts and fit.ts; the comments name them. A rule here may be
-// stricter than the one there (Z2), and never laxer (Z1).
+// The check step of the small zone compiler (small_zone.hh). It declines every zone for which
+// src/dns/zone/check*.ts or fit.ts might report an error or a warning. The comments name the
+// findings that each rule excludes. A rule may be stricter than the one there (Z2), but never laxer
+// (Z1).
 #include "src/zones/small_zone_text.hh"
 
 namespace azimuth::small {
 
 namespace {
 
-// ZONE_DOT_MISSING: the name ends in the apex twice.
-bool is_doubled(const Draft& draft, Octets name) noexcept {
+// ZONE_DOT_MISSING: the name ends in the apex twice, as when a final dot was forgotten.
+bool ends_in_apex_twice(const Draft& draft, Octets name) noexcept {
   const Octets labels = draft.apex.first(draft.apex.size() - 1);
   const size_t size = labels.size() + draft.apex.size();
   if (draft.apex_labels < 2 || name.size() < size) return false;
@@ -20,7 +22,7 @@ bool is_doubled(const Draft& draft, Octets name) noexcept {
 bool is_good_soa(const Draft& draft, Octets rdata) noexcept {
   const Octets server = first_name(rdata);
   const Octets mailbox = first_name(rdata.subspan(server.size()));
-  if (is_doubled(draft, server) || is_doubled(draft, mailbox)) return false;
+  if (ends_in_apex_twice(draft, server) || ends_in_apex_twice(draft, mailbox)) return false;
   return std::ranges::count(mailbox.subspan(1, mailbox[0]), '@') == 0;
 }
 
@@ -28,10 +30,12 @@ bool is_good_soa(const Draft& draft, Octets rdata) noexcept {
 bool is_good_target(Draft& draft, const Record& record) noexcept {
   const Octets target = first_name(record.rdata.subspan(record.row->name_at));
   if (!is_in_zone(draft, target)) return true;
+
   DraftNode* node = find_node(draft, target);
   if (node == nullptr || node->records.empty()) {
     return record.type != type_ns && parent_of(target).size() <= draft.apex.size();
   }
+
   if (record.type == type_ns) {
     node->is_server = true;
     return node->has_address;
@@ -39,7 +43,8 @@ bool is_good_target(Draft& draft, const Record& record) noexcept {
   return !record.row->is_followed || record.row->is_service() || !has(node->flags, NodeFlag::Alias);
 }
 
-// ZONE_ALIAS_PARAMS, ZONE_ALPN_MISSING. The findings about hints need `auto` or a steered name.
+// ZONE_ALIAS_PARAMS, ZONE_ALPN_MISSING. Findings about hints arise only with `auto` or a steered
+// name, which are declined anyway.
 bool is_good_service(Octets rdata) noexcept {
   const Octets params = rdata.subspan(2 + first_name(rdata.subspan(2)).size());
   if (read_u16(rdata.data()) == 0) return params.empty();
@@ -53,10 +58,12 @@ bool is_good_rrset(Draft& draft, const DraftNode& node, std::span<const Record> 
     // ZONE_SOA_MANY, ZONE_SOA_NOT_AT_APEX.
     return rrset.size() == 1 && has(node.flags, NodeFlag::Apex) && is_good_soa(draft, first.rdata);
   }
+
   // ZONE_CNAME_MANY, ZONE_CNAME_NOT_ALONE.
   if (first.type == type_cname && node.records.size() > 1) return false;
   // ZONE_WILDCARD_NS.
   if (first.type == type_ns && is_wildcard(node.owner)) return false;
+
   size_t size = 0;
   for (const Record& record : rrset) {
     // ZONE_TTL_MIXED.
@@ -65,13 +72,15 @@ bool is_good_rrset(Draft& draft, const DraftNode& node, std::span<const Record> 
     if (record.row->is_service() && !is_good_service(record.rdata)) return false;
     size += rr_head_size + record.rdata.size();
   }
+
   // ZONE_RRSET_CUT.
   return size <= rrset_size_max - name_size_max;
 }
 
 bool is_good_node(Draft& draft, const DraftNode& node) noexcept {
   // ZONE_NAME_REMARK.
-  if ((node.owner[0] > 0 && node.owner[1] == '#') || is_doubled(draft, node.owner)) return false;
+  if ((node.owner[0] > 0 && node.owner[1] == '#') || ends_in_apex_twice(draft, node.owner))
+    return false;
   for (std::span<const Record> rest = node.records; !rest.empty();) {
     const std::span<const Record> rrset = first_rrset(rest);
     if (!is_good_rrset(draft, node, rrset)) return false;
@@ -80,7 +89,7 @@ bool is_good_node(Draft& draft, const DraftNode& node) noexcept {
   return true;
 }
 
-// ZONE_OCCLUDED: at and below a cut there is only the delegation with its DS, and glue.
+// ZONE_OCCLUDED: at and below a zone cut, only the delegation, its DS and glue are allowed.
 bool is_reachable(const DraftNode& node) noexcept {
   const bool is_below = has(node.flags, NodeFlag::Occluded);
   if (!is_below && !has(node.flags, NodeFlag::Cut)) return true;
@@ -98,6 +107,7 @@ bool has_no_finding(Draft& draft) noexcept {
   for (const uint32_t type : {type_soa, type_ns}) {
     if (std::ranges::count(at_apex, type, &Record::type) == 0) return false;
   }
+
   for (const DraftNode& node : draft.nodes) {
     if (!is_good_node(draft, node)) return false;
   }

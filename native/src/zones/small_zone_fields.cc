@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Tokens to names and RDATA. Twin of names.ts, fields.ts and rdata.ts in src/dns/protocol, and of
-// src/base/common/address.ts, for the usual types.
+// Parses names and RDATA for the small zone compiler (small_zone.hh), and appends their wire form
+// to the pool of the Draft. It supports only common types. Twin of names.ts, fields.ts and rdata.ts
+// in src/dns/protocol, and of src/base/common/address.ts.
 #include "src/zones/small_zone_text.hh"
 
 namespace azimuth::small {
@@ -10,6 +11,7 @@ namespace {
 
 using enum Field;
 
+// Columns: mnemonic, type, fields, name_count, name_at, is_compressible, is_followed.
 constexpr std::array<TypeRow, 16> type_rows = {{
     {"a", type_a, {ipv4}},
     {"ns", type_ns, {name}, 1, 0, true, true},
@@ -37,15 +39,18 @@ Octets written_since(const Draft& draft, size_t start) noexcept {
 
 constexpr uint32_t no_stop = 0x100;
 
-// Takes text and writes it with its escapes resolved: up to the octet `stop`, and `size_max` at most.
+// Consumes `text` and writes it with its escapes resolved. Stops before the octet `stop`, or after
+// `size_max` octets. False for a malformed escape.
 bool put_decoded(Draft& draft, Octets& text, size_t size_max, uint32_t stop = no_stop) noexcept {
   for (const size_t end = draft.pool_size + size_max;;) {
-    const size_t most = std::min(text.size(), end - draft.pool_size);
-    size_t plain = 0;
-    while (plain < most && text[plain] != '\\' && text[plain] != stop) plain += 1;
-    put_all(draft, text.first(plain));
-    text = text.subspan(plain);
-    if (plain == most || text[0] == stop) return true;
+    const size_t limit = std::min(text.size(), end - draft.pool_size);
+    size_t plain_size = 0;
+    while (plain_size < limit && text[plain_size] != '\\' && text[plain_size] != stop)
+      plain_size += 1;
+    put_all(draft, text.first(plain_size));
+    text = text.subspan(plain_size);
+    if (plain_size == limit || text[0] == stop) return true;
+
     const size_t size = text.size() > 1 && is_digit(text[1]) ? 4 : 2;
     if (size > text.size()) return false;
     if (!put_number(draft, size == 4 ? number_of(text.subspan(1, 3), 0xff) : text[1], 1))
@@ -65,7 +70,7 @@ std::optional<uint32_t> hex_number(Octets digits) noexcept {
   return value;
 }
 
-// Groups with one colon between them, or none at all.
+// Reads IPv6 groups separated by single colons. The text may be empty.
 bool read_groups(Draft& draft, Octets text) noexcept {
   if (text.empty()) return true;
   for (;; text = text.subspan(1)) {
@@ -74,7 +79,7 @@ bool read_groups(Draft& draft, Octets text) noexcept {
   }
 }
 
-// As many character-strings as the text takes, and one at least.
+// Writes the text as one or more character-strings of up to 255 octets.
 bool read_strings(Draft& draft, Octets text) noexcept {
   do {
     const size_t head = draft.pool_size;
@@ -85,7 +90,7 @@ bool read_strings(Draft& draft, Octets text) noexcept {
   return true;
 }
 
-// All tokens that are left, and one at least.
+// Reads all remaining tokens as hex digits. There must be at least one.
 bool read_hex(Draft& draft, Tokens& tokens) noexcept {
   do {
     Octets digits = tokens.take_word();
@@ -135,7 +140,8 @@ bool read_field(Draft& draft, Field field, Tokens& tokens, Octets origin) noexce
 
 constexpr size_t malformed = ~size_t{0};
 
-// Letters outside of ASCII may get a warning.
+// Returns the size of the name at the start of `octets`, or `malformed`. Non-ASCII names are
+// declined too, because the reference may warn about them.
 size_t name_size(Octets octets) noexcept {
   size_t at = 0;
   while (at < octets.size() && octets[at] != 0) {
@@ -143,9 +149,10 @@ size_t name_size(Octets octets) noexcept {
     at += 1u + octets[at];
   }
   if (at >= octets.size() || at >= name_size_max) return malformed;
-  uint32_t all = 0;
-  for (const uint8_t octet : octets.first(at)) all |= octet;
-  return all < 0x80 ? at + 1 : malformed;
+
+  uint32_t all_bits = 0;
+  for (const uint8_t octet : octets.first(at)) all_bits |= octet;
+  return all_bits < 0x80 ? at + 1 : malformed;
 }
 
 size_t tag_size(Octets octets) noexcept {
@@ -156,7 +163,7 @@ size_t tag_size(Octets octets) noexcept {
   return is_plain ? 1u + octets[0] : malformed;
 }
 
-// Octets of the field with which `octets` begin; more than there are if it is not whole.
+// Returns the size of the field at the start of `octets`; more than their size if it is invalid.
 size_t field_size(Field field, Octets octets) noexcept {
   switch (field) {
     case none:
@@ -199,9 +206,9 @@ bool is_valid(const TypeRow& row, Octets rdata) noexcept {
 // Takes the `\#` of RFC 3597 §5, if it is next.
 bool take_generic_mark(Tokens& tokens) noexcept {
   if (!tokens.has_token() || tokens.peek() != '\\') return false;
-  Tokens behind = tokens;
-  if (!is_word(behind.take_word(), "\\#")) return false;
-  tokens = behind;
+  Tokens lookahead = tokens;
+  if (!is_word(lookahead.take_word(), "\\#")) return false;
+  tokens = lookahead;
   return true;
 }
 
@@ -237,6 +244,7 @@ std::optional<uint32_t> number_of(Octets token, uint32_t max) noexcept {
 std::optional<uint32_t> period_of(Octets token) noexcept {
   constexpr uint32_t max = 0xffffffff;
   if (token.empty() || is_digit(token.back())) return number_of(token, max);
+
   uint64_t total = 0;
   while (!token.empty()) {
     const Octets digits = {token.begin(), std::ranges::find_if_not(token, is_digit)};
@@ -277,6 +285,8 @@ bool read_ipv6(Draft& draft, Octets text) noexcept {
                                       [](uint8_t a, uint8_t b) { return a == ':' && b == ':'; });
   if (!read_groups(draft, {text.begin(), gap})) return false;
   if (gap == text.end()) return draft.pool_size == start + size;
+
+  // Read the groups after "::", append the missing zeros, and rotate those into the gap.
   const size_t tail = draft.pool_size;
   if (!read_groups(draft, {gap + 2, text.end()}) || draft.pool_size >= start + size) return false;
   const size_t zeros = draft.pool_size;
@@ -288,6 +298,7 @@ bool read_ipv6(Draft& draft, Octets text) noexcept {
 Octets read_name(Draft& draft, Octets token, Octets origin) noexcept {
   const size_t start = draft.pool_size;
   if (token.empty() || token.size() > 4 * name_size_max) return {};
+
   bool is_absolute = is_word(token, ".");
   if (is_absolute || is_word(token, "@")) token = {};
   while (!token.empty()) {
@@ -300,11 +311,13 @@ Octets read_name(Draft& draft, Octets token, Octets origin) noexcept {
     is_absolute = !token.empty();
     if (is_absolute) token = token.subspan(1);
   }
+
   if (is_absolute) {
     put(draft, 0);
   } else {
     put_all(draft, origin);
   }
+
   const Octets written = written_since(draft, start);
   return name_size(written) == malformed ? Octets() : written;
 }
@@ -319,6 +332,7 @@ Octets read_rdata(Draft& draft, const TypeRow& row, Tokens& tokens, Octets origi
       if (field != none && !read_field(draft, field, tokens, origin)) return {};
     }
   }
+
   const Octets rdata = written_since(draft, start);
   return is_valid(row, rdata) ? rdata : Octets();
 }

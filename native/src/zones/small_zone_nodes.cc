@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Records to nodes. Twin of src/dns/zone/owner-index.ts and src/serving/table/build/zone-nodes.ts. There is no hash table:
-// one sort gives the order of the table, in which a name is found by bisection.
+// The step of the small zone compiler (small_zone.hh) that groups records into nodes, one per owner
+// name. It needs no hash table: one sort by hash gives the order of the table, and names are then
+// found by binary search. Twin of src/dns/zone/owner-index.ts and
+// src/serving/table/build/zone-nodes.ts.
 #include "src/hash.hh"
 #include "src/zones/small_zone.hh"
 
@@ -9,13 +11,15 @@ namespace azimuth::small {
 
 namespace {
 
-constexpr uint32_t flag(NodeFlag one) noexcept { return static_cast<uint32_t>(one); }
+constexpr uint32_t flag(NodeFlag node_flag) noexcept { return static_cast<uint32_t>(node_flag); }
 
-// Canonical order within an RRset (RFC 4034 §6.3). Only a SOA has numbers behind its names, and two of
-// them are declined. The target of SVCB and HTTPS keeps its case (RFC 3597 §7).
+// Orders by hash, then type, then canonical RDATA (RFC 4034 §6.3). All octets from the first name
+// on are lowered. Only SOA has numbers after its names, and a zone with two is declined. The target
+// of SVCB and HTTPS keeps its case (RFC 3597 §7).
 bool is_before(const Record& a, const Record& b) noexcept {
   if (a.mixed != b.mixed) return a.mixed < b.mixed;
   if (a.type != b.type || a.type == 0) return a.type < b.type;
+
   const size_t size = std::min(a.rdata.size(), b.rdata.size());
   const size_t names_at = a.row->name_count > 0 && !a.row->is_service() ? a.row->name_at : size;
   for (size_t i = 0; i < size; i += 1) {
@@ -26,21 +30,23 @@ bool is_before(const Record& a, const Record& b) noexcept {
   return a.rdata.size() < b.rdata.size();
 }
 
-// `records` are all that have one hash. False for names that collide, and for a record that comes twice.
+// Builds a node from all records with one hash. False for a hash collision or a duplicate record.
 bool make_node(const Draft& draft, std::span<const Record> records, DraftNode& node) noexcept {
   const Record& first = records.front();
   const bool is_apex = first.owner.size() == draft.apex.size();
   node = {first.hash,  first.mixed, is_apex ? flag(NodeFlag::Apex) : 0, false, false,
           first.owner, records};
-  const Record* before = nullptr;
+
+  const Record* previous = nullptr;
   for (const Record& record : records) {
     if (!std::ranges::equal(record.owner, node.owner)) return false;
     if (record.type == 0) {
       node.records = node.records.subspan(1);
       continue;
     }
-    if (before != nullptr && !is_before(*before, record)) return false;
-    before = &record;
+
+    if (previous != nullptr && !is_before(*previous, record)) return false;
+    previous = &record;
     if (record.type == type_a || record.type == type_aaaa) node.has_address = true;
     if (record.type == type_cname) node.flags |= flag(NodeFlag::Alias);
     if (record.type == type_ns && !is_apex) node.flags |= flag(NodeFlag::Cut);
@@ -48,16 +54,17 @@ bool make_node(const Draft& draft, std::span<const Record> records, DraftNode& n
   return true;
 }
 
-// The flags that follow from the nodes above and below. Every ancestor in the zone is a node.
-void mark_places(Draft& draft) noexcept {
+// Sets WildcardChild and Occluded, which depend on other nodes. Every ancestor in the zone is a
+// node.
+void mark_wildcards_and_occlusion(Draft& draft) noexcept {
   const bool has_cut = std::ranges::any_of(
       draft.nodes, [](const DraftNode& node) { return has(node.flags, NodeFlag::Cut); });
   for (DraftNode& node : draft.nodes) {
     if (has(node.flags, NodeFlag::Apex)) continue;
-    Octets above = parent_of(node.owner);
-    if (is_wildcard(node.owner)) find_node(draft, above)->flags |= flag(NodeFlag::WildcardChild);
-    for (; has_cut && above.size() > draft.apex.size(); above = parent_of(above)) {
-      if (has(find_node(draft, above)->flags, NodeFlag::Cut))
+    Octets ancestor = parent_of(node.owner);
+    if (is_wildcard(node.owner)) find_node(draft, ancestor)->flags |= flag(NodeFlag::WildcardChild);
+    for (; has_cut && ancestor.size() > draft.apex.size(); ancestor = parent_of(ancestor)) {
+      if (has(find_node(draft, ancestor)->flags, NodeFlag::Cut))
         node.flags |= flag(NodeFlag::Occluded);
     }
   }
@@ -82,6 +89,7 @@ bool gather_nodes(Draft& draft) noexcept {
   std::span<Record> records = std::span(draft.records).first(draft.record_count);
   std::sort(records.begin(), records.end(),
             [](const Record& a, const Record& b) { return is_before(a, b); });
+
   size_t count = 0;
   for (; !records.empty(); count += 1) {
     size_t size = 1;
@@ -89,9 +97,10 @@ bool gather_nodes(Draft& draft) noexcept {
     if (!make_node(draft, records.first(size), draft.node_room[count])) return false;
     records = records.subspan(size);
   }
+
   draft.nodes = std::span(draft.node_room).first(count);
   if (find_node(draft, draft.apex) == nullptr) return false;
-  mark_places(draft);
+  mark_wildcards_and_occlusion(draft);
   return true;
 }
 

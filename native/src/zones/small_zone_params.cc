@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The parameters of SVCB and HTTPS (RFC 9460 §2). Twin of src/dns/protocol/svcb.ts for the usual keys, written by
-// name and without escapes. Hints that are `auto` are declined like any other word that is no address.
+// Parses and validates the parameters of SVCB and HTTPS records (RFC 9460 §2) for the small zone
+// compiler (small_zone.hh). It supports the common keys, written by name and without escapes. The
+// hint value `auto` is declined like any other invalid address. Twin: src/dns/protocol/svcb.ts.
 #include "src/zones/small_zone_text.hh"
 
 namespace azimuth::small {
 
 namespace {
 
-// By ParamKey.
+// Indexed by ParamKey.
 constexpr std::array<std::string_view, 9> key_names = {"mandatory", "alpn",     "no-default-alpn",
                                                        "port",      "ipv4hint", "ech",
                                                        "ipv6hint",  "dohpath",  "ohttp"};
@@ -27,7 +28,7 @@ std::optional<uint32_t> key_of(Octets word) noexcept {
   return {};
 }
 
-// Calls `read` for each item of a list with commas, also for an empty one.
+// Calls `read` for each item of a comma-separated list, even for an empty one.
 template <typename Read>
 bool read_items(Octets text, Read read) noexcept {
   for (;; text = text.subspan(1)) {
@@ -61,6 +62,7 @@ bool read_base64(Draft& draft, Octets text) noexcept {
       "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
   if (text.empty() || text.size() % 4 != 0) return false;
   for (int pads = 0; pads < 2 && text.back() == '='; pads += 1) text = text.first(text.size() - 1);
+
   uint32_t bits = 0;
   uint32_t count = 0;
   for (const uint8_t octet : text) {
@@ -96,8 +98,8 @@ bool read_value(Draft& draft, uint32_t key, Octets text) noexcept {
   }
 }
 
-// Moves the parameter at `last` to its place among the sorted ones from `first` on.
-void sort_in(Draft& draft, size_t first, size_t last) noexcept {
+// Moves the newest parameter, at `last`, to its position among the sorted ones from `first` on.
+void insert_sorted(Draft& draft, size_t first, size_t last) noexcept {
   uint8_t* const pool = draft.pool.data();
   size_t at = first;
   while (read_u16(pool + at) < read_u16(pool + last))
@@ -130,12 +132,13 @@ bool is_valid_value(uint32_t key, Octets value) noexcept {
   }
 }
 
-// The value of `mandatory` names keys that are present, in rising order, and not itself (§8).
+// The value of `mandatory` must list keys that are present, in ascending order, and not itself
+// (§8).
 bool is_valid_mandatory(Octets value, ParamKeys keys) noexcept {
-  for (uint32_t before = key_mandatory; value.size() >= 2; value = value.subspan(2)) {
+  for (uint32_t previous_key = key_mandatory; value.size() >= 2; value = value.subspan(2)) {
     const uint32_t key = read_u16(value.data());
-    if (key <= before || key >= key_names.size() || !keys.has(key)) return false;
-    before = key;
+    if (key <= previous_key || key >= key_names.size() || !keys.has(key)) return false;
+    previous_key = key;
   }
   return value.empty();
 }
@@ -149,18 +152,20 @@ bool read_params(Draft& draft, Tokens& tokens) noexcept {
     Octets text = tokens.take_word();
     const std::optional<uint32_t> key = key_of(take_part(text, '='));
     if (!key || !keys.add(*key)) return false;
+
     // key="value" is two tokens with nothing between them.
     if (text.size() == 1 && !tokens.is_at_end() && tokens.peek() == '"') {
       text = tokens.take().text;
     } else if (!text.empty()) {
       text = text.subspan(1);
     }
+
     const size_t head = draft.pool_size;
     put_number(draft, *key << 16, param_head_size);
     if (!read_value(draft, *key, text)) return false;
     write_u16(&draft.pool[head + 2],
               static_cast<uint32_t>(draft.pool_size - head - param_head_size));
-    sort_in(draft, first, head);
+    insert_sorted(draft, first, head);
   }
   return true;
 }
@@ -168,18 +173,20 @@ bool read_params(Draft& draft, Tokens& tokens) noexcept {
 std::optional<ParamKeys> keys_of(Octets params) noexcept {
   ParamKeys keys;
   Octets mandatory;
-  for (uint32_t least = 0; !params.empty();) {
+  for (uint32_t key_min = 0; !params.empty();) {
     if (params.size() < param_head_size) return {};
     const uint32_t key = read_u16(&params[0]);
     const size_t size = read_u16(&params[2]);
-    if (key < least || param_head_size + size > params.size()) return {};
+    if (key < key_min || param_head_size + size > params.size()) return {};
+
     const Octets value = params.subspan(param_head_size, size);
     if (!is_valid_value(key, value)) return {};
     if (key == key_mandatory) mandatory = value;
     keys.add(key);
-    least = key + 1;
+    key_min = key + 1;
     params = params.subspan(param_head_size + size);
   }
+
   if (!is_valid_mandatory(mandatory, keys)) return {};
   return keys;
 }

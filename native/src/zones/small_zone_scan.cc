@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Text to records. Twin of src/dns/protocol/tokens.ts, and of scan.ts, record.ts and directives.ts in src/dns/zone.
+// The first step of the small zone compiler (small_zone.hh): it splits the text of a zone file into
+// tokens, and reads its entries into records. Twin of src/dns/protocol/tokens.ts, and of scan.ts,
+// record.ts and directives.ts in src/dns/zone.
 #include <cstring>
 
 #include "src/mix.hh"
@@ -16,13 +18,13 @@ using OctetSet = std::array<bool, 256>;
 
 constexpr OctetSet set_of(std::string_view members, bool has_upper_half) noexcept {
   OctetSet set = {};
-  for (const char one : members) set[static_cast<uint8_t>(one)] = true;
+  for (const char member : members) set[static_cast<uint8_t>(member)] = true;
   std::fill(set.begin() + 0x80, set.end(), has_upper_half);
   return set;
 }
 
 constexpr OctetSet ends_token = set_of(" \t\r\n;()\"", false);
-// What has to be looked at in a token.
+// The octets that need special handling inside a token.
 constexpr OctetSet special_in_word = set_of(" \t\r\n;()\"\\", true);
 constexpr OctetSet special_in_quotes = set_of("\n\"\\", true);
 
@@ -33,6 +35,7 @@ bool Tokens::has_token() noexcept {
     const uint8_t octet = peek();
     if (!ends_token[octet] || octet == '"') return true;
     if (octet == '\n' && depth_ == 0) return false;
+
     if (octet == '(') depth_ += 1;
     if (octet == ')') {
       if (depth_ == 0) give_up();
@@ -49,6 +52,7 @@ Token Tokens::take() noexcept {
   const bool is_quoted = peek() == '"';
   const size_t from = at_ + (is_quoted ? 1 : 0);
   const OctetSet& special = is_quoted ? special_in_quotes : special_in_word;
+
   size_t at = from;
   for (; at < text_.size(); at += 1) {
     uint8_t octet = text_[at];
@@ -61,9 +65,11 @@ Token Tokens::take() noexcept {
     }
     if (octet >= 0x80 || octet == '\n') return give_up();
   }
+
   if (is_quoted && at == text_.size()) return give_up();
-  // src/dns/zone/ahead.ts takes it for a directive, also within parentheses.
+  // src/dns/zone/ahead.ts would read this as a directive, even within parentheses.
   if (!is_quoted && depth_ > 0 && text_[from] == '$') return give_up();
+
   at_ = at + (is_quoted ? 1 : 0);
   return {text_.subspan(from, at - from), is_quoted};
 }
@@ -88,7 +94,7 @@ Token Tokens::give_up() noexcept {
 
 namespace {
 
-// What an entry takes from those before it.
+// The scanner's state, with the values that an entry inherits from earlier ones.
 struct Scanner {
   Draft& draft;
   Tokens tokens;
@@ -98,51 +104,54 @@ struct Scanner {
   std::optional<uint32_t> ttl_default = {};
 };
 
-// Adds to what the zone may take at most; false if that is too much (Z3).
-bool has_room(Draft& draft, size_t size) noexcept {
+// Adds `size` and a record's overhead to the zone's size bound; false if it gets too large (Z3).
+bool reserve_room(Draft& draft, size_t size) noexcept {
   draft.size_bound += record_room + size;
   return draft.size_bound <= zone_size_max;
 }
 
 bool add_record(Draft& draft, Record record) noexcept {
-  if (!has_room(draft, record.owner.size() + record.rdata.size())) return false;
+  if (!reserve_room(draft, record.owner.size() + record.rdata.size())) return false;
   record.mixed = mix_hash(record.hash);
   draft.records[draft.record_count] = record;
   draft.record_count += 1;
   return true;
 }
 
-// Lowers the name that was written last.
+// Converts the name at the end of the pool to lower case.
 void lower_last(Draft& draft, Octets name) noexcept {
   for (uint8_t& octet : std::span(draft.pool).subspan(draft.pool_size - name.size(), name.size())) {
     octet = lowered(octet);
   }
 }
 
-bool read_owner(Scanner& s, Octets token) noexcept {
-  Draft& draft = s.draft;
-  const Octets owner = read_name(draft, token, s.origin);
+// Sets the current owner, and adds a placeholder record for each of its ancestors below the apex.
+bool read_owner(Scanner& scanner, Octets token) noexcept {
+  Draft& draft = scanner.draft;
+  const Octets owner = read_name(draft, token, scanner.origin);
   if (owner.empty() || !is_in_zone(draft, owner)) return false;
   lower_last(draft, owner);
+
   const auto hash_of = [&](Octets name) {
     return hash_name(name, draft.apex.size(), draft.apex_hash);
   };
-  s.owner = owner;
-  s.owner_hash = hash_of(owner);
+  scanner.owner = owner;
+  scanner.owner_hash = hash_of(owner);
+
   if (owner.size() == draft.apex.size()) return true;
-  for (Octets above = parent_of(owner); above.size() > draft.apex.size();
-       above = parent_of(above)) {
-    if (!add_record(draft, {hash_of(above), 0, 0, 0, nullptr, above, {}})) return false;
+  for (Octets ancestor = parent_of(owner); ancestor.size() > draft.apex.size();
+       ancestor = parent_of(ancestor)) {
+    if (!add_record(draft, {hash_of(ancestor), 0, 0, 0, nullptr, ancestor, {}})) return false;
   }
   return true;
 }
 
-// What follows the owner.
-bool read_record(Scanner& s) noexcept {
+// Reads the rest of a record after the owner: TTL and class in either order, type and RDATA.
+bool read_record(Scanner& scanner) noexcept {
   std::optional<uint32_t> ttl;
   bool has_class = false;
-  Octets token = s.tokens.take_word();
-  for (; !token.empty(); token = s.tokens.take_word()) {
+  Octets token = scanner.tokens.take_word();
+  for (; !token.empty(); token = scanner.tokens.take_word()) {
     if (is_digit(token[0]) && !ttl) {
       ttl = period_of(token);
       if (!ttl) return false;
@@ -152,39 +161,44 @@ bool read_record(Scanner& s) noexcept {
       break;
     }
   }
-  if (!ttl) ttl = s.ttl_default;
+
+  if (!ttl) ttl = scanner.ttl_default;
   const TypeRow* row = type_of(token);
-  if (row == nullptr || !ttl || *ttl > ttl_max || s.owner.empty()) return false;
-  const Octets rdata = read_rdata(s.draft, *row, s.tokens, s.origin);
-  return !rdata.empty() &&
-         add_record(s.draft, {s.owner_hash, 0, *ttl, row->type, row, s.owner, rdata});
+  if (row == nullptr || !ttl || *ttl > ttl_max || scanner.owner.empty()) return false;
+
+  const Octets rdata = read_rdata(scanner.draft, *row, scanner.tokens, scanner.origin);
+  return !rdata.empty() && add_record(scanner.draft, {scanner.owner_hash, 0, *ttl, row->type, row,
+                                                      scanner.owner, rdata});
 }
 
-bool read_directive(Scanner& s, Octets directive) noexcept {
-  const Octets argument = s.tokens.take_word();
+bool read_directive(Scanner& scanner, Octets directive) noexcept {
+  const Octets argument = scanner.tokens.take_word();
   if (is_word(directive, "$ttl")) {
-    s.ttl_default = period_of(argument);
-    return s.ttl_default.has_value();
+    scanner.ttl_default = period_of(argument);
+    return scanner.ttl_default.has_value();
   }
+
   if (!is_word(directive, "$origin")) return false;
-  s.origin = read_name(s.draft, argument, s.origin);
-  return !s.origin.empty() && has_room(s.draft, s.origin.size());
+  scanner.origin = read_name(scanner.draft, argument, scanner.origin);
+  return !scanner.origin.empty() && reserve_room(scanner.draft, scanner.origin.size());
 }
 
-bool read_entry(Scanner& s) noexcept {
-  const bool has_owner = s.tokens.peek() != ' ' && s.tokens.peek() != '\t';
-  if (!s.tokens.has_token()) return true;
-  if (!has_owner) return read_record(s);
-  const Octets first = s.tokens.take_word();
-  if (!first.empty() && first[0] == '$') return read_directive(s, first);
-  return read_owner(s, first) && read_record(s);
+bool read_entry(Scanner& scanner) noexcept {
+  const bool has_owner = scanner.tokens.peek() != ' ' && scanner.tokens.peek() != '\t';
+  if (!scanner.tokens.has_token()) return true;
+  if (!has_owner) return read_record(scanner);
+
+  const Octets first = scanner.tokens.take_word();
+  if (!first.empty() && first[0] == '$') return read_directive(scanner, first);
+  return read_owner(scanner, first) && read_record(scanner);
 }
 
 bool begins_with(Octets text, std::string_view start) noexcept {
   return text.size() >= start.size() && std::memcmp(text.data(), start.data(), start.size()) == 0;
 }
 
-// The other forms of src/dns/zone/encoding.ts begin with a token that is declined.
+// Whether this may be a plain zone file. The other formats that src/dns/zone/encoding.ts detects
+// begin with a token that is declined anyway.
 bool is_master_text(Octets text) noexcept {
   if (text.empty() || text.size() > text_size_max) return false;
   return std::memchr(text.data(), 0, text.size()) == nullptr && !begins_with(text, ";BIND LOG");
@@ -195,8 +209,10 @@ bool begin_zone(Draft& draft, Octets apex) noexcept {
   draft.pool_size = 0;
   draft.record_count = 0;
   draft.size_bound = zone_room;
+
   draft.apex = read_name(draft, apex, root);
   if (draft.apex.empty()) return false;
+
   lower_last(draft, draft.apex);
   draft.apex_hash = hash_name(draft.apex, root.size(), name_hash_root);
   draft.apex_labels = 0;
@@ -208,11 +224,13 @@ bool begin_zone(Draft& draft, Octets apex) noexcept {
 
 bool scan(Draft& draft, Octets apex, Octets text) noexcept {
   if (!is_master_text(text) || !begin_zone(draft, apex)) return false;
+
   constexpr std::string_view byte_order_mark = "\xef\xbb\xbf";
   if (begins_with(text, byte_order_mark)) text = text.subspan(byte_order_mark.size());
-  Scanner s = {.draft = draft, .tokens = Tokens(text), .origin = draft.apex};
-  while (!s.tokens.is_at_end()) {
-    if (!read_entry(s) || !s.tokens.end_entry()) return false;
+
+  Scanner scanner = {.draft = draft, .tokens = Tokens(text), .origin = draft.apex};
+  while (!scanner.tokens.is_at_end()) {
+    if (!read_entry(scanner) || !scanner.tokens.end_entry()) return false;
   }
   return true;
 }

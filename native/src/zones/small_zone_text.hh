@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The text of a small zone: its tokens, and the fields that they stand for.
+// Internal header of the small zone compiler (small_zone.hh): the tokenizer for zone files, and the
+// functions that parse fields and append their wire form to the pool of the Draft.
 #pragma once
 #include <optional>
 
@@ -9,21 +10,22 @@
 namespace azimuth::small {
 
 struct Token {
-  Octets text;  // Without its quotes, with its escapes.
+  Octets text;  // Without its quotes, but with its escapes unresolved.
   bool is_quoted = false;
 };
 
-// Twin of src/dns/protocol/tokens.ts. What is malformed, or outside of ASCII, ends the text as broken.
+// Twin of src/dns/protocol/tokens.ts. Malformed or non-ASCII input ends the text and marks it as
+// broken, so that the zone is declined.
 class Tokens {
  public:
   explicit Tokens(Octets text) noexcept : text_(text) {}
 
   bool is_at_end() const noexcept { return at_ >= text_.size(); }
-  // The next octet; only if the text is not at its end.
+  // The next octet. The text must not be at its end.
   uint8_t peek() const noexcept { return text_[at_]; }
-  // Passes blanks, comments and parentheses; false at the end of the entry.
+  // Skips blanks, comments and parentheses; false at the end of the entry.
   bool has_token() noexcept;
-  // Only after has_token.
+  // Takes the next token. Call it only after has_token has returned true.
   Token take() noexcept;
   // The next token; empty if there is none, or if it is quoted.
   Octets take_word() noexcept;
@@ -46,13 +48,14 @@ inline bool is_word(Octets token, std::string_view word) noexcept {
   return std::ranges::equal(token, word, [](uint8_t a, char b) { return lowered(a) == b; });
 }
 
+// Parses a decimal number of at most `max`.
 std::optional<uint32_t> number_of(Octets token, uint32_t max) noexcept;
-// Seconds, or numbers with units.
+// Parses a time in seconds, or with units as in 1h30m.
 std::optional<uint32_t> period_of(Octets token) noexcept;
-// Null for all but the usual types.
+// Looks up a mnemonic or TYPEnnn; null for an unsupported type.
 const TypeRow* type_of(Octets token) noexcept;
 
-// Takes what stands in front of the next `separator`, and leaves that.
+// Removes and returns the text before the next `separator`, which stays in `text`.
 inline Octets take_part(Octets& text, uint8_t separator) noexcept {
   const Octets part = {text.begin(), std::ranges::find(text, separator)};
   text = text.subspan(part.size());
@@ -64,7 +67,7 @@ inline void put(Draft& draft, uint32_t octet) noexcept {
   draft.pool_size += 1;
 }
 
-// False if there is no value.
+// Appends a big-endian number of `width` octets. False if there is no value.
 inline bool put_number(Draft& draft, std::optional<uint32_t> value, uint32_t width) noexcept {
   if (!value) return false;
   for (; width > 0; width -= 1) put(draft, *value >> (8 * (width - 1)));
@@ -94,7 +97,7 @@ struct ParamKeys {
   uint32_t bits = 0;
 
   bool has(uint32_t key) const noexcept { return (bits >> key & 1) != 0; }
-  // False if it is there already.
+  // False if the key is already in the set.
   bool add(uint32_t key) noexcept {
     const bool is_new = !has(key);
     bits |= 1u << key;
@@ -102,16 +105,17 @@ struct ParamKeys {
   }
 };
 
-// The keys of parameters in wire form; none if they are malformed, or have an unusual key.
+// Validates parameters in wire form and returns their keys; nothing if they are malformed or have
+// an unsupported key.
 std::optional<ParamKeys> keys_of(Octets params) noexcept;
 
-// These append to the pool, and give false to decline.
+// These append to the pool, and return false to decline.
 bool read_ipv4(Draft& draft, Octets text) noexcept;
 bool read_ipv6(Draft& draft, Octets text) noexcept;
-// All tokens that are left, perhaps none. `keys_of` checks the result.
+// Reads all remaining tokens, if any. `keys_of` validates the result.
 bool read_params(Draft& draft, Tokens& tokens) noexcept;
 
-// These append to the pool, and give what they have written; nothing if it is to be declined.
+// These append to the pool and return the written octets, or an empty span to decline.
 Octets read_name(Draft& draft, Octets token, Octets origin) noexcept;
 Octets read_rdata(Draft& draft, const TypeRow& row, Tokens& tokens, Octets origin) noexcept;
 
