@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Any octets as the records of a transfer: what is taken lies within the message and the room. The kept
-// inputs are compared with the reference by test/parity/record-runs.test.ts.
+// Fuzz target for `read_records`. It reads arbitrary octets as the records of a zone transfer, and
+// checks that the results fit the message and the output buffers. test/parity/record-runs.test.ts
+// compares the saved inputs with the TypeScript reference.
 #include <algorithm>
 #include <cstdlib>
 #include <vector>
@@ -10,7 +11,7 @@
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace azimuth;
-  // Each has exactly its size, so that a sanitizer sees every access beside it.
+  // Each buffer has its exact size, so that a sanitizer sees every access out of bounds.
   const std::vector<uint8_t> message(data, data + size);
   const std::vector<uint8_t> root = {0};
   for (const size_t room : {size / 2, 8 * size}) {

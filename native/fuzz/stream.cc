@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Any octets as a connection to the pump for streams, cut at any places: no octet is lost or repeated
-// (S2 of stream_pump.hh), and the connection leaves nothing behind. The first octet chooses plain
-// frames, a PROXY header or HTTP/2, and whether the client reads. The next three are the sizes of its
-// first pieces.
+// Fuzz target for the stream pump. It sends arbitrary octets over a connection, in pieces of any
+// size. It checks that no octet is lost or repeated (S2 of stream_pump.hh), and that the connection
+// leaks nothing. The first octet chooses plain DNS frames, a PROXY header or HTTP/2, and whether
+// the client reads. The next three are the sizes of the first pieces.
 //
-// HTTP/2 runs without TLS here, and with the nghttp2 of the system. Without that it is left out.
+// HTTP/2 runs without TLS here, using the system's nghttp2. It is skipped if that is missing.
 #include <dlfcn.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -22,6 +22,7 @@ namespace {
 constexpr size_t head_size = 4;
 constexpr Role roles[] = {Role::Tcp, Role::Proxy, Role::Https, Role::Https};
 
+// An HTTP/2 session without encryption.
 struct PlainHttp2 final : Session {
   Http2 http2{"/q"};
   Octets output;
@@ -48,7 +49,7 @@ struct PlainHttp2 final : Session {
   size_t held() const noexcept override { return http2.held(); }
 };
 
-// Unix sockets deliver at once, and need no ports.
+// An echo server on Unix sockets, which deliver at once and need no ports.
 struct Server final : EchoThread {
   struct Name {
     sockaddr_un address = {AF_UNIX, {}};
@@ -57,7 +58,7 @@ struct Server final : EchoThread {
   std::array<Name, std::size(roles)> names;
   bool has_http2 = dlopen("libnghttp2.so.14", RTLD_NOW | RTLD_GLOBAL) != nullptr;
 
-  // With one connection for each client, one that was not uncounted has the next one refused.
+  // Each client may have one connection, so a leaked count makes the pump refuse the next one.
   Server() : EchoThread(subject_of(0).kernel, 1) {
     for (size_t i = 0; i < names.size(); i += 1) {
       const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0);
@@ -71,7 +72,7 @@ struct Server final : EchoThread {
 
   Session* open_session(Role) noexcept override { return new PlainHttp2; }
 
-  // As JavaScript does, it takes the requests that are left.
+  // Rejects the remaining HTTP requests, which JavaScript would take at this point.
   void hand_over(const Handover& handover) noexcept override {
     if (auto* session = static_cast<PlainHttp2*>(handover.session)) {
       const HttpField refusal[] = {{":status", "400"}};
@@ -82,27 +83,31 @@ struct Server final : EchoThread {
       }
       session->shut_down();
     }
-    Handover own = handover;
-    // They belong to the session, which has sealed again.
-    if (own.session != nullptr) own.unsent = {};
-    EchoThread::hand_over(own);
+
+    Handover copy = handover;
+    // The unsent octets belong to the session, and `shut_down` has overwritten them.
+    if (copy.session != nullptr) copy.unsent = {};
+    EchoThread::hand_over(copy);
   }
 };
 
-// Gives what the client, the handover and the socket have had of the stream, in this order.
+// Sends `stream` to the server. Returns the echoed octets, then those in the handover, then those
+// left unread in the socket.
 Octets converse(Server& server, const uint8_t* head, Bytes stream) {
   const auto& [address, address_size] = server.names[head[0] & 3];
   const int fd = socket(AF_UNIX, SOCK_STREAM, 0);
   require(connect(fd, reinterpret_cast<const sockaddr*>(&address), address_size) == 0);
-  Octets seen;
+
+  Octets received;
   for (size_t piece = 1; !stream.empty(); piece += 1) {
-    const size_t most = piece < head_size && head[piece] != 0 ? head[piece] : chunk_max;
-    const size_t size = std::min(most, stream.size());
+    const size_t piece_size_max = piece < head_size && head[piece] != 0 ? head[piece] : chunk_max;
+    const size_t size = std::min(piece_size_max, stream.size());
     if (send(fd, stream.data(), size, MSG_NOSIGNAL) < 0) break;
     stream = stream.subspan(size);
     server.pump->run(0, 0);
-    if ((head[0] & 4) != 0) read_into(seen, fd, MSG_DONTWAIT);
+    if ((head[0] & 4) != 0) read_into(received, fd, MSG_DONTWAIT);
   }
+
   shutdown(fd, SHUT_WR);
   do {
     server.pump->run(0, 0);
@@ -111,12 +116,13 @@ Octets converse(Server& server, const uint8_t* head, Bytes stream) {
     read_into(server.rest, server.handed, 0);
     close(server.handed);
   }
-  read_into(seen, fd, 0);
+
+  read_into(received, fd, 0);
   close(fd);
-  seen.insert(seen.end(), server.rest.begin(), server.rest.end());
+  received.insert(received.end(), server.rest.begin(), server.rest.end());
   server.handed = -1;
   server.rest.clear();
-  return seen;
+  return received;
 }
 
 }  // namespace
@@ -129,21 +135,25 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size <= head_size) return 0;
   const Role role = roles[data[0] & 3];
   if (role == Role::Https && !server.has_http2) return 0;
+
   Bytes stream(data + head_size, std::min<size_t>(size - head_size, chunk_max));
-  const Octets seen = converse(server, data, stream);
+  const Octets received = converse(server, data, stream);
   require(subject_of(0).image.counters[offsetof(Counters, tcp_refused) / sizeof(double)] == 0);
   if (role == Role::Https) return 0;
+
   if (role == Role::Proxy) {
-    // In a memory of its own, so that a read beside it is found.
+    // A separate copy, so that a sanitizer sees a read out of bounds.
     const size_t first_size =
         data[1] == 0 ? stream.size() : std::min<size_t>(data[1], stream.size());
     const Octets first(stream.data(), stream.data() + first_size);
     Address client;
     stream = stream.subspan(read_proxy_header(first, client));
   }
-  require(seen.size() <= stream.size() && std::equal(seen.begin(), seen.end(), stream.begin()));
-  // Only a last frame that never became whole is dropped.
-  const Bytes lost = stream.subspan(seen.size());
+
+  require(received.size() <= stream.size() &&
+          std::equal(received.begin(), received.end(), stream.begin()));
+  // Only an incomplete last frame is dropped.
+  const Bytes lost = stream.subspan(received.size());
   require(lost.size() < 2 || read_u16(lost.data()) > lost.size() - 2);
   return 0;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the fuzzers ask of: the golden images, a kernel over each, and what every answer must have.
+// Shared by the fuzz targets: the golden images (tables that are checked in for tests), a kernel
+// for each, and the checks that every response must pass.
 #pragma once
 #include <algorithm>
 #include <cstdlib>
@@ -18,6 +19,7 @@ inline void require(bool condition) {
   if (!condition) std::abort();
 }
 
+// A golden image with a kernel that answers from it.
 struct Subject {
   Image image;
   Kernel kernel;
@@ -35,6 +37,7 @@ struct Subject {
     require(sound(open_image(opening(), image.root, plan_rows())));
     overload[offsetof(OverloadHead, has_priority) / 4] = 1;
     image.tell_all(static_cast<uint32_t>(SettingsFlag::ExtendedErrors));
+
     for (uint32_t place = 0; place < image.table.size() / segment_align; place += 1) {
       if ((seen[place / 64] >> place % 64 & 1) == 0) continue;
       const Table table{image.table.data()};
@@ -46,7 +49,7 @@ struct Subject {
   uint32_t plan_rows() const { return static_cast<uint32_t>(image.cursors.size()); }
 };
 
-// The golden images, by the low bits of a fuzzer's first octet.
+// Returns the golden image that the low bits of a fuzzer's first octet choose.
 inline Subject& subject_of(uint8_t choice) {
   static Subject zones("/zones.bin");
   static Subject shards("/shards.bin");
@@ -58,7 +61,7 @@ inline Subject& subject_of(uint8_t choice) {
   return *all[choice & 7];
 }
 
-// Where the name at `at` of a message ends; 0 if it does not, or points forward.
+// Returns the offset after the name at `at`, or 0 if the name is malformed or points forward.
 inline size_t name_end(std::span<const uint8_t> message, size_t at) {
   for (size_t here = at; here < message.size(); here += 1u + message[here]) {
     const uint32_t length = message[here];
@@ -72,8 +75,8 @@ inline size_t name_end(std::span<const uint8_t> message, size_t at) {
   return 0;
 }
 
-// True if the header's counts lead from the question to exactly the end.
-inline bool walks(std::span<const uint8_t> message) {
+// True if the message holds exactly the records that its header counts.
+inline bool is_well_formed(std::span<const uint8_t> message) {
   if (message.size() < header_size) return false;
   size_t at = header_size;
   if (read_u16(&message[4]) == 1) {
@@ -81,6 +84,7 @@ inline bool walks(std::span<const uint8_t> message) {
     if (at == 0 || at + 4 > message.size()) return false;
     at += 4;
   }
+
   uint32_t records = read_u16(&message[6]) + read_u16(&message[8]) + read_u16(&message[10]);
   for (; records > 0; records -= 1) {
     const size_t fixed = name_end(message, at);
@@ -91,7 +95,7 @@ inline bool walks(std::span<const uint8_t> message) {
   return at == message.size();
 }
 
-// Who asks, and how.
+// The client of a query, and its transport.
 struct Asker {
   uint8_t client[16] = {};
   uint8_t family = 4;
@@ -99,37 +103,41 @@ struct Asker {
   uint32_t random = 0;
 };
 
-// Puts a request to the kernel of a subject, and looks at what every answer has.
-inline void ask(Subject& subject, OneSlot& one, const Asker& asker,
+// Sends a request to the subject's kernel, and checks what must hold for every response.
+inline void ask(Subject& subject, OneSlot& buffer, const Asker& asker,
                 std::span<const uint8_t> request) {
-  PacketSlot& slot = one.slot();
+  PacketSlot& slot = buffer.slot();
   std::copy_n(asker.client, sizeof slot.client, slot.client);
   slot.family = asker.family;
   slot.transport = asker.transport;
   slot.random = asker.random;
-  one.put(request);
-  // No network is regular, and no fuzzer guesses a cookie.
+  buffer.put(request);
+
+  // Triage admits nothing: no network is a regular client, and no fuzzer guesses a cookie.
   subject.triage.begin_round();
   require(!subject.triage.admit(slot));
-  answer_batch(subject.kernel, subject.image.root, one.slab(), 0, one.slab().size(), 1);
+
+  answer_batch(subject.kernel, subject.image.root, buffer.slab(), 0, buffer.slab().size(), 1);
   require(slot.size_out <= slot.room);
   if (slot.size_out == 0) return;
-  const std::span<const uint8_t> message(one.message(), slot.size_out);
-  require(walks(message));
+
+  const std::span<const uint8_t> message(buffer.message(), slot.size_out);
+  require(is_well_formed(message));
   require(message[0] == request[0] && message[1] == request[1] && (message[2] & 0x80) != 0);
   if (asker.transport == 0) {
     require(message.size() <= std::max<size_t>(subject.kernel.answer_size_max, 512));
   }
 }
 
-// A slot of the least room or of the largest, so that an octet too many is one beside the memory.
+// Returns a slot with the smallest or the largest buffer. An overrun by one octet leaves its
+// allocation, so a sanitizer sees it.
 inline OneSlot& slot_of(bool large) {
   static OneSlot least(udp_plain_size_max);
   static OneSlot most(udp_size_max);
   return large ? most : least;
 }
 
-// A question without EDNS; `labels` may be cut short by what a name may have.
+// Builds a query without EDNS.
 inline std::vector<uint8_t> compose(std::span<const uint8_t> name, uint32_t type) {
   std::vector<uint8_t> packet = {0x12, 0x34, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0};
   packet.insert(packet.end(), name.begin(), name.end());
@@ -138,7 +146,7 @@ inline std::vector<uint8_t> compose(std::span<const uint8_t> name, uint32_t type
   return packet;
 }
 
-// The same with EDNS and DO.
+// Builds a query with EDNS and the DO bit.
 inline std::vector<uint8_t> compose_secure(std::span<const uint8_t> name, uint32_t type) {
   std::vector<uint8_t> packet = compose(name, type);
   const uint8_t opt[] = {0, 0, 41, 16, 0, 0, 0, 0x80, 0, 0, 0};

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Any octets as the text of a small zone: it is declined, or its segments are sound. The kept inputs are
-// compared with the reference by test/parity/small-zones.test.ts.
+// Fuzz target for the compiler of small zones. Arbitrary octets as zone text are either declined or
+// compiled to valid segments. test/parity/small-zones.test.ts compares the saved inputs with the
+// TypeScript reference.
 #include <cstdlib>
 #include <vector>
 
@@ -9,7 +10,7 @@
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace azimuth;
-  // A copy of exactly that size, so that a sanitizer sees every read beside it.
+  // A copy of exactly that size, so that a sanitizer sees every read out of bounds.
   const std::vector<uint8_t> text(data, data + size);
   static small::Draft draft;
   for (const std::string_view name : {"example.org.", "."}) {
