@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/serving/answer/codes.ts: numbers of the protocol that the kernel branches on.
+// DNS protocol numbers that the kernel uses: RCODEs, classes and types. Twin:
+// src/serving/answer/codes.ts.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +20,7 @@ constexpr uint32_t rcode_badcookie = 7;
 
 constexpr uint32_t class_in = 1;
 constexpr uint32_t class_chaos = 3;
-// QCLASS `*`: we have one class, so it is that; but not "authoritative" (RFC 1035 §6.2).
+// QCLASS `*` is answered as IN, our only class, but without the AA bit (RFC 1035 §6.2).
 constexpr uint32_t class_any = 255;
 
 constexpr uint32_t type_a = 1;
@@ -42,7 +43,8 @@ constexpr uint32_t type_axfr = 252;
 constexpr uint32_t type_any = 255;
 constexpr uint32_t type_reflect = 65453;
 
-// The data of REFLECT: its modes, then the bits of its types.
+// Values in the data of REFLECT, our private type that answers with the client's address: first its
+// modes, then one bit for each type that it answers.
 constexpr uint32_t reflect_client = 1;
 constexpr uint32_t reflect_resolver = 2;
 constexpr uint32_t reflect_subnet = 3;

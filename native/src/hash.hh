@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The hash of names, as the table's builder took it: label by label from the root inwards.
+// The hash of domain names in the table: FNV-1a, label by label, starting at the root.
 //
-// Why it is so, and what it promises, stands in src/base/common/hash.ts, the twin of this file. The
-// results are part of the table format: a difference of one bit finds nothing.
+// The twin src/base/common/hash.ts explains the design. The results are part of the table format,
+// so both must agree in every bit.
 #pragma once
 #include <cstdint>
 #include <span>
@@ -12,7 +12,7 @@
 
 namespace azimuth {
 
-// Extends the hash of a parent by one lower-case label in front of it, its length octet first.
+// Extends the hash of a parent name by one lower-case label. The label's length is hashed first.
 constexpr uint32_t hash_label(uint32_t parent, std::span<const uint8_t> label) noexcept {
   uint32_t hash = (parent ^ static_cast<uint32_t>(label.size())) * fnv_prime;
   for (const uint8_t octet : label) hash = (hash ^ octet) * fnv_prime;

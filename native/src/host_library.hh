@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Finds functions of the libraries that Node.js has in it, such as OpenSSL.
+// Looks up functions of the libraries that are built into Node.js, such as OpenSSL.
 //
 // The addon is built without their headers, and is loaded by other versions of Node.js than the one
 // that built it. So each function is declared where it is used and looked up by name. If one is
@@ -12,6 +12,7 @@ namespace azimuth {
 
 // Base of a table of functions, each a member such as `int (*open)(int) = find("open")`.
 struct HostLibrary {
+  // The address of a function, which converts to any function pointer type.
   struct Found {
     void* address;
     template <typename Function>
@@ -26,6 +27,7 @@ struct HostLibrary {
     return {address};
   }
 
+  // False if any function was not found.
   bool is_whole = true;
 };
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The numbers of hash.hh, for those who cannot have the C++ library: the program at XDP.
+// Hash constants and the mixing function. They are separate from hash.hh because the XDP program
+// needs them and cannot include the C++ library.
 #pragma once
 #include <cstdint>
 

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Places in overload memory (src/base/layout/overload.ts), for the pump and for the program at XDP, which
-// cannot have the C++ library. Twin: src/runtime/dataplane/overload.ts.
+// Offsets and hashes for overload memory (src/base/layout/overload.ts). It holds a Bloom filter of
+// the regular client networks, which have priority in an overload, and one ring of query samples
+// per reader. Both the pump and the XDP program use this header, so it avoids the C++ library.
+// Twin: src/runtime/dataplane/overload.ts.
 #pragma once
 #include <cstdint>
 
@@ -20,7 +22,7 @@ constexpr uint32_t ring_at(uint32_t reader) noexcept {
 
 constexpr uint32_t overload_size = ring_at(workers_max);
 
-// From the start of its ring.
+// Returns the offset of sample number `count` from the start of its ring.
 constexpr uint32_t sample_at(uint32_t count) noexcept {
   return uint32_t{sizeof(SampleRing)} + count % samples_max * uint32_t{sizeof(QuerySample)};
 }
@@ -29,13 +31,14 @@ constexpr uint32_t sample_at(uint32_t count) noexcept {
 // the control thread.
 constexpr uint32_t sample_step(uint64_t ns) noexcept { return static_cast<uint32_t>(ns >> 21); }
 
-// As in a QuerySample. Resolvers send from pools of addresses, so a /24 or /48 counts as one client.
+// A client network, as stored in a QuerySample. Resolvers send from pools of addresses, so a /24 or
+// /48 counts as one client.
 struct Network {
   uint32_t high;
   uint32_t low;
 };
 
-// `address` has the first 64 bits; those of IPv4 are in its upper half.
+// `address` holds the first 64 bits of the address. An IPv4 address is in its upper half.
 constexpr Network network_of(uint32_t family, uint64_t address) noexcept {
   const auto high = static_cast<uint32_t>(address >> 32);
   if (family == 4) return {high & 0xffffff00, 4};
@@ -58,7 +61,7 @@ constexpr bool is_in_filter(uint32_t word, uint32_t hash) noexcept {
          0;
 }
 
-// From the third and fourth octet of an answer: neither TC nor an RCODE.
+// True if a response has neither TC nor an error RCODE. Takes the header's third and fourth octets.
 constexpr bool is_noerror(uint32_t flags, uint32_t code) noexcept {
   return ((flags & 0x02) | (code & 0x0f)) == 0;
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Times in shared memory, for the kernel and the program at XDP. They have 32 bits and wrap, so they
-// have no operators: only their own functions calculate. Twin: src/base/common/wrapping.ts.
+// Timestamps in shared memory, for the kernel and the XDP program. They have 32 bits and wrap
+// around, so the types have no operators, and only their methods do arithmetic. Twin:
+// src/base/common/wrapping.ts.
 #pragma once
 #include <cstdint>
 
@@ -12,7 +13,7 @@ class WrappedMicros {
   WrappedMicros() = default;
   constexpr explicit WrappedMicros(uint32_t word) noexcept : word_(word) {}
 
-  // Until the time in a stored word; negative if it has passed.
+  // Microseconds until the time in a stored word; negative if it has passed.
   constexpr int32_t until(uint32_t word) const noexcept {
     return static_cast<int32_t>(word - word_);
   }
