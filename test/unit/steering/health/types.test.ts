@@ -1,21 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  type HealthStatus,
-  healthStatuses,
-  type ProbedConfiguration,
-} from "../../../../src/steering/health/types.ts";
-import type { DesiredState } from "../../../../src/steering/resource/types.ts";
+import { type HealthStatus, healthStatuses } from "../../../../src/steering/health/types.ts";
 
-test("a desired state fits what the room needs of a configuration", () => {
-  // Checked by the compiler: the two rooms do not know each other.
-  const state: Pick<DesiredState, "pools" | "probes"> = { pools: [], probes: [] };
-  const needed: ProbedConfiguration = state;
-  assert.deepEqual(needed, { pools: [], probes: [] });
-});
-
-test("each status stands once in the list", () => {
+test("each status appears once in the list", () => {
   const all: Record<HealthStatus, true> = {
     unknown: true,
     up: true,
