@@ -22,7 +22,9 @@ const press = (page: Page, name: string) =>
   view(page).getByRole("button", { name, exact: true }).click();
 const tokens = { grafana: { role: "read", sha256: hash("sha256", "read-secret") } };
 
-test("the view Activity", { skip: skipBrowser }, async (t) => {
+test("the Activity view lists events, the audit log and undoable changes", {
+  skip: skipBrowser,
+}, async (t) => {
   const cdn = await startCdn(t, (given) => ({
     ...given,
     node: { ...given.node, apiAccess: { tokens } },
@@ -57,7 +59,7 @@ test("the view Activity", { skip: skipBrowser }, async (t) => {
     await assertSoundEverywhere(page);
   });
 
-  await t.test("filters are in the address", async () => {
+  await t.test("filters are kept in the URL", async () => {
     await press(page, "Problems only");
     await sees(view(page), /^(?![\s\S]*POP lhr)[\s\S]*down\s+POP gru/);
     await press(page, "All");
@@ -69,7 +71,7 @@ test("the view Activity", { skip: skipBrowser }, async (t) => {
     await sees(view(page), /No change matches/);
   });
 
-  await t.test("the audit log", () => auditLog(page, cdn));
+  await t.test("the audit log can be paged, filtered and searched", () => auditLog(page, cdn));
 
   await t.test("a deleted zone is restored under Undo", async () => {
     const [path, audit] = ["/api/v1/zones/gone.example", page.url()];
@@ -88,7 +90,7 @@ test("the view Activity", { skip: skipBrowser }, async (t) => {
     await page.goto(audit);
   });
 
-  await t.test("a token that only reads gets no audit log", async () => {
+  await t.test("a read-only token cannot see the audit log", async () => {
     await page.setExtraHTTPHeaders({ authorization: "Bearer read-secret" });
     await page.reload();
     await sees(view(page), /Your token may not read the audit log/);
@@ -96,6 +98,7 @@ test("the view Activity", { skip: skipBrowser }, async (t) => {
   });
 });
 
+/** Checks that the audit log view groups, pages, filters and searches its entries. */
 async function auditLog(page: Page, cdn: Cdn): Promise<void> {
   const old = Array.from({ length: 260 }, (_, i) => {
     const about = { who: i === 0 ? "first" : "ci", from: "192.0.2.9", status: 200, detail: "" };

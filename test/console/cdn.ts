@@ -158,6 +158,7 @@ const QUESTIONS = [
 const TICK_MS = 100;
 const REPORT_MS = 5000;
 
+/** Sends queries from many countries, and reports the load that the answers give each machine. */
 export function startClients(
   site: Pick<Site, "atEnd">,
   server: Pick<TestDaemon, "v4" | "api">,

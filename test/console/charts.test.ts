@@ -16,7 +16,9 @@ async function placeIn(chart, part: number): Promise<[number, number]> {
   return [x + part * width, y + height / 2];
 }
 
-test("charts of a day, and the busiest names", { skip: skipBrowser }, async (t) => {
+test("the console charts a day of traffic and lists the busiest names", {
+  skip: skipBrowser,
+}, async (t) => {
   const cdn = await startCdn(t, undefined, { hasPast: true });
   const page = await openConsole(cdn.site, `${cdn.url}/#/overview`, { hasTouch: true });
   const [queries, pops] = ["Queries per second", "Steered answers by POP"].map((name) =>
@@ -24,7 +26,7 @@ test("charts of a day, and the busiest names", { skip: skipBrowser }, async (t) 
   );
   const traffic = page.getByRole("region", { name: "Traffic" });
 
-  await t.test("the span is kept in the address", async () => {
+  await t.test("the time span is kept in the URL", async () => {
     await sees(traffic, /averaged over 10 s/);
     await sees(page, /No queries in the last minute/);
     await traffic.getByRole("button", { name: "Day" }).click();
@@ -44,7 +46,7 @@ test("charts of a day, and the busiest names", { skip: skipBrowser }, async (t) 
     await page.mouse.move(0, 0);
   });
 
-  await t.test("keys and a finger do the same", async () => {
+  await t.test("the keyboard and touch also show values and events", async () => {
     await pops.getByRole("slider").press("Home");
     const first = await spoken(pops);
     await page.keyboard.press("ArrowRight");
@@ -69,7 +71,7 @@ test("charts of a day, and the busiest names", { skip: skipBrowser }, async (t) 
     assert.match(await spoken(pops), /fra/);
   });
 
-  await t.test("the lines follow a change of the scheme", async () => {
+  await t.test("the lines are redrawn when the colour scheme changes", async () => {
     const hasColour = (rgb: string) =>
       queries.locator("canvas").evaluate((canvas, wanted) => {
         const { data } = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height);
@@ -95,7 +97,7 @@ test("charts of a day, and the busiest names", { skip: skipBrowser }, async (t) 
     });
   });
 
-  await t.test("the busiest zones and names lead to their views", async () => {
+  await t.test("the busiest zones and names link to their views", async () => {
     await ask(cdn.v4, "<b>&%.example.net.", "CAA");
     await sees(page.getByRole("list", { name: "Names" }), /<b>&%\.example\.net/);
     await sees(page.getByRole("list", { name: "Networks of resolvers" }), /127\.0\.0\.0\/24/);

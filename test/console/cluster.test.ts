@@ -30,7 +30,9 @@ async function confirm(page: Page, button: string, reason?: string): Promise<voi
   await dialog.getByRole("button", { name: button, exact: true }).click();
 }
 
-test("a cluster of three with a follower", { skip: skipBrowser }, async (t) => {
+test("the Cluster view shows and operates three servers and a follower", {
+  skip: skipBrowser,
+}, async (t) => {
   const cluster = await startCluster(t);
   await cluster.apply(filesOf(1, 25), "first configuration");
   await cluster.apply(filesOf(1, 26), NASTY);
@@ -162,6 +164,7 @@ async function abortLate(page: Page, cluster: Cluster): Promise<void> {
   await cluster.untilShare("192.0.2.4", 50, 50);
 }
 
+/** Checks the revision history and its diffs, then rolls back while another revision is applied. */
 async function rollBack(page: Page, cluster: Cluster): Promise<void> {
   const path = "/api/v1/zones/example.org/records/mail.example.org/A";
   const put = await httpRequest(cluster.url("ns1") + path, "PUT", undefined, {
@@ -259,7 +262,7 @@ async function loseServers(page: Page, cluster: Cluster): Promise<void> {
   await assertSoundEverywhere(page);
 }
 
-test("with an etcd: a rollback, a guard that fails, and no etcd", {
+test("with etcd, the Cluster view handles a rollback, a failed guard and an etcd outage", {
   skip: skipUnlessLong || skipBrowser || skipEtcd,
 }, async (t) => {
   const etcd = await startEtcd(t);
@@ -301,7 +304,9 @@ test("with an etcd: a rollback, a guard that fails, and no etcd", {
   await assertSoundEverywhere(page);
 });
 
-test("a single server shows itself, and reloads", { skip: skipBrowser }, async (t) => {
+test("a single server is shown in the Cluster view and can be reloaded", {
+  skip: skipBrowser,
+}, async (t) => {
   const site = createSite(t, { zones: { "example.org": { file: "a.zone" } } });
   site.write("a.zone", zoneText(1));
   const server = await startTestDaemon(site);

@@ -37,39 +37,45 @@ function withMore(given): Sections {
   };
 }
 
-test("explain", { skip: skipBrowser }, async (t) => {
+test("the Explain view shows why a client gets its answer", { skip: skipBrowser }, async (t) => {
   const cdn = await startCdn(t, withMore);
   await cdn.report("gru", "down");
   const page = await openConsole(cdn.site, `${cdn.url}/#/overview?policy=www`);
-  await t.test("from the first screen a person finds why a country goes to a far POP", async () => {
-    await page.getByRole("region", { name: "Clients", exact: true }).getByText("Brazil").click();
-    await sees(
-      verdictOf(page),
-      /^Brazil goes to iad, 7,200 km away, because gru is down: 3 of 3 endpoints failed \(.*connection timed out\)\.$/,
-    );
-    await sees(
-      page.getByRole("table", { name: /^POPs in the order/ }),
-      /gru\s+down[\s\S]*iad\s+serves/,
-    );
-    await sees(
-      page.getByRole("region", { name: "Reply" }),
-      /www\.example\.org\.\s.*192\.0\.2\.4[123]/,
-    );
-    assert.equal(
-      new URL(page.url()).hash,
-      "#/steering/explain?region=SA%2FBR&name=www.example.org",
-    );
-    assert.equal(await fieldOf(page, "Client").inputValue(), "Brazil");
-    await assertSoundEverywhere(page);
-  });
-  await t.test("it takes a country, an address or a subnet, and errors are at their field", () =>
-    ask(page),
+  await t.test(
+    "a user can find out from the first screen why a country goes to a distant POP",
+    async () => {
+      await page.getByRole("region", { name: "Clients", exact: true }).getByText("Brazil").click();
+      await sees(
+        verdictOf(page),
+        /^Brazil goes to iad, 7,200 km away, because gru is down: 3 of 3 endpoints failed \(.*connection timed out\)\.$/,
+      );
+      await sees(
+        page.getByRole("table", { name: /^POPs in the order/ }),
+        /gru\s+down[\s\S]*iad\s+serves/,
+      );
+      await sees(
+        page.getByRole("region", { name: "Reply" }),
+        /www\.example\.org\.\s.*192\.0\.2\.4[123]/,
+      );
+      assert.equal(
+        new URL(page.url()).hash,
+        "#/steering/explain?region=SA%2FBR&name=www.example.org",
+      );
+      assert.equal(await fieldOf(page, "Client").inputValue(), "Brazil");
+      await assertSoundEverywhere(page);
+    },
+  );
+  await t.test(
+    "the form takes a country, an address or a subnet, and shows errors at their field",
+    () => ask(page),
   );
   await t.test("a drain, a slow start and the order of pools are named as reasons", () =>
     reasons(page, cdn),
   );
-  await t.test("shares, an ALIAS, hints, and names that are not steered", () => others(page, cdn));
-  await t.test("it says all that the command says", () => compare(page));
+  await t.test("shares, an ALIAS, hints and unsteered names are explained", () =>
+    others(page, cdn),
+  );
+  await t.test("the view shows everything that the explain command prints", () => compare(page));
 });
 
 async function ask(page: Page): Promise<void> {

@@ -13,7 +13,7 @@ const LATENCIES = {
   DE: { fra: 12, lhr: 25 },
 };
 
-test("the map shows the gain, and the slow regions", { skip: skipBrowser }, async (t) => {
+test("the map shows the latency gain and the slow regions", { skip: skipBrowser }, async (t) => {
   const cdn = await startCdn(t, (sections) => {
     sections.policies.www.learn = "on";
     return sections;

@@ -65,21 +65,25 @@ function withToken(sections: Sections): Sections {
   return { ...sections, pops, node: { ...sections.node, apiAccess } };
 }
 
-test("the overview", { skip: skipBrowser }, async (t) => {
+test("the Overview shows the state of the CDN on a map", { skip: skipBrowser }, async (t) => {
   const cdn = await startCdn(t, withToken);
   const clients = cdn.startClients(100);
   await until("the policies have traffic", async () =>
     (await cdn.api("/api/v1/policies")).body.every(({ queriesPerSecond }) => queriesPerSecond > 0),
   );
   const page = await openConsole(cdn.site, `${cdn.url}/#/overview`);
-  await t.test("a calm CDN: figures, the busiest policy, and a name for each POP", () =>
+  await t.test("a healthy CDN shows its figures, its busiest policy and the name of each POP", () =>
     calm(page),
   );
-  await t.test("a person chooses a policy and a POP, and shares the address", () => choose(page));
+  await t.test("the chosen policy and POP are kept in a URL that can be shared", () =>
+    choose(page),
+  );
   await t.test("the map moves by keyboard, mouse and touch", () => move(page));
-  await t.test("trouble comes first, and is told without colour", () => incident(page, cdn));
-  await t.test("a token that may only read is offered no change", () => read(page, cdn));
-  await t.test("a POP that sends clients away is full in Steering too", async () => {
+  await t.test("troubles are listed first and are recognisable without colour", () =>
+    incident(page, cdn),
+  );
+  await t.test("a read-only token is offered no changes", () => read(page, cdn));
+  await t.test("a POP that sheds clients is also shown as full in the Steering view", async () => {
     clients.crowds["US"] = 3;
     await page.goto(`${cdn.url}/#/steering/pops`);
     await sees(tableOf(page, "POPs"), /iad\s+full/);
@@ -87,7 +91,7 @@ test("the overview", { skip: skipBrowser }, async (t) => {
     await sees(tableOf(page, "POPs"), /iad\s+full/);
   });
   clients.perSecond = 0;
-  await t.test("sixty POPs have names; hundreds share marks, but no dead one", () =>
+  await t.test("sixty POPs are labelled; hundreds are grouped into marks, except dead ones", () =>
     crowd(page, cdn),
   );
   await t.test("a server without POPs has figures and traffic", async () => {
@@ -157,6 +161,7 @@ async function choose(page: Page): Promise<void> {
   await page.getByRole("searchbox", { name: "Find a country or region" }).fill("");
 }
 
+/** Checks that the map zooms by wheel, pinch and keyboard, and that it can be dragged. */
 async function move(page: Page): Promise<void> {
   const apart = async () => (await boxOf(page, /^waw/)).x - (await boxOf(page, /^cloud/)).x;
   const fitted = await apart();
@@ -209,6 +214,7 @@ async function move(page: Page): Promise<void> {
   await page.keyboard.press("Space");
 }
 
+/** Fails some endpoints and drains a POP, then checks how the tables and the map show it. */
 async function incident(page: Page, cdn: Cdn): Promise<void> {
   const link = tableOf(page, "POPs").getByRole("link", { name: "iad" });
   await link.focus();

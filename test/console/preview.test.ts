@@ -46,6 +46,7 @@ function createDriver(cdn: Cdn, page: Page) {
 
 type Driver = ReturnType<typeof createDriver>;
 
+/** Previews a drain, applies it and undoes it, checking the DNS answers on the way. */
 async function drainAndUndo({ page, dialog, submit, field, ...does }: Driver) {
   await does.open("pops/lhr", "Drain POP lhr");
   await sees(
@@ -216,7 +217,9 @@ async function failToSave({ cdn, ...does }: Driver) {
   await sees(does.messages, /POP waw is drained\. It could not be saved/);
 }
 
-test("drains and forced states in the console", { skip: skipBrowser }, async (t) => {
+test("the console previews and applies drains and forced states", {
+  skip: skipBrowser,
+}, async (t) => {
   const cdn = await startCdn(t);
   cdn.startClients(100);
   const driver = createDriver(cdn, await openConsole(cdn.site, cdn.url));

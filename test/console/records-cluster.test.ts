@@ -8,7 +8,7 @@ import { createRecordCluster } from "../support/cluster/record-cluster.ts";
 import { until } from "../support/daemon.ts";
 import { freePort } from "../support/ports.ts";
 
-test("a follower only reads, and a change names a dead server", {
+test("a follower's console is read-only, and a change reports a dead server", {
   skip: skipBrowser,
 }, async (t) => {
   const ports = { one: await freePort(), edge: await freePort() };
@@ -52,7 +52,7 @@ test("a follower only reads, and a change names a dead server", {
   assert.equal(await addressAt("two", "app"), "192.0.2.3");
 });
 
-test("a change that one server cannot serve says so, and can be undone", {
+test("a change that one server cannot serve is reported and can be undone", {
   skip: skipBrowser,
 }, async (t) => {
   const address = `127.0.0.1:${await freePort()}`;

@@ -218,6 +218,7 @@ async function addEachType({ button, open, send, dig, ttl, server }: Hands) {
   await until("it is undone", async () => / hostmaster\S+ \d+ 7200 /.test(await soa()));
 }
 
+/** Submits invalid records and checks that each error appears at its field. */
 async function meetErrors({ page, button, open, fill, field, errorAt, dig }: Hands) {
   await open("example.org");
   await button("Add record").click();
@@ -290,6 +291,7 @@ async function changeAndUndo({ page, button, open, send, form, messages, dig, tt
   await assertSoundEverywhere(page);
 }
 
+/** Edits a record while another client changes it, and checks the ways to resolve the conflict. */
 async function meetConflict({
   page,
   button,
@@ -432,7 +434,9 @@ async function readOnly({ page, button, open, send, fill, field, errorAt, table,
   assert.deepEqual(await dig("_acme-challenge", "TXT"), ['"new"']);
 }
 
-test("records in the console", { skip: skipBrowser }, async (t) => {
+test("records can be read, edited and restored in the console", {
+  skip: skipBrowser,
+}, async (t) => {
   const first = createSite(t, {
     zones: { "copy.test": { file: "zone", allowTransfer: ["127.0.0.1"] } },
   });

@@ -13,7 +13,9 @@ import {
 import { startTestDaemon, until } from "../support/daemon.ts";
 import { cdnSections, startCdn } from "./cdn.ts";
 
-test("each view has its address, and the navigation stays", { skip: skipBrowser }, async (t) => {
+test("each view has its own URL, and the navigation stays visible", {
+  skip: skipBrowser,
+}, async (t) => {
   const cdn = await startCdn(t);
   const page = await openConsole(cdn.site, cdn.url);
   for (const title of ["Overview", "Steering", "Zones", "Cluster", "Activity"]) {
@@ -29,7 +31,7 @@ test("each view has its address, and the navigation stays", { skip: skipBrowser 
   await sees(page.locator("h1"), /^No such view$/);
 });
 
-test("a keyboard reaches the views, and a hidden page asks nothing", {
+test("the views are reachable by keyboard, and a hidden page sends no requests", {
   skip: skipBrowser,
 }, async (t) => {
   const cdn = await startCdn(t);
@@ -61,7 +63,7 @@ test("a keyboard reaches the views, and a hidden page asks nothing", {
   });
 });
 
-test("it says when the server is gone, and reconnects with the focus", {
+test("the console reports an unreachable server, then reconnects and keeps the focus", {
   skip: skipBrowser,
 }, async (t) => {
   const cdn = await startCdn(t);

@@ -28,6 +28,7 @@ const SHOP = { role: "operate", rights: [{ zones: ["example.net"] }] };
 /** Two hosts of one site. `openConsole` takes a name that begins with localhost for the server's own. */
 const [CONSOLE_HOST, SIBLING_HOST] = ["localhost.example.test", "wiki.example.test"];
 
+/** Starts an OpenID provider, a server that uses it, and a browser on the console. */
 async function startWorld(t: TestContext) {
   const site = createSite(t, {});
   const port = await freePort();
@@ -119,32 +120,37 @@ async function assertRefused({ page, listSessions }: World, reason: RegExp, befo
   assert.deepEqual(await listSessions(), before);
 }
 
-test("sign-in by OpenID Connect", { skip: skipBrowser || skipTls }, async (t) => {
+test("users sign in to the console by OpenID Connect", {
+  skip: skipBrowser || skipTls,
+}, async (t) => {
   const world = await startWorld(t);
   const { page, provider, url, verb, listSessions } = world;
 
-  await t.test("the server starts without its provider, says so, and takes tokens", async () => {
-    await sees(page.locator("h1"), /^Sign in to Azimuth$/);
-    await assertSound(page);
-    await press(page, "Sign in with your account");
-    await assertRefused(
-      world,
-      /provider at https:.* is unreachable: the connection was refused/,
-      [],
-    );
-    await assertSound(page);
+  await t.test(
+    "the server starts without its provider, reports that, and accepts tokens",
+    async () => {
+      await sees(page.locator("h1"), /^Sign in to Azimuth$/);
+      await assertSound(page);
+      await press(page, "Sign in with your account");
+      await assertRefused(
+        world,
+        /provider at https:.* is unreachable: the connection was refused/,
+        [],
+      );
+      await assertSound(page);
 
-    const httpCredentials = { username: "", password: TOKEN };
-    const browser = page.context().browser()!;
-    const other = await browser.newPage({ httpCredentials, ignoreHTTPSErrors: true });
-    await other.goto(`${url}#/zones`);
-    await press(other, "Use a token");
-    await sees(other, /token ops, role admin/);
-    await other.close();
-    await provider.start();
-  });
+      const httpCredentials = { username: "", password: TOKEN };
+      const browser = page.context().browser()!;
+      const other = await browser.newPage({ httpCredentials, ignoreHTTPSErrors: true });
+      await other.goto(`${url}#/zones`);
+      await press(other, "Use a token");
+      await sees(other, /token ops, role admin/);
+      await other.close();
+      await provider.start();
+    },
+  );
 
-  await t.test("a user returns to the view, and the logs name her", async () => {
+  await t.test("after sign-in a user returns to the view, and the logs name the user", async () => {
     await world.signIn("alice", "#/activity/audit");
     await sees(page, /user alice@example\.org, role admin.*Sign in with the role admin/s);
     assert.equal(page.url(), `${url}#/activity/audit`);
@@ -184,7 +190,7 @@ test("sign-in by OpenID Connect", { skip: skipBrowser || skipTls }, async (t) =>
     await other.close();
   });
 
-  await t.test("an open session outlasts the provider", async () => {
+  await t.test("an open session survives an outage of the provider", async () => {
     await provider.stop();
     assert.equal(await send(page, "POST", "/api/v1/reload"), 200);
     assert.equal(await statusAt(world.port, bearer(TOKEN)), 200);
@@ -241,21 +247,28 @@ test("sign-in by OpenID Connect", { skip: skipBrowser || skipTls }, async (t) =>
     }
   });
 
-  await t.test("the provider's reply counts only in the browser that asked for it", async () => {
-    const before = await listSessions();
-    await world.begin();
-    await page.getByLabel("User").waitFor();
-    await page.context().clearCookies({ domain: CONSOLE_HOST });
-    await logIn(page, "alice");
-    await assertRefused(world, /did not begin in this browser/, before);
+  await t.test(
+    "the provider's reply is accepted only in the browser that began the sign-in",
+    async () => {
+      const before = await listSessions();
+      await world.begin();
+      await page.getByLabel("User").waitFor();
+      await page.context().clearCookies({ domain: CONSOLE_HOST });
+      await logIn(page, "alice");
+      await assertRefused(world, /did not begin in this browser/, before);
 
-    await world.begin();
-    await page.getByLabel("User").waitFor();
-    await page.goto(`${url}sign-in/callback?code=a&state=b`);
-    await assertRefused(world, /not belong to the last sign-in that began in this browser/, before);
-  });
+      await world.begin();
+      await page.getByLabel("User").waitFor();
+      await page.goto(`${url}sign-in/callback?code=a&state=b`);
+      await assertRefused(
+        world,
+        /not belong to the last sign-in that began in this browser/,
+        before,
+      );
+    },
+  );
 
-  await t.test("a wrong client secret and a wrong issuer are named", async () => {
+  await t.test("a wrong client secret and a wrong issuer are reported", async () => {
     const before = await listSessions();
     world.site.replace("oidc.secret", "outdated");
     await world.signIn("alice");
@@ -268,7 +281,7 @@ test("sign-in by OpenID Connect", { skip: skipBrowser || skipTls }, async (t) =>
     await world.reconfigure();
   });
 
-  await t.test("a rotated key counts at once, and so do groups in the ID token", async () => {
+  await t.test("a rotated key is accepted at once, and so are groups in the ID token", async () => {
     await world.signIn("bob");
     await sees(page, /user bob@example\.org/);
     provider.rotateKey();
@@ -298,7 +311,7 @@ test("sign-in by OpenID Connect", { skip: skipBrowser || skipTls }, async (t) =>
     await sees(page, /Your session has ended/);
   });
 
-  await t.test("a session expires on the server, whatever the browser keeps", async () => {
+  await t.test("a session expires on the server even if the browser keeps its cookie", async () => {
     await world.signIn("alice");
     await sees(page, /user alice/);
     await world.reconfigure({ sessionSecs: 1 });

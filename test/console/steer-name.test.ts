@@ -27,7 +27,7 @@ import {
 
 const NAME = "www.example.org";
 
-test("an empty console leads to a steered name", { skip: skipBrowser }, async (t) => {
+test("a user gets from an empty console to a steered name", { skip: skipBrowser }, async (t) => {
   const tokens = { ada: { role: "admin", sha256: hash("sha256", "admin-secret") } };
   const site = createSite(t, { node: { apiAccess: { tokens } }, zones: {} });
   const server = await startTestDaemon(site);
@@ -59,19 +59,22 @@ test("an empty console leads to a steered name", { skip: skipBrowser }, async (t
   const written = async (path: string) =>
     (await server.api(`/api/v1/resources/${path}`)).body.value;
 
-  await t.test("it offers an import, and says that probes need the role admin", async () => {
-    await sees(page, /This server has no zones yet/);
-    await look("empty");
-    await click("Import a zone");
-    await sees(dialog, /zone file/);
-    await click("Close");
-    await click("Steer a name");
-    await sees(dialog, /Probes need the role admin.*Sign in as admin/);
-    await page.setExtraHTTPHeaders({ authorization: "Bearer admin-secret" });
-    await page.reload();
-  });
+  await t.test(
+    "the empty console offers an import, and explains that probes need the admin role",
+    async () => {
+      await sees(page, /This server has no zones yet/);
+      await look("empty");
+      await click("Import a zone");
+      await sees(dialog, /zone file/);
+      await click("Close");
+      await click("Steer a name");
+      await sees(dialog, /Probes need the role admin.*Sign in as admin/);
+      await page.setExtraHTTPHeaders({ authorization: "Bearer admin-secret" });
+      await page.reload();
+    },
+  );
 
-  await t.test("errors stand at their fields", async () => {
+  await t.test("errors appear at their fields", async () => {
     await click("Steer a name");
     await send({
       Name: NAME,
@@ -89,33 +92,36 @@ test("an empty console leads to a steered name", { skip: skipBrowser }, async (t
     await look("errors", assertSoundEverywhere);
   });
 
-  await t.test("the zone is made on the way, and the map shows who goes where", async () => {
-    await send({ "Place 1": "Frankfurt", "Place 2": "IAD", "Path to probe": probe });
-    assert.equal(await field("Zone").inputValue(), "example.org");
-    await field("Sign it with DNSSEC").check();
-    await look("zone");
-    await send({ "Name servers": "ns.invalid, ns1.example.org" }, "Create zone and preview");
-    await sees(page.getByRole("log"), /Warning: ns1\.example\.org\. has neither A nor AAAA/);
-    await sees(
-      dialog.getByRole("table", { name: "Clients" }),
-      /Europe\s+frankfurt\s+North America\s+iad/,
-    );
-    const fillOf = (code: string) =>
-      dialog.locator(`[data-country=${code}]`).evaluate((land) => getComputedStyle(land).fill);
-    assert.equal(await dialog.locator("[data-country=MX]").getAttribute("data-pop"), "iad");
-    assert.equal(await fillOf("DE"), await fillOf("FR"));
-    assert.notEqual(await fillOf("DE"), await fillOf("MX"));
-    await look("preview", assertSoundEverywhere);
-    await sees(dialog, /2 trial probes passed/);
-    assert.deepEqual([await answers(), frankfurt.last().endsWith(" /health")], [[], true]);
-    await apply();
-    // The endpoint whose first probe returns sooner has all clients until the other one is up.
-    await serves(FRANKFURT, WASHINGTON);
-    const keys = await keysOf(server.v4, "example.org.");
-    assert.equal(validate(await askSigned(server.v4, `${NAME}.`, "A"), keys), null);
-    await sees(page, /POPs up\s+2\s+of 2/);
-    await look("steered");
-  });
+  await t.test(
+    "the zone is created along with the name, and the map shows where clients go",
+    async () => {
+      await send({ "Place 1": "Frankfurt", "Place 2": "IAD", "Path to probe": probe });
+      assert.equal(await field("Zone").inputValue(), "example.org");
+      await field("Sign it with DNSSEC").check();
+      await look("zone");
+      await send({ "Name servers": "ns.invalid, ns1.example.org" }, "Create zone and preview");
+      await sees(page.getByRole("log"), /Warning: ns1\.example\.org\. has neither A nor AAAA/);
+      await sees(
+        dialog.getByRole("table", { name: "Clients" }),
+        /Europe\s+frankfurt\s+North America\s+iad/,
+      );
+      const fillOf = (code: string) =>
+        dialog.locator(`[data-country=${code}]`).evaluate((land) => getComputedStyle(land).fill);
+      assert.equal(await dialog.locator("[data-country=MX]").getAttribute("data-pop"), "iad");
+      assert.equal(await fillOf("DE"), await fillOf("FR"));
+      assert.notEqual(await fillOf("DE"), await fillOf("MX"));
+      await look("preview", assertSoundEverywhere);
+      await sees(dialog, /2 trial probes passed/);
+      assert.deepEqual([await answers(), frankfurt.last().endsWith(" /health")], [[], true]);
+      await apply();
+      // The endpoint whose first probe returns sooner has all clients until the other one is up.
+      await serves(FRANKFURT, WASHINGTON);
+      const keys = await keysOf(server.v4, "example.org.");
+      assert.equal(validate(await askSigned(server.v4, `${NAME}.`, "A"), keys), null);
+      await sees(page, /POPs up\s+2\s+of 2/);
+      await look("steered");
+    },
+  );
 
   await t.test("a name that is steered already is refused without advice on commands", async () => {
     await page.goto(`${url}/#/zones/example.org/steered`);
@@ -125,29 +131,32 @@ test("an empty console leads to a steered name", { skip: skipBrowser }, async (t
     await click("Cancel");
   });
 
-  await t.test("a name with records needs consent, and Undo brings them back", async () => {
-    const records = "/api/v1/zones/example.org/records/old.example.org";
-    await server.api(`${records}/AAAA`, "PUT", { ttl: 60, data: ["2001:db8::1"] });
-    await page.goto(`${url}/#/zones/example.org/steered`);
-    await click("Steer a name");
-    await click("Add address");
-    // Without a probe nothing is sent to the address that is located.
-    await send({
-      Name: "old",
-      "Address 1": "141.1.1.1",
-      "Address 3": WASHINGTON,
-      "Place 3": "iad",
-    });
-    await sees(dialog, /no IPv6 address[\s\S]*deleted: old.*AAAA[\s\S]*Germany\s+proposed/);
-    await look("replace");
-    await field("Make the change although names lose addresses").check();
-    await apply();
-    assert.deepEqual(await answers("old.example.org"), ["141.1.1.1", WASHINGTON]);
-    const message = page.locator(".message", { hasText: "old.example.org is steered" });
-    await message.getByRole("button", { name: "Undo" }).click();
-    await message.waitFor({ state: "hidden" });
-    assert.deepEqual(await ask(server.v4, "old.example.org.", "AAAA"), ["2001:db8::1"]);
-  });
+  await t.test(
+    "steering a name that has records needs confirmation, and Undo restores them",
+    async () => {
+      const records = "/api/v1/zones/example.org/records/old.example.org";
+      await server.api(`${records}/AAAA`, "PUT", { ttl: 60, data: ["2001:db8::1"] });
+      await page.goto(`${url}/#/zones/example.org/steered`);
+      await click("Steer a name");
+      await click("Add address");
+      // Without a probe nothing is sent to the address that is located.
+      await send({
+        Name: "old",
+        "Address 1": "141.1.1.1",
+        "Address 3": WASHINGTON,
+        "Place 3": "iad",
+      });
+      await sees(dialog, /no IPv6 address[\s\S]*deleted: old.*AAAA[\s\S]*Germany\s+proposed/);
+      await look("replace");
+      await field("Make the change although names lose addresses").check();
+      await apply();
+      assert.deepEqual(await answers("old.example.org"), ["141.1.1.1", WASHINGTON]);
+      const message = page.locator(".message", { hasText: "old.example.org is steered" });
+      await message.getByRole("button", { name: "Undo" }).click();
+      await message.waitFor({ state: "hidden" });
+      assert.deepEqual(await ask(server.v4, "old.example.org.", "AAAA"), ["2001:db8::1"]);
+    },
+  );
 
   await t.test("a rule by region has a form", async () => {
     const value = { endpoints: { one: { pop: "iad", v4: "127.0.0.13" } } };

@@ -62,6 +62,7 @@ function toolsOf(cdn: Cdn, page: Page) {
 }
 type Tools = ReturnType<typeof toolsOf>;
 
+/** Checks the lists and pages of the Steering view while a POP is down and an endpoint drains. */
 async function lists({ cdn, page, open, table, button }: Tools): Promise<void> {
   await cdn.report("gru", "down");
   await cdn.api(
@@ -173,6 +174,7 @@ async function changeAndUndo(tools: Tools): Promise<void> {
   assert.equal((await written("policies/www")).source, "file");
 }
 
+/** Edits a policy while another client changes it, and checks that both changes are kept. */
 async function conflict(tools: Tools): Promise<void> {
   const { cdn, page, dialog, open, button, field, confirm, table, written } = tools;
   await open("/policies/mixed");
@@ -210,6 +212,7 @@ async function conflict(tools: Tools): Promise<void> {
   assert.equal((await written("policies/mixed")).source, "file");
 }
 
+/** Creates a POP, a pool and an endpoint, then checks deletion, undo and a refused deletion. */
 async function createAndDelete(tools: Tools): Promise<void> {
   const { page, dialog, open, button, field, confirm, written } = tools;
   const submit = async (values: Record<string, string>) => {
@@ -279,6 +282,7 @@ async function forceAndReset(tools: Tools): Promise<void> {
   assert.equal((await written("endpoints/www/syd3")).source, "file");
 }
 
+/** Creates, edits and deletes a probe and a map as YAML text. */
 async function probesAndMaps(tools: Tools): Promise<void> {
   const { page, dialog, open, button, field, confirm, written } = tools;
   await open("/pools");
@@ -326,19 +330,24 @@ async function readOnly({ page, open, button }: Tools): Promise<void> {
   }
 }
 
-test("the view Steering", { skip: skipBrowser }, async (t) => {
+test("the Steering view shows and changes steering resources", { skip: skipBrowser }, async (t) => {
   const cdn = await startWorld(t);
   const tools = toolsOf(cdn, await openConsole(cdn.site, `${cdn.url}/#/steering`));
-  await t.test("lists and pages have trouble first", () => lists(tools));
-  await t.test("sources and ALIAS targets; a held list is accepted", () => sources(tools));
-  await t.test("a policy is changed after a preview, and that is undone", () =>
+  await t.test("lists and pages show troubled items first", () => lists(tools));
+  await t.test("sources and ALIAS targets are shown, and a held list can be accepted", () =>
+    sources(tools),
+  );
+  await t.test("a policy is changed after a preview, and the change can be undone", () =>
     changeAndUndo(tools),
   );
-  await t.test("a conflict loses neither change, nor a key of the text", () => conflict(tools));
+  await t.test("an edit conflict keeps both changes and all keys that were edited as YAML", () =>
+    conflict(tools),
+  );
   await t.test("POPs, pools and endpoints are created and deleted", () => createAndDelete(tools));
-  await t.test("a loss of addresses needs consent; the files come back", () =>
-    forceAndReset(tools),
+  await t.test(
+    "a loss of addresses needs confirmation, and a reset restores the state of the files",
+    () => forceAndReset(tools),
   );
   await t.test("probes and maps are edited as text", () => probesAndMaps(tools));
-  await t.test("a reader is offered no change", () => readOnly(tools));
+  await t.test("a read-only user is offered no changes", () => readOnly(tools));
 });

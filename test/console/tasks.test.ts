@@ -127,15 +127,18 @@ test("the console does each routine task in one dialog", { skip: skipBrowser }, 
     assert.deepEqual(await listIds("pops"), ["frankfurt", "iad"]);
   });
 
-  await t.test("a name is removed with what only it used, and Undo brings all back", async () => {
-    await page.goto(`${url}/#/zones/example.org/steered`);
-    await click("Remove api.example.org");
-    await click("Also its unshared resources");
-    await sees(dialog, /Deleted with it: policy api.example.org, pool api.example.org/);
-    await look("prune");
-    await confirm("Delete");
-    assert.deepEqual(await listIds("pools"), ["www.example.org"]);
-    await undo("api.example.org. is deleted");
-    await serves("api", GERMAN, FRANKFURT);
-  });
+  await t.test(
+    "removing a name also removes the resources that only it used, and Undo restores them",
+    async () => {
+      await page.goto(`${url}/#/zones/example.org/steered`);
+      await click("Remove api.example.org");
+      await click("Also its unshared resources");
+      await sees(dialog, /Deleted with it: policy api.example.org, pool api.example.org/);
+      await look("prune");
+      await confirm("Delete");
+      assert.deepEqual(await listIds("pools"), ["www.example.org"]);
+      await undo("api.example.org. is deleted");
+      await serves("api", GERMAN, FRANKFURT);
+    },
+  );
 });

@@ -33,19 +33,19 @@ async function listen(page: Page): Promise<() => Promise<string[]>> {
   return () => page.evaluate("said");
 }
 
-test("troubles above every view", { skip: skipBrowser }, async (t) => {
+test("a banner above every view shows the troubles", { skip: skipBrowser }, async (t) => {
   const cdn = await startCdn(t);
   cdn.startClients(100);
   const page = await openConsole(cdn.site, `${cdn.url}/#/activity`);
   const said = await listen(page);
 
-  await t.test("calm is one line", async () => {
+  await t.test("without troubles the banner is a single line", async () => {
     await sees(banner(page), /^No troubles\s+ns1 is ready · version [\d.]+ · updated [^\n]+$/);
     assert.match(await icon(page), /^data:image\/svg\+xml,.*#1e8e4f/);
     await assertSoundEverywhere(page);
   });
 
-  await t.test("a drain is a notice, and no alert", async () => {
+  await t.test("a drain is shown as a notice, not as an alert", async () => {
     await cdn.api(`/api/v1/forced/drain?subject=syd&reason=${encodeURIComponent(NASTY)}`, "POST");
     await sees(banner(page), /No troubles\s+POP syd is drained\s+since \d\d:\d\d \(/);
     await banner(page).getByRole("button", { name: "Details" }).click();
@@ -57,7 +57,7 @@ test("troubles above every view", { skip: skipBrowser }, async (t) => {
     assert.deepEqual(await said(), []);
   });
 
-  await t.test("a dead POP names its clients, and is announced once", async () => {
+  await t.test("a dead POP is announced once, with its affected clients", async () => {
     await until(
       "traffic is known",
       async () => (await cdn.api("/api/v1/policies")).body[0].queriesPerSecond > 0,
@@ -85,9 +85,11 @@ test("troubles above every view", { skip: skipBrowser }, async (t) => {
     assert.equal(all.filter((one) => /Warning: POP nrt/.test(one)).length, 1, all.join());
   });
 
-  await t.test("48 of 49 endpoints are one trouble", () => nearlyAllDown(page, cdn));
+  await t.test("an outage of 48 of 49 endpoints is shown as one trouble", () =>
+    nearlyAllDown(page, cdn),
+  );
 
-  await t.test("without an answer nothing is green", async () => {
+  await t.test("the banner shows nothing as healthy while the server is unreachable", async () => {
     await cdn.stop();
     await sees(banner(page), /^The list of troubles cannot be loaded\. The server does not answer/);
     assert.doesNotMatch(await banner(page).textContent(), /is ready|ns1 answers/);
@@ -95,7 +97,7 @@ test("troubles above every view", { skip: skipBrowser }, async (t) => {
     await assertSoundEverywhere(page);
   });
 
-  await t.test("after a restart it knows again, and Activity shows the restart", async () => {
+  await t.test("after a restart the banner recovers, and Activity shows the restart", async () => {
     const text = readFileSync(cdn.site.configFile, "utf8");
     cdn.site.replace("azimuth.yaml", text.replace(/api: .*/, `api: ${new URL(cdn.url).host}`));
     await startTestDaemon(cdn.site);

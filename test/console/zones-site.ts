@@ -9,6 +9,7 @@ import { cdnFiles, cdnSections } from "./cdn.ts";
 
 const CUSTOMERS = Array.from({ length: 60 }, (_, i) => `customer${100 + i}.test`);
 
+/** Starts a primary and a server with zones of every kind, three of them in trouble. */
 export async function startZones(t: TestContext) {
   const resolver = await startAliasResolver(t, { "cdn.test.": ["198.51.100.1"] });
   const open = { file: "zone", allowTransfer: ["127.0.0.1"] };

@@ -20,6 +20,7 @@ import { EXPORTS } from "../support/migration/exports.ts";
 import { noDig } from "../support/page.ts";
 import { startZones } from "./zones-site.ts";
 
+/** Returns helpers that operate the Zones view and query the server. */
 function createHands(page: Page, server: Awaited<ReturnType<typeof startZones>>) {
   const dialog = page.getByRole("dialog");
   const button = (name: string) => page.getByRole("button", { name, exact: true });
@@ -166,6 +167,7 @@ async function secondary({ page, main, server, open, click, send, wrongField, di
   await assertSoundEverywhere(page);
 }
 
+/** Imports pasted and uploaded zone files, and checks the previews, errors and answers. */
 async function importFiles(hands: Hands) {
   const { page, main, dialog, server, open, click, send, field, choose, dig } = hands;
   const begin = () => open("").then(() => click("Import"));
@@ -320,6 +322,7 @@ async function signing({ page, main, dialog, server, open, click, send, create, 
   assert.equal((await server.api("/api/v1/zones/slow.test/dnssec")).body.phase, "signing");
 }
 
+/** Checks the settings page of a zone: writing to the file, edits, a conflict and deletion. */
 async function settings(hands: Hands) {
   const { page, main, dialog, server, open, click, send, field, wrongField } = hands;
   const path = "/api/v1/zones/set.test";
@@ -404,7 +407,9 @@ async function rights({ page, main, open, create }: Hands) {
   assert.ok(!(await offers("", /example|customer/)).includes("New zone"));
 }
 
-test("zones in the console", { skip: skipBrowser || noDig }, async (t) => {
+test("zones can be viewed and managed in the console", {
+  skip: skipBrowser || noDig,
+}, async (t) => {
   const server = await startZones(t);
   const hands = createHands(await openConsole(server.site, server.url), server);
   const steps = {
