@@ -198,6 +198,7 @@ function policies({ shape }: World, { ttl }: Config): object {
   };
 }
 
+/** Builds the `zones` section of the configuration for a world. */
 function zones(world: World, config: Config): object {
   const { shape } = world;
   const notify = ["secondary", "steady"];
@@ -255,6 +256,7 @@ function zones(world: World, config: Config): object {
 /** In the state folder, whose disk has the troubles. */
 export const databaseFile = ({ state }: Server): string => join(state, "country.mmdb");
 
+/** Builds the `node` section of one server's configuration. */
 export function nodeSection(world: World, server: Server): string {
   const { shape, folder } = world;
   const { name, host } = server;

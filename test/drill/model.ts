@@ -126,6 +126,7 @@ export interface Model {
   readonly outside: OutsideModel;
 }
 
+/** Creates the model of a world in its initial state. */
 export function createModel(ttl: number): Model {
   const roles = { "one.example": "file", "two.example": "secondary" } as const;
   const config = { version: 1, calmVersion: 1, addressing: 0, hasStandby: false, ttl, roles };

@@ -33,6 +33,7 @@ const OPCODE_NOTIFY = 4 << 11;
 const REFUSED = 5;
 const NXDOMAIN = 3;
 
+/** Starts a mock name server on UDP and TCP that can be made slow, silent or dead. */
 export function startPeer(address: string): Peer {
   const peer: Peer = {
     mode: "well",

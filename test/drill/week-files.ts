@@ -64,6 +64,7 @@ export function writeTexts(folder: string, texts: Record<string, string>): strin
   return join(folder, Object.keys(texts).at(-1)!);
 }
 
+/** Writes the operator's zone files and configuration into the checkout folder. */
 export function writeCheckout(world: World, files: Files, serial: number): string {
   const zone = (...lines: string[]) => zoneText(files.ttl, serial, ...lines);
   const pool = (addresses: object) => ({ endpoints: { f1: { pop: "fra", ...addresses } } });

@@ -53,6 +53,7 @@ const SERVERS_MS = 4000;
 const SECONDARY_MS = 15_000;
 const QUESTIONS = Object.keys(FIRST).filter((one) => !one.endsWith("AXFR"));
 
+/** Sets up a cluster, runs the steps of the week in order, and reports each broken claim. */
 export async function playWeek(
   world: World,
   work: Work,
