@@ -61,7 +61,9 @@ const questions = [
 
 const LARGE = { edns: { udpSize: 1232 } };
 
-test("answers are as small as the smallest of four others", { skip }, async (t) => {
+test("answers are no larger than the smallest of NSD, Knot, BIND and PowerDNS", {
+  skip,
+}, async (t) => {
   const { addon } = nativeForTests();
   const input = { seed: 1, zones, addon };
   await withServers(

@@ -16,7 +16,7 @@ import {
   startRouter,
 } from "../support/peers/bgp.ts";
 
-test("the route goes with a drain, a reload of BIRD and a killed server, and returns", {
+test("the route is withdrawn on a drain, a BIRD reload or a killed server, and then returns", {
   skip: bgpReason(),
 }, async (t) => {
   const net = createNet(t);

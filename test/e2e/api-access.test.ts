@@ -61,7 +61,9 @@ test("on a loopback address TLS and plain HTTP work without a password", { skip 
   assert.equal((await curl("--request", "POST", `${plain}/api/v1/stop`)).status, 403);
 });
 
-test("elsewhere each role may do its part, with a token", { skip }, async (t) => {
+test("on other addresses a token is needed, and grants the rights of its role", {
+  skip,
+}, async (t) => {
   const tokens = {
     grafana: { role: "read", sha256: hash("read-secret") },
     site: { role: "report", sha256: hash("report-secret") },
@@ -152,7 +154,7 @@ test("a request that cannot be served is refused before it is read", { skip }, a
   assert.notEqual((await curl(`${url}/metrics`)).code, 0, "an unknown certificate is not trusted");
 });
 
-test("a client certificate has the role of its name", { skip }, async (t) => {
+test("a client certificate gets the role that is configured for its name", { skip }, async (t) => {
   const site = createSite(t, {});
   const authority = newAuthority(site.folder);
   const other = newAuthority(site.folder, "Other CA").issue("ops.example.org");
@@ -205,7 +207,7 @@ test("a client certificate has the role of its name", { skip }, async (t) => {
   assert.ok(!readFileSync(started.site.path("api.key"), "utf8").includes("EC PARAMETERS"));
 });
 
-test("the command line asks a server on another machine", { skip }, async (t) => {
+test("the command line can query a server on another machine", { skip }, async (t) => {
   const tokens = { ops: { role: "operate", file: "ops.token" } };
   const { site, url } = await startOpen(t, { tokens }, { "ops.token": "ops-secret\n" });
   const remote = ["--server", url, "--token-file", "ops.token", "--ca", "state/api.crt"];

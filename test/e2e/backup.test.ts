@@ -74,7 +74,7 @@ test("after a restore the server and its secondary serve the backup, with higher
   assert.equal(await serialOf("example.net"), "3");
 });
 
-test("a restored server starts while one of its addresses is elsewhere", async (t) => {
+test("a restored server starts although one of its addresses is unavailable", async (t) => {
   const zones = { "example.org": { file: "org" } };
   const site = createSite(t, { zones });
   site.write("org", zoneText(7, "www A 192.0.2.10"));

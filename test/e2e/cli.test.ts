@@ -66,7 +66,7 @@ test("a server is queried by the command line and controlled by signals", async 
   assert.equal(again.code, 0, again.err);
   const told = ["explain", "www.example.org", "A", "--client", "44.1.2.3", "--json"];
 
-  await t.test("explain, from the server and offline", async () => {
+  await t.test("explain works against the server and offline", async () => {
     const live = await run("explain", "www.example.org", "A", "--client", "44.1.2.3");
     assert.equal(live.code, 0, live.err);
     for (const word of ["world", "NA/US", "web/iad1", "web/fra1", "198.51.100.1", "picked"]) {
@@ -83,14 +83,17 @@ test("a server is queried by the command line and controlled by signals", async 
     assert.equal((await verb("explain", "no..name", "A")).code, 2);
   });
 
-  await t.test("status, zones and endpoints", async () => {
-    assert.equal((await run("status")).code, 0);
-    const zones = await run("zones", "--json");
-    assert.equal(JSON.parse(zones.out)[0].zone, "example.org.");
-    assert.equal((await run("endpoints")).code, 0);
-  });
+  await t.test(
+    "the commands status, zones and endpoints show the state of the server",
+    async () => {
+      assert.equal((await run("status")).code, 0);
+      const zones = await run("zones", "--json");
+      assert.equal(JSON.parse(zones.out)[0].zone, "example.org.");
+      assert.equal((await run("endpoints")).code, 0);
+    },
+  );
 
-  await t.test("SIGHUP takes up what changed", async () => {
+  await t.test("SIGHUP reloads changed files", async () => {
     site.replace("example.org.zone", zoneText(2, "a A 192.0.2.11"));
     server.child.kill("SIGHUP");
     await until("the new record is served", async () => {
@@ -106,14 +109,14 @@ test("a server is queried by the command line and controlled by signals", async 
     assert.equal((await verb("reload")).code, 0);
   });
 
-  await t.test("the state folder belongs to one server", async () => {
+  await t.test("a second server cannot use the same state folder", async () => {
     const second = await run("serve", site.configFile);
     assert.equal(second.code, 1);
     assert.match(second.err, /another server uses the state folder .*: process \d+/);
     assert.equal((await httpRequest(`${server.url}/healthz`)).status, 200);
   });
 
-  await t.test("a port in use is named, and the exit code is 1", async () => {
+  await t.test("a port in use is reported, and the exit code is 1", async () => {
     const other = createSite(t, SECTIONS);
     const taken = { ...SECTIONS, zones: {}, policies: {}, maps: {}, pools: {}, pops: {} };
     const refused = async (node: object, wanted: RegExp): Promise<void> => {
@@ -143,7 +146,7 @@ test("a server is queried by the command line and controlled by signals", async 
     await refused({ listen: [`[::1]:${udpPort}`] }, new RegExp(`\\[::1\\]:${udpPort} \\(UDP\\)`));
   });
 
-  await t.test("stop ends it as SIGTERM does, over the control socket alone", async () => {
+  await t.test("stop ends the server as SIGTERM does, using only the control socket", async () => {
     const refused = await httpRequest(`${server.url}/api/v1/stop`, "POST");
     assert.equal(refused.status, 403);
     const { pid } = (await httpRequest(`${server.url}/api/v1/status`)).body;

@@ -17,7 +17,7 @@ import { runVerb } from "../support/verbs.ts";
 const PORTS: Readonly<Record<string, number>> = { ns1: 5331, ns2: 5332, ns3: 5333 };
 const NAME = "www.example.org.";
 
-test("a cluster takes changes and answers clients while its leader is killed", {
+test("a cluster accepts changes and answers clients while its leader is killed", {
   skip: await portInUse([...Object.values(PORTS), 5341, 5342, 5343]),
 }, async (t) => {
   const { child, said, ended } = runScript("example:cluster");

@@ -79,7 +79,7 @@ function hasShortTurns(): boolean {
 
 for (const kernel of ["native", "ts"]) {
   for (const pump of ["native", "dgram"]) {
-    test(`kernel ${kernel} and pump ${pump}`, { skip }, async (t) => {
+    test(`the server answers with kernel ${kernel} and pump ${pump}`, { skip }, async (t) => {
       const { server, runs } = await serve(t, { kernel, pump });
       assert.equal(runs, `${kernel} ${pump}`);
       for (const at of [server.v4, server.v6]) {
@@ -100,7 +100,7 @@ for (const kernel of ["native", "ts"]) {
   }
 }
 
-test("every option of the sockets serves, edits included", { skip }, async (t) => {
+test("the server answers and serves edits with every socket option", { skip }, async (t) => {
   const udp = { pin: true, spread: "program", spinMicros: 50, bufferKiB: 256 };
   for (const given of [udp, { ...udp, spread: "incoming-cpu", bufferKiB: 0, spinMicros: 0 }]) {
     const { site, server } = await serve(t, { udp: given, pump: "native", workers: 2 });
@@ -128,7 +128,7 @@ test("the environment wins over the configuration", { skip }, async (t) => {
   assert.equal(runs, "ts dgram");
 });
 
-test("an addon of another layout is refused and logged once, and TypeScript serves", async (t) => {
+test("an addon with another layout is refused and logged once, and the TypeScript kernel answers", async (t) => {
   const site = createSite(t, {
     ...ZONES,
     node: { kernel: "native", workers: 2, log: { level: "info" }, listen: ["127.0.0.1:0"] },
@@ -155,7 +155,7 @@ test("an addon of another layout is refused and logged once, and TypeScript serv
   assert.equal(told?.length, 1);
 });
 
-test("with keepPriorities the control thread has the priority of those that answer", async (t) => {
+test("with keepPriorities the control thread has the same priority as the answering threads", async (t) => {
   await serve(t, { keepPriorities: true });
   const threads = readThreads();
   assert.equal(threads.get("control").nice, threads.get("udp-0").nice);

@@ -23,7 +23,7 @@ test("dnssec: on is all that a zone needs", async (t) => {
   assert.match(out, /^state +signing$[\s\S]*^ {2}nothing yet/m);
 });
 
-test("a zone of the API is signed when the reply to that setting comes", async (t) => {
+test("a zone created by API is already signed when the request to sign it returns", async (t) => {
   const site = createSite(t, { zones: {} });
   const server = await startTestDaemon(site);
   const added = await runVerb(

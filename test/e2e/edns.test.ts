@@ -41,7 +41,7 @@ const cookieOf = (message: Message): Uint8Array =>
 
 for (const kernel of ["ts", "native"] as const) {
   const skip = kernel === "native" ? noNative : false;
-  test(`dig and kdig read what kernel ${kernel} tells`, { skip }, async (t) => {
+  test(`dig and kdig parse the EDNS replies of kernel ${kernel}`, { skip }, async (t) => {
     const options = {
       kernel,
       pump: kernel === "ts" ? "dgram" : "native",
@@ -51,7 +51,7 @@ for (const kernel of ["ts", "native"] as const) {
     site.write("example.org.zone", zoneText(7));
     const { v4, v6, api } = await startTestDaemon(site);
     const soa = ["example.org", "SOA"];
-    await t.test("NSID, cookie, keepalive", async () => {
+    await t.test("replies carry NSID, a cookie and TCP keepalive", async () => {
       for (const at of [v4, v6]) {
         const text = await told("dig", at, ...soa, "+nsid", "+cookie", "+keepalive", "+tcp");
         assert.match(text, /NSID: .*\("ns1\.test"\)/);
@@ -59,50 +59,59 @@ for (const kernel of ["ts", "native"] as const) {
         assert.match(text, /TCP[ -]KEEPALIVE: 10\.0 secs/i);
       }
     });
-    await t.test("zone version, expire, agent domain, extended error", async () => {
-      const text = await told("dig", v4, ...soa, "+ednsopt=19", "+expire");
-      assert.match(text, /OPT=19: 02 00 00 00 00 07/);
-      assert.match(text, /EXPIRE: 1209600/);
-      assert.match(text, /OPT=18: 02 65 72 07 65 78 61 6d 70 6c 65 00/);
-      assert.match(await told("dig", v4, "example.net", "A"), /EDE: 20 \(Not Authoritative\)/);
-      assert.match(await told("kdig", v4, "example.net", "A", "+edns"), /EDE: 20 \(Not Auth/);
-    });
-    await t.test("the thread and the table that an answer is from", async () => {
-      const identity = { nsid: "ns1-w{worker}-r{revision}" };
-      site.configure({ ...ZONE, node: node({ ...options, identity }) });
-      assert.equal((await api("/api/v1/reload", "POST")).status, 200);
-      const { revision } = (await api("/api/v1/status")).body as { revision: number };
-      const udp = await told("dig", v4, ...soa, "+nsid", "+notcp");
-      assert.match(udp, new RegExp(`NSID: .*\\("ns1-w[0-9]-r${revision}"\\)`));
-      // Threads for streams come behind those for datagrams.
-      const tcp = await told("dig", v4, ...soa, "+nsid", "+tcp");
-      assert.match(tcp, new RegExp(`NSID: .*\\("ns1-w[1-9]-r${revision}"\\)`));
-      // The digest of the table, as the status tells it: two servers that know the same say the same.
-      const { digest } = (await api("/api/v1/status")).body as { digest: string };
-      const octets = `02 f6 ${digest.slice(0, 16).replace(/..(?=.)/g, "$& ")}`;
-      assert.match(await told("dig", v4, ...soa, "+ednsopt=19"), new RegExp(`OPT=19: ${octets}`));
-    });
-    await t.test("class CH", async () => {
+    await t.test(
+      "replies carry zone version, expire, agent domain and extended errors",
+      async () => {
+        const text = await told("dig", v4, ...soa, "+ednsopt=19", "+expire");
+        assert.match(text, /OPT=19: 02 00 00 00 00 07/);
+        assert.match(text, /EXPIRE: 1209600/);
+        assert.match(text, /OPT=18: 02 65 72 07 65 78 61 6d 70 6c 65 00/);
+        assert.match(await told("dig", v4, "example.net", "A"), /EDE: 20 \(Not Authoritative\)/);
+        assert.match(await told("kdig", v4, "example.net", "A", "+edns"), /EDE: 20 \(Not Auth/);
+      },
+    );
+    await t.test(
+      "NSID and zone version identify the thread and the table that answered",
+      async () => {
+        const identity = { nsid: "ns1-w{worker}-r{revision}" };
+        site.configure({ ...ZONE, node: node({ ...options, identity }) });
+        assert.equal((await api("/api/v1/reload", "POST")).status, 200);
+        const { revision } = (await api("/api/v1/status")).body as { revision: number };
+        const udp = await told("dig", v4, ...soa, "+nsid", "+notcp");
+        assert.match(udp, new RegExp(`NSID: .*\\("ns1-w[0-9]-r${revision}"\\)`));
+        // Threads for streams come behind those for datagrams.
+        const tcp = await told("dig", v4, ...soa, "+nsid", "+tcp");
+        assert.match(tcp, new RegExp(`NSID: .*\\("ns1-w[1-9]-r${revision}"\\)`));
+        // The digest of the table, as the status tells it: two servers that know the same say the same.
+        const { digest } = (await api("/api/v1/status")).body as { digest: string };
+        const octets = `02 f6 ${digest.slice(0, 16).replace(/..(?=.)/g, "$& ")}`;
+        assert.match(await told("dig", v4, ...soa, "+ednsopt=19"), new RegExp(`OPT=19: ${octets}`));
+      },
+    );
+    await t.test("class CH queries return the identity and the version", async () => {
       const id = ["CH", "TXT", "+short"];
       assert.equal(await told("dig", v4, "id.server", ...id), '"ns1.test"\n');
       assert.equal(await told("dig", v4, "hostname.bind", ...id), '"ns1.test"\n');
       assert.equal(await told("dig", v4, "version.bind", ...id), '"azimuth"\n');
       assert.match(await told("dig", v4, "authors.bind", "CH", "TXT"), /status: REFUSED/);
     });
-    await t.test("opcodes, a question less, options of another form", async () => {
-      for (const opcode of ["1", "2", "6", "15"]) {
-        const text = await told("dig", v4, ...soa, `+opcode=${opcode}`, "+nocookie");
-        assert.match(text, /status: NOTIMP/);
-      }
-      assert.match(
-        await told("dig", v4, "+header-only", "+cookie"),
-        /status: NOERROR[\s\S]*\(good\)/,
-      );
-      assert.match(await told("dig", v4, "+header-only", "+nocookie"), /status: FORMERR/);
-      assert.match(await told("dig", v4, ...soa, "+ednsopt=10:00", "+nocookie"), /FORMERR/);
-      assert.match(await told("dig", v4, ...soa, "+ednsopt=3:00"), /FORMERR/);
-      assert.match(await told("dig", v4, ...soa, "+edns=1", "+noednsneg"), /BADVERS/);
-    });
+    await t.test(
+      "unknown opcodes, a missing question and malformed options get the right RCODE",
+      async () => {
+        for (const opcode of ["1", "2", "6", "15"]) {
+          const text = await told("dig", v4, ...soa, `+opcode=${opcode}`, "+nocookie");
+          assert.match(text, /status: NOTIMP/);
+        }
+        assert.match(
+          await told("dig", v4, "+header-only", "+cookie"),
+          /status: NOERROR[\s\S]*\(good\)/,
+        );
+        assert.match(await told("dig", v4, "+header-only", "+nocookie"), /status: FORMERR/);
+        assert.match(await told("dig", v4, ...soa, "+ednsopt=10:00", "+nocookie"), /FORMERR/);
+        assert.match(await told("dig", v4, ...soa, "+ednsopt=3:00"), /FORMERR/);
+        assert.match(await told("dig", v4, ...soa, "+edns=1", "+noednsneg"), /BADVERS/);
+      },
+    );
     await t.test(
       "transfers, NOTIFY and UPDATE get an answer even if they are not configured",
       async () => {
@@ -205,7 +214,7 @@ function siteOf(t: TestContext): Site {
 }
 
 const named = findDaemon("named");
-test("BIND takes our cookies and we take BIND's", { skip: missing("bind") }, async (t) => {
+test("BIND accepts our cookies and we accept BIND's", { skip: missing("bind") }, async (t) => {
   const site = siteOf(t);
   const { v4 } = await startTestDaemon(site);
   const port = await freePort();
@@ -227,7 +236,7 @@ zone "example.org" { type primary; file "${folder}/example.org.zone"; };
 });
 
 const knot = findDaemon("knotd");
-test("Knot takes our cookies and we take Knot's", { skip: missing("knot") }, async (t) => {
+test("Knot accepts our cookies and we accept Knot's", { skip: missing("knot") }, async (t) => {
   const site = siteOf(t);
   const { v4 } = await startTestDaemon(site);
   const port = await freePort();

@@ -8,7 +8,9 @@ import { createSite, type Site, startTestDaemon, until, zoneText } from "../supp
 import { ask } from "../support/daemon-client.ts";
 import { runVerb } from "../support/verbs.ts";
 
-test("servers agree by an etcd, and answer without it", { skip: skipEtcd }, async (t) => {
+test("servers share their configuration through etcd, and keep answering without it", {
+  skip: skipEtcd,
+}, async (t) => {
   const etcd = await startEtcd(t);
   const cluster = { etcd: { endpoints: [etcd.url] } };
   const sites = ["ns1", "ns2"].map((name) => createSite(t, { node: { name, cluster } }));

@@ -81,7 +81,7 @@ test("export", async (t) => {
   );
   const reload = async () => assert.equal((await server.api("/api/v1/reload", "POST")).status, 200);
 
-  await t.test("a new folder passes the check, and keeps the comments", async () => {
+  await t.test("an export to a new folder passes check and keeps the comments", async () => {
     for (const args of [
       ["export", "out"],
       ["check", "out/azimuth.yaml"],
@@ -95,7 +95,7 @@ test("export", async (t) => {
     assert.ok("error" in exportFiles(site.configFile, site.path("out"), false));
   });
 
-  await t.test("by API it needs the role admin, and has no section node", async () => {
+  await t.test("an export by API needs the admin role and omits the node section", async () => {
     assert.equal((await server.api("/api/v1/export", "POST")).status, 403);
 
     const socket = site.path("state/control.sock");
@@ -105,19 +105,22 @@ test("export", async (t) => {
     assert.equal(read("sent/zones/example.org.zone"), read("out/zones/example.org.zone"));
   });
 
-  await t.test("in force, the files change no answer and end the changes", async () => {
-    assert.ok("config" in exportFiles(site.configFile, site.folder, true));
-    assert.equal((await server.api("/api/v1/reload", "POST")).status, 200);
-    assert.deepEqual(await answers(), expected);
-    for (const { fqdn, value } of challenges)
-      assert.deepEqual(await ask(server.v4, fqdn, "TXT"), [`"${value}"`]);
-    assert.deepEqual((await server.api("/api/v1/resources?changed=true")).body, []);
-    await until("no row is left", () => {
-      const report = exportFiles(site.configFile, site.path("again"), true);
-      return "config" in report && report.resources + report.zones === 0;
-    });
-    assert.equal(read("again/azimuth.yaml"), read("out/azimuth.yaml"));
-  });
+  await t.test(
+    "loading the exported files changes no answer and clears the API changes",
+    async () => {
+      assert.ok("config" in exportFiles(site.configFile, site.folder, true));
+      assert.equal((await server.api("/api/v1/reload", "POST")).status, 200);
+      assert.deepEqual(await answers(), expected);
+      for (const { fqdn, value } of challenges)
+        assert.deepEqual(await ask(server.v4, fqdn, "TXT"), [`"${value}"`]);
+      assert.deepEqual((await server.api("/api/v1/resources?changed=true")).body, []);
+      await until("no row is left", () => {
+        const report = exportFiles(site.configFile, site.path("again"), true);
+        return "config" in report && report.resources + report.zones === 0;
+      });
+      assert.equal(read("again/azimuth.yaml"), read("out/azimuth.yaml"));
+    },
+  );
 
   const SETTINGS = "zones/api.example/settings";
   const changed = { ...settings, allowTransfer: ["127.0.0.1"] };
@@ -157,7 +160,7 @@ test("export", async (t) => {
   });
 });
 
-test("a suspended change outlasts an export, and is served when the files fit again", async (t) => {
+test("a suspended change survives an export, and is served when the files allow it again", async (t) => {
   const endpoint = (last: number) => ({ pop: "fra", v4: `192.0.2.${last}` });
   const sections = (policies: object) => ({
     pops: { fra: { latitude: 50, longitude: 8 } },

@@ -74,7 +74,7 @@ async function apply(site: Site, cluster: Cluster): Promise<void> {
   assert.equal(done.code, 0, done.out + done.err);
 }
 
-test("servers that follow a cluster answer like it, also without it", async (t) => {
+test("followers answer like their cluster, even while it is down", async (t) => {
   const port = await freePort();
   const endpoints = new Map<number, Server>();
   for (let i = 1; i <= COUNT; i += 1) endpoints.set(i, await openEndpoint(port, i));

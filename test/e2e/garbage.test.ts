@@ -24,7 +24,7 @@ observer.observe({ entryTypes: ["gc"] });
 setTimeout(() => clearInterval(awake), 60_000).unref();
 `;
 
-test("a first collection that comes late does not end the process", async () => {
+test("a late first garbage collection does not end the process", async () => {
   // Without this flag the engine may wait for minutes.
   const args = ["--optimize-for-size", "--input-type=module", "--eval", SCRIPT];
   const { stdout } = await promisify(execFile)(process.execPath, args);

@@ -68,7 +68,7 @@ async function start(t: TestContext, node: object = {}) {
   return { site, server, address: `127.0.0.1:${url.port}` };
 }
 
-test("on a loopback address without a password, on the port of REST", async (t) => {
+test("on loopback, gRPC works on the REST port without a password", async (t) => {
   const { site, server, address } = await start(t);
   const ask = clientOf(t, address, null);
   const status = await ask("getStatus");
@@ -161,7 +161,7 @@ test("on a loopback address without a password, on the port of REST", async (t) 
   assert.ok(Number(/^loaded (\d+)$/.exec(fresh[0]!.to)![1]) >= 20);
 });
 
-test("elsewhere over TLS, with a token", async (t) => {
+test("on other addresses gRPC works over TLS with a token", async (t) => {
   const tokens = { grafana: { role: "read", sha256: hash("secret") } };
   const { site, address } = await start(t, {
     api: "*:0",
@@ -219,7 +219,7 @@ test("a client certificate gives its role to its own connection", { skip: skipTl
   ]);
 });
 
-test("ETag and If-Match are metadata", async (t) => {
+test("ETag and If-Match are sent as gRPC metadata", async (t) => {
   const client = openClient(t, (await start(t)).address);
   const [head] = await once(
     client.getZone({ zone: "example.org" }, () => {}),
@@ -256,7 +256,7 @@ test("grpcurl finds services and messages by reflection", { skip: skipGrpcurl },
   assert.deepEqual(JSON.parse(health), { status: "SERVING" });
 });
 
-test("zones and single records", async (t) => {
+test("zones and single records can be managed over gRPC", async (t) => {
   const ask = clientOf(t, (await start(t)).address, null);
   const zone = "new.example.";
   const allowTransfer = ["127.0.0.1", { prefix: "127.0.0.0/8", tls: true }];

@@ -82,7 +82,9 @@ const LOOPBACK = [
   { host: "::1", port: 0 },
 ];
 
-test("both families are answered and counted; stop ends the thread", { skip }, async (t) => {
+test("IPv4 and IPv6 queries are answered and counted, and stop ends the thread", {
+  skip,
+}, async (t) => {
   const world = newWorld();
   const served = await startUdp(t, world, LOOPBACK);
   assert.deepEqual(
@@ -110,7 +112,7 @@ test("both families are answered and counted; stop ends the thread", { skip }, a
   }
 });
 
-test("a wildcard answers from whichever address was asked", { skip }, async (t) => {
+test("a wildcard listener replies from the address that was queried", { skip }, async (t) => {
   const wildcards = [
     { host: "0.0.0.0", port: 0 },
     { host: "::", port: 0 },
@@ -126,7 +128,7 @@ test("a wildcard answers from whichever address was asked", { skip }, async (t) 
   assert.equal(reply.from, "::1");
 });
 
-test("the same octets as with node:dgram for every query", { skip }, async (t) => {
+test("every query gets the same octets as with node:dgram", { skip }, async (t) => {
   const world = newWorld();
   const native = await startUdp(t, world, LOOPBACK);
   const dgram = await startUdp(t, world, LOOPBACK, {
@@ -194,7 +196,7 @@ test("many clients at once: each gets its own answers, and none is lost", { skip
   assert.equal(counters[COUNTER_DROPPED_SEND], 0);
 });
 
-test("two threads share an address, and one that is stopped answers what it has", {
+test("two threads share an address, and a stopped one answers its pending queries", {
   skip,
 }, async (t) => {
   const world = newWorld();
@@ -217,7 +219,9 @@ test("two threads share an address, and one that is stopped answers what it has"
   assert.equal(observedBy(world.memory.control, READER), OFFLINE);
 });
 
-test("a sleeping reader holds nothing, and wakes to the newest root", { skip }, async (t) => {
+test("a sleeping reader pins no table, and uses the newest root when it wakes", {
+  skip,
+}, async (t) => {
   const world = newWorld();
   const { control } = world.memory;
   const served = await startUdp(t, world, LOOPBACK.slice(0, 1));

@@ -50,7 +50,7 @@ test("where three of NSD, Knot, BIND and PowerDNS agree, Azimuth agrees", { skip
   assert.ok(result.agreed > result.asked * 0.9, `only ${result.agreed} could be compared`);
 });
 
-test("unsound packets: each is answered, and with the RCODE of three", { skip }, async (t) => {
+test("malformed packets get the RCODE on which three other servers agree", { skip }, async (t) => {
   const { addon } = nativeForTests();
   const result = await withServers(
     { seed, zones: 100, addon },

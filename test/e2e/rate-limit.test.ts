@@ -140,30 +140,33 @@ const metric = async (server: TestDaemon, name: string): Promise<number> =>
   (await server.metrics()).get(name) ?? 0;
 
 for (const { plane, skip } of PLANES) {
-  test(`rate limits, kernel ${plane.kernel}`, { skip }, async (t) => {
+  test(`rate limits are enforced with kernel ${plane.kernel}`, { skip }, async (t) => {
     // One reader, so that what is sent last is looked at last.
     const { server, limit } = await serve(t, { ...plane, workers: 1 });
 
-    await t.test("random names that do not exist cost one bucket; others are served", async () => {
-      const client = clients(1);
-      await limit(ON);
-      const names = await flood(server, randomNames, client(1));
-      assert.ok(names.whole >= 1 && names.whole < 100, `${names.whole} whole answers`);
-      assert.ok(names.truncated > FLOOD / 2, `${names.truncated} truncated`);
-      // Another network, a neighbour in the same /24 and another kind of answer are let alone.
-      for (const friend of ["127.77.0.9", client(2)]) {
-        assert.deepEqual(await flood(server, randomNames.slice(0, 10), friend), allOf(10, 3));
-      }
-      assert.deepEqual(await flood(server, oneName.slice(0, 10), client(1)), allOf(10));
-      const wildNames = many((i) => `z${i}.w.example.org.`);
-      const wild = await flood(server, wildNames, client(1));
-      assert.ok(wild.truncated > FLOOD / 2, "names made by a wildcard cost one bucket, too");
-      const denied = await metric(server, 'azimuth_rate_limited_total{class="denial"}');
-      assert.ok(denied >= names.truncated);
-    });
+    await t.test(
+      "random nonexistent names share one bucket, and other queries are served",
+      async () => {
+        const client = clients(1);
+        await limit(ON);
+        const names = await flood(server, randomNames, client(1));
+        assert.ok(names.whole >= 1 && names.whole < 100, `${names.whole} whole answers`);
+        assert.ok(names.truncated > FLOOD / 2, `${names.truncated} truncated`);
+        // Another network, a neighbour in the same /24 and another kind of answer are let alone.
+        for (const friend of ["127.77.0.9", client(2)]) {
+          assert.deepEqual(await flood(server, randomNames.slice(0, 10), friend), allOf(10, 3));
+        }
+        assert.deepEqual(await flood(server, oneName.slice(0, 10), client(1)), allOf(10));
+        const wildNames = many((i) => `z${i}.w.example.org.`);
+        const wild = await flood(server, wildNames, client(1));
+        assert.ok(wild.truncated > FLOOD / 2, "names made by a wildcard cost one bucket, too");
+        const denied = await metric(server, 'azimuth_rate_limited_total{class="denial"}');
+        assert.ok(denied >= names.truncated);
+      },
+    );
 
     await t.test(
-      "a /24 that floods with all its addresses has 32 times as much, then no more",
+      "a /24 that floods from all its addresses is capped at 32 times the limit",
       async () => {
         const client = clients(2);
         await limit(ON);
@@ -183,33 +186,36 @@ for (const { plane, skip } of PLANES) {
       },
     );
 
-    await t.test("reloads turn it on, to another rate, to silence, and off", async () => {
-      const client = clients(3);
-      await limit({ mode: "off" });
-      const part = randomNames.slice(0, 200);
-      const heard = () => flood(server, part, client(1));
-      assert.deepEqual(await heard(), allOf(200, 3));
+    await t.test(
+      "reloads enable the limit, change its rate, switch to dropping, and disable it",
+      async () => {
+        const client = clients(3);
+        await limit({ mode: "off" });
+        const part = randomNames.slice(0, 200);
+        const heard = () => flood(server, part, client(1));
+        assert.deepEqual(await heard(), allOf(200, 3));
 
-      const dropped = 'azimuth_dropped_total{reason="limited"}';
-      const before = await metric(server, dropped);
-      await limit(ON);
-      await until("it is on", async () => (await heard()).truncated > 100);
-      await limit({ mode: "on", answersPerSecond: 1_000_000, answersAtOnce: 1_000_000 });
-      await until("the rate is higher", async () => (await heard()).whole === 200);
-      await limit(ON);
-      await until("it is lower again", async () => (await heard()).truncated > 100);
-      assert.equal(await metric(server, dropped), before);
+        const dropped = 'azimuth_dropped_total{reason="limited"}';
+        const before = await metric(server, dropped);
+        await limit(ON);
+        await until("it is on", async () => (await heard()).truncated > 100);
+        await limit({ mode: "on", answersPerSecond: 1_000_000, answersAtOnce: 1_000_000 });
+        await until("the rate is higher", async () => (await heard()).whole === 200);
+        await limit(ON);
+        await until("it is lower again", async () => (await heard()).truncated > 100);
+        assert.equal(await metric(server, dropped), before);
 
-      await limit({ ...ON, slip: 0 });
-      await until("it is silent", async () => {
-        const { whole, truncated } = await flood(server, part, client(1), SILENT_MS);
-        return whole < 100 && truncated === 0;
-      });
-      assert.ok((await metric(server, dropped)) > before + 100);
+        await limit({ ...ON, slip: 0 });
+        await until("it is silent", async () => {
+          const { whole, truncated } = await flood(server, part, client(1), SILENT_MS);
+          return whole < 100 && truncated === 0;
+        });
+        assert.ok((await metric(server, dropped)) > before + 100);
 
-      await limit({ mode: "off" });
-      await until("it is off", async () => (await heard()).whole === 200);
-    });
+        await limit({ mode: "off" });
+        await until("it is off", async () => (await heard()).whole === 200);
+      },
+    );
 
     await t.test(
       "requests over a limit get the configured response, or are only counted",
@@ -250,21 +256,24 @@ for (const { plane, skip } of PLANES) {
       },
     );
 
-    await t.test("the network is limited, though each address asks once", async () => {
-      const client = clients(5);
-      const requests = { requestMode: "on", requestsPerAddress: 1000, requestsPerNetwork: 1 };
-      await limit({ ...requests, requestAction: "refuse" });
-      const of = (kind: string) => metric(server, `azimuth_rate_limited_total{class="${kind}"}`);
-      const [network, address] = [await of("network"), await of("address")];
-      for (let i = 1; i <= 40; i += 1) await spray(server, oneName.slice(0, 1), client(i));
-      await until("one is refused", async () => (await of("network")) > network);
-      assert.equal(await of("address"), address);
-      assert.deepEqual(await flood(server, oneName.slice(0, 1), "127.77.1.9"), allOf(1));
-    });
+    await t.test(
+      "a network is limited although each of its addresses sends only one query",
+      async () => {
+        const client = clients(5);
+        const requests = { requestMode: "on", requestsPerAddress: 1000, requestsPerNetwork: 1 };
+        await limit({ ...requests, requestAction: "refuse" });
+        const of = (kind: string) => metric(server, `azimuth_rate_limited_total{class="${kind}"}`);
+        const [network, address] = [await of("network"), await of("address")];
+        for (let i = 1; i <= 40; i += 1) await spray(server, oneName.slice(0, 1), client(i));
+        await until("one is refused", async () => (await of("network")) > network);
+        assert.equal(await of("address"), address);
+        assert.deepEqual(await flood(server, oneName.slice(0, 1), "127.77.1.9"), allOf(1));
+      },
+    );
   });
 }
 
-test("rate limits, and the clients that are exempt", async (t) => {
+test("exempt clients are not rate limited", async (t) => {
   const { server, limit } = await serve(t, AUTO);
 
   await t.test("a dry run answers and counts, an allowed network is answered", async () => {

@@ -94,7 +94,7 @@ function untilLive({ api }: TestDaemon): Promise<true> {
   });
 }
 
-test("the state of release 0.1.0 opens whole, without any primary running", async (t) => {
+test("the state of release 0.1.0 loads completely, without any primary running", async (t) => {
   const site = copySample(t, "e44e299");
   // The fetched zone was confirmed a moment ago: how long it lasts is not what is tried here.
   const times = JSON.parse(readFileSync(site.path("state/zones/fetched.example.json"), "utf8"));
@@ -158,7 +158,7 @@ const SINGLE: readonly (readonly [name: string, type: string, answer: string, cl
     ["www.steered.example.", "A", "203.0.113.101", "10.3.1.0/24"],
   ];
 
-test("the state of a single server of release 0.2.0 opens whole", async (t) => {
+test("the state of a single server of release 0.2.0 loads completely", async (t) => {
   const site = copySample(t, "9f1ebea6/single");
   const edited = readFileSync(site.path("zones/edited.example.zone"));
   // Then only the changes that were appended to the table have this zone.
@@ -197,7 +197,7 @@ test("the state of a single server of release 0.2.0 opens whole", async (t) => {
   assert.deepEqual(globSync("**/*.damaged", { cwd: site.path("state") }), []);
 });
 
-test("the state of a cluster of release 0.2.0 opens whole", async (t) => {
+test("the state of a cluster of release 0.2.0 loads completely", async (t) => {
   const site = await copyCluster(t, "9f1ebea6/cluster");
   const server = await startTestDaemon(site);
   const look = async () => [
@@ -287,7 +287,7 @@ async function assertSigned({ v4, api }: TestDaemon): Promise<void> {
   assert.ok((await updatedZone(v4, "signed.example.", EDIT_KEY).serial()) > 1021);
 }
 
-test("the state of a single server of release 0.3.0 opens whole", async (t) => {
+test("the state of a single server of release 0.3.0 loads completely", async (t) => {
   const site = copySample(t, "70c82c15/single", await absentResolver());
   writeTestKey(site);
   const server = await startTestDaemon(site);
@@ -299,7 +299,7 @@ test("the state of a single server of release 0.3.0 opens whole", async (t) => {
   await assertSigned(server);
   assert.deepEqual(globSync("**/*.damaged", { cwd: site.path("state") }), []);
 
-  await t.test("after a stop store.db has all of the store", async () => {
+  await t.test("after a stop, store.db contains the whole store", async () => {
     await server.stop();
     for (const name of ["store.db-wal", "store.db-shm", "table.azimuth"]) {
       rmSync(site.path(`state/${name}`), { force: true });
@@ -309,7 +309,7 @@ test("the state of a single server of release 0.3.0 opens whole", async (t) => {
   });
 });
 
-test("the state of a cluster of release 0.3.0 opens whole", async (t) => {
+test("the state of a cluster of release 0.3.0 loads completely", async (t) => {
   const node = { ...(await absentResolver()), signing: { secretFile: "signing.secret" } };
   const site = await copyCluster(t, "70c82c15/cluster", node);
   writeTestKey(site);
@@ -325,7 +325,7 @@ test("the state of a cluster of release 0.3.0 opens whole", async (t) => {
   await assertStored(server, LATE, ["rev.example.org.", "TXT", '"revision 1"']);
 });
 
-test("a backup of release 0.3.0 is restored whole", async (t) => {
+test("a backup of release 0.3.0 is restored completely", async (t) => {
   const site = createSite(t, {});
   rmSync(site.configFile);
   const backup = join(SAMPLES, "70c82c15/backup.tar.gz");

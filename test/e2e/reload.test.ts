@@ -70,7 +70,7 @@ test("files are watched", async (t) => {
     assert.equal((await zone("example.org")).serial, 2);
   });
 
-  await t.test("a changed file of $INCLUDE is noticed, and one that is new as well", async () => {
+  await t.test("changed and new $INCLUDE files are noticed", async () => {
     site.write("part.inc", "included A 192.0.2.31\n");
     await answers("included.example.org.", "192.0.2.31");
     site.write("other.inc", "more A 192.0.2.32\n");
@@ -81,7 +81,7 @@ test("files are watched", async (t) => {
   });
 
   await t.test(
-    "a faulty zone leaves the last good one in force, and its fault has a place",
+    "a faulty zone leaves the last good version in force, and the fault is located",
     async () => {
       site.replace("example.org.zone", zoneText(3, "a A 192.0.2.300"));
       const stale = await until("it is stale", async () => {
@@ -98,7 +98,7 @@ test("files are watched", async (t) => {
     },
   );
 
-  await t.test("zones come and go with their files", async () => {
+  await t.test("zones are added and removed with their files", async () => {
     site.replace("zones.d/two.example.zone", zoneText(1, "www A 192.0.2.51"));
     await answers("www.two.example.", "192.0.2.51");
     site.replace("zones.d/two.example.zone", zoneText(2, "www A 192.0.2.52"));
@@ -140,7 +140,7 @@ test("files are watched", async (t) => {
     assert.equal((await server.api("/api/v1/reload", "POST")).status, 200);
   });
 
-  await t.test("a new database moves the answers, a bad one changes nothing", async () => {
+  await t.test("a new database changes the answers, and a bad one changes nothing", async () => {
     site.replace("country.mmdb", countryMmdb({ "44.0.0.0/9": "US", "2600::/12": "US" }));
     await answers("www.example.org.", "198.51.100.1", CLIENT);
     site.replace("country.mmdb", new TextEncoder().encode("this is no database"));
@@ -277,7 +277,7 @@ test("edits of single rows are served and transferred, and saved for a restart",
   await until("and its names", async () => (await ask(server.v4, "a.new.example.")).length === 0);
 });
 
-test("secondaries keep their status while others come and go", async (t) => {
+test("secondary zones keep their status while other zones are added and removed", async (t) => {
   const site = createSite(t, {});
   site.write("own.zone", zoneText(1));
   const remotes = { nobody: { addresses: [`127.0.0.1:${await freePort()}`] } };
@@ -295,7 +295,7 @@ test("secondaries keep their status while others come and go", async (t) => {
   await have("a.example.", "c.example.");
 });
 
-test("without watching, a reload takes up every changed file", async (t) => {
+test("without watching, a reload loads every changed file", async (t) => {
   const site = createSite(t, { ...base, zoneFolders: [], node: { watch: false } });
   site.write("example.org.zone", zoneText(1, "a A 192.0.2.10"));
   const server = await startTestDaemon(site);
@@ -307,7 +307,7 @@ test("without watching, a reload takes up every changed file", async (t) => {
   assert.deepEqual(await ask(server.v4, "a.example.org."), ["192.0.2.11"]);
 });
 
-test("a zone that is written in place is not served half; without a new serial it is warned of", async (t) => {
+test("a half-written zone file is not served, and an unchanged serial gets a warning", async (t) => {
   const site = createSite(t, { zones: base.zones });
   site.write("example.org.zone", zoneText(1, "a A 192.0.2.10", "last A 192.0.2.90"));
   const server = await startTestDaemon(site);
@@ -351,7 +351,7 @@ test("thousands of small zones of a folder are loaded", async (t) => {
   });
 });
 
-test("a zone without data is not answered from the zone around it", async (t) => {
+test("a zone without data is not answered from its parent zone", async (t) => {
   const zones = {
     "example.org": { file: "example.org.zone" },
     "sub.example.org": { file: "sub.zone" },

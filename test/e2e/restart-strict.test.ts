@@ -53,7 +53,7 @@ async function servesUnder(site: Site, under: readonly string[]): Promise<void> 
   assert.equal(await server.ended, 0);
 }
 
-test("a state folder on a full disk does not end the start", async (t) => {
+test("a state folder on a full disk does not prevent the start", async (t) => {
   await servesUnder(await savedSite(t), ["sh", "-c", 'ulimit -f 0; exec "$@"', "sh"]);
 });
 
@@ -63,7 +63,7 @@ const under = process.getuid?.() === 0 ? NOBODY : [];
 const [command, ...words] = [...under, process.execPath, LAUNCHER, "--version"];
 const skip = spawnSync(command!, words).status === 0 ? false : "nobody else can read this folder";
 
-test("a state folder that cannot be written does not end the start", { skip }, async (t) => {
+test("an unwritable state folder does not prevent the start", { skip }, async (t) => {
   const site = await savedSite(t);
   execFileSync("chmod", ["-R", "a+rX", site.folder]);
   chmodSync(site.path("state"), 0o555);
@@ -108,7 +108,7 @@ test("if no address can be read, the start fails and gives the reason", async (t
   assert.match(run.stderr(), /saved table in .* cannot be served either, because node\.listen/);
 });
 
-test("an address that is elsewhere and a lost certificate are left out, and named", async (t) => {
+test("an unavailable address and a lost certificate are skipped and reported", async (t) => {
   const site = await savedSite(t);
   const tls = { certificate: "cert.pem", key: "key.pem", listen: ["127.0.0.1:0"] };
   site.configure({ node: { listen: ["127.0.0.1:0", "192.0.2.1:5300"], tls }, zones: ZONES });

@@ -30,7 +30,7 @@ const sections = (steer = {}) => ({
   zones: { "example.org": { file: "zone", steer }, "api.example": { file: "api" } },
 });
 
-test("the review of one server", async (t) => {
+test("the review on a single server matches its real answers", async (t) => {
   const site = createSite(t, sections());
   for (const file of ["zone", "api"]) site.write(file, zoneText(1));
   const server = await startTestDaemon(site);
@@ -65,7 +65,7 @@ test("the review of one server", async (t) => {
   const draws = <T>(each: fc.Arbitrary<T>) =>
     fc.sample(fc.array(each, { minLength: 3, maxLength: 3 }), { seed: 44, numRuns: 40 });
 
-  await t.test("edited files: it names the answers that end, and no others", async () => {
+  await t.test("for edited files, the review lists exactly the answers that are lost", async () => {
     const name = fc.record({
       types: fc.subarray(TYPES),
       policy: fc.constantFrom("", "", "four", "both"),
@@ -83,26 +83,29 @@ test("the review of one server", async (t) => {
     }
   });
 
-  await t.test("records by API: the same", async () => {
-    const names = LABELS.map((label) => `${label}.api.example.`);
-    for (const drawn of draws(fc.subarray(TYPES))) {
-      const changes = names.flatMap((name, i) =>
-        TYPES.map((type) => ({
-          name,
-          type,
-          ttl: 60,
-          data: drawn[i].includes(type) ? [DATA[type]] : [],
-        })),
-      );
-      await compare(names, async () => {
-        const { status, body } = await server.api("/api/v1/zones/api.example/records", "POST", {
-          changes,
+  await t.test(
+    "for record changes by API, the review lists exactly the answers that are lost",
+    async () => {
+      const names = LABELS.map((label) => `${label}.api.example.`);
+      for (const drawn of draws(fc.subarray(TYPES))) {
+        const changes = names.flatMap((name, i) =>
+          TYPES.map((type) => ({
+            name,
+            type,
+            ttl: 60,
+            data: drawn[i].includes(type) ? [DATA[type]] : [],
+          })),
+        );
+        await compare(names, async () => {
+          const { status, body } = await server.api("/api/v1/zones/api.example/records", "POST", {
+            changes,
+          });
+          assert.equal(status, 200);
+          return body.warnings ?? [];
         });
-        assert.equal(status, 200);
-        return body.warnings ?? [];
-      });
-    }
-  });
+      }
+    },
+  );
 
   const targets = [
     "v4 A 192.0.2.4",
@@ -116,7 +119,7 @@ test("the review of one server", async (t) => {
   const pointers = ["v4", "DUAL", "chain", "q.w", "loop"].map((one) => ({ CNAME: nameOf(one) }));
   const answers = [...pointers, { A: DATA.A }, { A: DATA.A, AAAA: DATA.AAAA }];
 
-  await t.test("edited files: the same for CNAMEs within the zone", async () => {
+  await t.test("for edited files, the review follows CNAMEs within the zone", async () => {
     site.write("zone", zoneText(49, ...targets));
     await reload();
     for (const [serial, drawn] of draws(fc.constantFrom(...answers, "four", "both")).entries()) {
@@ -132,32 +135,35 @@ test("the review of one server", async (t) => {
     }
   });
 
-  await t.test("by API: the same for CNAMEs, and for steering that replaces one", async () => {
-    const names = ["d", "e", "f"].map(nameOf);
-    const put = async (drawn) => {
-      const changes = names.flatMap((name, i) =>
-        ["A", "AAAA", "CNAME"].map((type) => ({
-          name,
-          type,
-          ttl: 60,
-          data: [drawn[i][type] ?? []].flat(),
-        })),
-      );
-      const reply = await server.api("/api/v1/zones/example.org/records", "POST", { changes });
-      assert.equal(reply.status, 200);
-      return reply.body.warnings ?? [];
-    };
-    for (const drawn of [...draws(fc.constantFrom(...answers)), pointers])
-      await compare(names, () => put(drawn));
-    for (const name of names) {
-      await compare([name], async () =>
-        (await run(`steer add ${name} policy=four --replace`)).split("\n"),
-      );
-      await run(`steer remove ${name}`);
-    }
-  });
+  await t.test(
+    "for API changes, the review covers CNAMEs and steering that replaces one",
+    async () => {
+      const names = ["d", "e", "f"].map(nameOf);
+      const put = async (drawn) => {
+        const changes = names.flatMap((name, i) =>
+          ["A", "AAAA", "CNAME"].map((type) => ({
+            name,
+            type,
+            ttl: 60,
+            data: [drawn[i][type] ?? []].flat(),
+          })),
+        );
+        const reply = await server.api("/api/v1/zones/example.org/records", "POST", { changes });
+        assert.equal(reply.status, 200);
+        return reply.body.warnings ?? [];
+      };
+      for (const drawn of [...draws(fc.constantFrom(...answers)), pointers])
+        await compare(names, () => put(drawn));
+      for (const name of names) {
+        await compare([name], async () =>
+          (await run(`steer add ${name} policy=four --replace`)).split("\n"),
+        );
+        await run(`steer remove ${name}`);
+      }
+    },
+  );
 
-  await t.test("steering one type names the other one, which ends", async () => {
+  await t.test("steering only one type reports the loss of the other type", async () => {
     for (const record of [`CNAME ${nameOf("dual")}`, "AAAA ::6"]) {
       await run(`record set example.org g ${record}`);
       const words = `steer add ${nameOf("g")} policy=both types=[A] --replace`;
@@ -166,7 +172,7 @@ test("the review of one server", async (t) => {
     }
   });
 
-  await t.test("only a target that nothing answers for is called missing", async () => {
+  await t.test("a target is reported as missing only if nothing answers for it", async () => {
     for (const record of ["CNAME deep.x.y", "CNAME p.q.w", "MX 1 q.w", "DNAME x.y", "CNAME no.y"]) {
       const [type, ...data] = record.split(" ");
       const text = await run(
@@ -176,22 +182,25 @@ test("the review of one server", async (t) => {
     }
   });
 
-  await t.test("of a large zone it counts the names that end, also with other shards", async () => {
-    const hosts = (count: number) => Array.from({ length: count }, (_, i) => `h${i} A 192.0.2.1`);
-    site.configure(sections());
-    for (const [serial, count, harm] of [
-      [100, 5000, /./],
-      [101, 4999, /h4999.example.org.: no records are left/],
-      [
-        102,
-        10,
-        /h10.example.org., h100.example.org., h1000.example.org. and 4986 more: no records/,
-      ],
-    ] as const) {
-      site.write("zone", zoneText(serial, hosts(count).join("\n")));
-      assert.match(await run("reload"), harm);
-    }
-  });
+  await t.test(
+    "in a large zone the review counts the lost names, also when the shards differ",
+    async () => {
+      const hosts = (count: number) => Array.from({ length: count }, (_, i) => `h${i} A 192.0.2.1`);
+      site.configure(sections());
+      for (const [serial, count, harm] of [
+        [100, 5000, /./],
+        [101, 4999, /h4999.example.org.: no records are left/],
+        [
+          102,
+          10,
+          /h10.example.org., h100.example.org., h1000.example.org. and 4986 more: no records/,
+        ],
+      ] as const) {
+        site.write("zone", zoneText(serial, hosts(count).join("\n")));
+        assert.match(await run("reload"), harm);
+      }
+    },
+  );
 
   await t.test(
     "a new target is looked for in the unchanged parts of a large zone too",
@@ -204,7 +213,7 @@ test("the review of one server", async (t) => {
     },
   );
 
-  await t.test("a change of records gets the findings of check, but not the old ones", async () => {
+  await t.test("a record change gets the new findings of check, but not the old ones", async () => {
     await run("record set api.example old CNAME ns.invalid.");
     assert.match(
       await run("record set api.example @ MX 10\told.api.example."),
@@ -217,20 +226,23 @@ test("the review of one server", async (t) => {
     );
   });
 
-  await t.test("a reload gets them too, and `zone reload` the harms", async () => {
-    const lines = ["old CNAME ns.invalid.", "@ MX 10 old"];
-    site.write("zone", zoneText(300, ...lines, "x A 192.0.2.1", "h1 A 192.0.2.1"));
-    assert.match(await run("reload"), /warning ZONE_\w+ .*old.example.org/);
-    site.write("zone", zoneText(301, ...lines, "h1 A 192.0.2.1"));
-    const text = await run("zone reload example.org");
-    assert.match(text, /in force.\nazimuth: warning: x.example.org.: no records are left/);
-    assert.doesNotMatch(text, /ZONE_/);
-    site.configure({ ...sections(), probes: { idle: { kind: "tcp", port: 80 } } });
-    assert.match(await run("reload"), /CONFIG_UNUSED .*idle/);
-    assert.doesNotMatch(await run("reload"), /CONFIG_UNUSED/);
-  });
+  await t.test(
+    "a reload reports the findings of check, and `zone reload` reports only harmful changes",
+    async () => {
+      const lines = ["old CNAME ns.invalid.", "@ MX 10 old"];
+      site.write("zone", zoneText(300, ...lines, "x A 192.0.2.1", "h1 A 192.0.2.1"));
+      assert.match(await run("reload"), /warning ZONE_\w+ .*old.example.org/);
+      site.write("zone", zoneText(301, ...lines, "h1 A 192.0.2.1"));
+      const text = await run("zone reload example.org");
+      assert.match(text, /in force.\nazimuth: warning: x.example.org.: no records are left/);
+      assert.doesNotMatch(text, /ZONE_/);
+      site.configure({ ...sections(), probes: { idle: { kind: "tcp", port: 80 } } });
+      assert.match(await run("reload"), /CONFIG_UNUSED .*idle/);
+      assert.doesNotMatch(await run("reload"), /CONFIG_UNUSED/);
+    },
+  );
 
-  await t.test("an error in one zone hides no harm in another", async () => {
+  await t.test("an error in one zone does not hide a harmful change in another", async () => {
     site.write("api", "oops");
     site.write("zone", zoneText(302));
     const { code, out, err } = await runVerb(site, "reload");
@@ -252,11 +264,14 @@ test("the review of one server", async (t) => {
     assert.match(await run("reload"), /wait for their first transfer: 1/);
   });
 
-  await t.test("what a child zone answers is no loss of its parent", async () => {
-    await run("record set api.example www.team A 192.0.2.1");
-    await run("zone add team.api.example --nameservers ns.invalid");
-    assert.doesNotMatch(await run("record remove api.example www.team A"), /warning/);
-  });
+  await t.test(
+    "names that a child zone answers are not reported as lost in the parent",
+    async () => {
+      await run("record set api.example www.team A 192.0.2.1");
+      await run("zone add team.api.example --nameservers ns.invalid");
+      assert.doesNotMatch(await run("record remove api.example www.team A"), /warning/);
+    },
+  );
 
   await t.test("an ALIAS that cannot be followed is a warning", async () => {
     assert.doesNotMatch(await run("record set api.example app ALIAS h1.example.org."), /warning/);
@@ -266,7 +281,7 @@ test("the review of one server", async (t) => {
     );
   });
 
-  await t.test("a script that is started from a terminal is never asked", async () => {
+  await t.test("a script that is started from a terminal is never prompted", async () => {
     const terminal = {
       ask: async (question: string) => assert.fail(question),
       errIsTerminal: true,
@@ -287,7 +302,7 @@ test("the review of one server", async (t) => {
     }
   });
 
-  await t.test("with requireForce a terminal asks before a harm, and only then", async () => {
+  await t.test("with requireForce a terminal prompts only before a harmful change", async () => {
     site.configure({ ...sections(), node: { watch: false, requireForce: true } });
     await reload();
 
@@ -340,7 +355,7 @@ test("edits while the server was stopped are reviewed at its start", async (t) =
   ]);
 });
 
-test("a reload has the findings of check about signing, each once", async (t) => {
+test("a reload reports each finding of check about signing once", async (t) => {
   const zones = (dnssec?: string) => ({
     node: { watch: false },
     signing: { own: { parents: ["127.0.0.1:9"], validityDays: 7 } },
@@ -368,7 +383,7 @@ test("a reload has the findings of check about signing, each once", async (t) =>
   assert.deepEqual(await codes("reload"), ["DNSSEC_NO_DELEGATION"], "a mistake that comes back");
 });
 
-test("a harm of the watcher's load is marked after another edit of that zone", async (t) => {
+test("a harmful edit loaded by the watcher is marked as earlier once the zone is edited again", async (t) => {
   const site = createSite(t, { ...sections(), node: { watch: true } });
   for (const file of ["zone", "api"]) site.write(file, zoneText(1, "www A 192.0.2.1"));
   const server = await startTestDaemon(site);
@@ -379,7 +394,7 @@ test("a harm of the watcher's load is marked after another edit of that zone", a
   assert.match((await runVerb(site, "reload")).out, /after an earlier edit: www.example.org/);
 });
 
-test("ALIAS records that a change leaves without addresses", async (t) => {
+test("the review reports ALIAS records that a change leaves without addresses", async (t) => {
   const resolver = await startAliasResolver(t, {
     "one.cdn.": ["198.51.100.1"],
     "two.cdn.": ["198.51.100.2"],
@@ -418,7 +433,7 @@ test("ALIAS records that a change leaves without addresses", async (t) => {
       .map((one) => one.split(":")[0]);
 
   await t.test(
-    "a reload names them in all zones, unless they go too or a wildcard answers",
+    "a reload lists stranded ALIAS records of all zones, unless removed or covered by a wildcard",
     async () => {
       for (const [lines, named] of [
         [["own ALIAS lb"], ["app.api.example., own.example.org."]],
@@ -432,7 +447,7 @@ test("ALIAS records that a change leaves without addresses", async (t) => {
     },
   );
 
-  await t.test("a reload names a new target that does not exist, once", async () => {
+  await t.test("a reload reports a nonexistent new target once", async () => {
     const [lb, own] = whole;
     assert.deepEqual(await edit(lb, own, "out ALIAS two.cdn."), []);
     assert.match(
@@ -451,7 +466,7 @@ test("ALIAS records that a change leaves without addresses", async (t) => {
   });
 
   await t.test(
-    "the deletion of a zone names those of other zones that the caller may read",
+    "deleting a zone lists stranded ALIAS records in other zones that the caller may read",
     async () => {
       site.write("new.zone", zoneText(1, "own ALIAS ns1"));
       assert.equal(
@@ -469,7 +484,7 @@ test("ALIAS records that a change leaves without addresses", async (t) => {
     },
   );
 
-  await t.test("a dry run leaves out those that it removes", async () => {
+  await t.test("a dry run omits ALIAS records that the same change removes", async () => {
     await reload(...whole);
     const changes = [
       { name: "lb.example.org.", type: "A", ttl: 60, data: [] },
@@ -508,7 +523,7 @@ test("a restore is reviewed with the included files of the backup", async (t) =>
   assert.deepEqual(await harms(), ["new.example.org.: no records are left"]);
 });
 
-test("a reload warns once of transfers that a steered name rules out", async (t) => {
+test("a reload warns once that a steered name prevents transfers", async (t) => {
   const zone = { file: "zone", steer: { www: "four" } };
   const site = createSite(t, { ...sections(), zones: { "example.org": zone } });
   site.write("zone", zoneText(1));
@@ -522,7 +537,7 @@ test("a reload warns once of transfers that a steered name rules out", async (t)
   assert.doesNotMatch(await reload({ strict: true }), /secondaries are refused/);
 });
 
-test("a reload names what the files take from the API, and a forwarded zone loses its records", async (t) => {
+test("a reload reports API changes that the files override, and a forwarded zone's lost records", async (t) => {
   const site = createSite(t, sections());
   for (const file of ["zone", "api"]) site.write(file, zoneText(1));
   const server = await startTestDaemon(site);

@@ -72,7 +72,7 @@ test("rights limit a caller on every route", async (t) => {
     assert.deepEqual(await ask(server.v4, "www.example.org."), ["192.0.2.1"]);
   });
 
-  await t.test("a key with the same rights gets the same verdicts", async () => {
+  await t.test("a key with the same rights is allowed and refused the same changes", async () => {
     const key = { name: nameFromText("acme")!, algorithm: "hmac-sha256", secret: SECRET } as const;
     const { update } = updatedZone(server.v4, "example.org.", key);
     assert.equal(await update('_acme-challenge 60 TXT "a"'), Rcode.NOERROR);
@@ -121,7 +121,7 @@ test("rights limit a caller on every route", async (t) => {
     assert.equal((await shop("DELETE", "/api/v1/zones/a.shops.example")).status, 200);
   });
 
-  await t.test("it sees its own zones, and cannot manage them", async () => {
+  await t.test("a token sees its own zones, but cannot manage them", async () => {
     const { body } = await acme("GET", "/api/v1/zones?limit=1");
     assert.deepEqual([body.length, body[0].zone], [1, "example.org."]);
     assert.equal((await acme("GET", RECORDS)).status, 200);
@@ -140,7 +140,7 @@ test("rights limit a caller on every route", async (t) => {
     }
   });
 
-  await t.test("in its own zone, every other change than its records is refused", async () => {
+  await t.test("in its own zone a token may change only records", async () => {
     const body = (path: string) => (/remove$/.test(path) ? { data: ["x"] } : TXT);
     const changing = routes.filter(
       ({ method, path }) => method !== "GET" && path.includes(":zone"),
@@ -197,61 +197,74 @@ test("rights limit a caller on every route", async (t) => {
       await assertAlike((label) => own("GET", `/api/v1/${path}${label}.example.`));
   });
 
-  await t.test("nor does a challenge, but a CNAME from any zone may lead to its own", async () => {
-    const post = (verb: string, name: string) =>
-      acme("POST", `/api/v1/acme/${verb}`, {
-        fqdn: `_acme-challenge.${name}`,
-        value: "w".repeat(43),
-      });
-    for (const verb of ["present", "cleanup"]) {
-      for (const prefix of ["", "hop.", "a.sub."]) {
-        const { status } = await assertAlike((label) => post(verb, `${prefix}${label}.example`));
-        assert.equal(status, 403);
+  await t.test(
+    "a challenge does not reveal whether a zone exists, but may follow a CNAME from any zone",
+    async () => {
+      const post = (verb: string, name: string) =>
+        acme("POST", `/api/v1/acme/${verb}`, {
+          fqdn: `_acme-challenge.${name}`,
+          value: "w".repeat(43),
+        });
+      for (const verb of ["present", "cleanup"]) {
+        for (const prefix of ["", "hop.", "a.sub."]) {
+          const { status } = await assertAlike((label) => post(verb, `${prefix}${label}.example`));
+          assert.equal(status, 403);
+        }
+        assert.equal((await post(verb, "shared.secret.example")).body.zone, "example.org.");
+        assert.equal((await post(verb, "secret.example.org")).body.zone, "example.org.");
       }
-      assert.equal((await post(verb, "shared.secret.example")).body.zone, "example.org.");
-      assert.equal((await post(verb, "secret.example.org")).body.zone, "example.org.");
-    }
-  });
+    },
+  );
 
-  await t.test("nor do targets and child zones in a batch, an import or a new zone", async () => {
-    const tryChanges = (...changes: object[]) => own("POST", `${RECORDS}?dryRun=true`, { changes });
-    const name = "www.example.org";
-    for (const type of ["CNAME", "ALIAS"]) {
+  await t.test(
+    "targets and child zones in a batch, import or new zone do not reveal whether a zone exists",
+    async () => {
+      const tryChanges = (...changes: object[]) =>
+        own("POST", `${RECORDS}?dryRun=true`, { changes });
+      const name = "www.example.org";
+      for (const type of ["CNAME", "ALIAS"]) {
+        const { status } = await assertAlike((label) =>
+          tryChanges(
+            { name, type: "A", ttl: 60, data: [] },
+            { name, type, ttl: 60, data: [`www.${label}.example.`] },
+          ),
+        );
+        assert.equal(status, 200);
+      }
+      await assertAlike((label) =>
+        tryChanges({ name: `a.${label}.example.org`, type: "TXT", ...TXT }),
+      );
+
+      const textOf = (label: string) => zoneText(9, `a.${label} A 192.0.2.1`);
+      await assertAlike((label) =>
+        own("POST", "/api/v1/zones/example.org/import?dryRun=true", { text: textOf(label) }),
+      );
+      const shop = requesterOf(server, "shop");
       const { status } = await assertAlike((label) =>
-        tryChanges(
-          { name, type: "A", ttl: 60, data: [] },
-          { name, type, ttl: 60, data: [`www.${label}.example.`] },
-        ),
+        shop("POST", "/api/v1/zones?dryRun=true", { zone: "b.shops.example", text: textOf(label) }),
       );
       assert.equal(status, 200);
-    }
-    await assertAlike((label) =>
-      tryChanges({ name: `a.${label}.example.org`, type: "TXT", ...TXT }),
-    );
+    },
+  );
 
-    const textOf = (label: string) => zoneText(9, `a.${label} A 192.0.2.1`);
-    await assertAlike((label) =>
-      own("POST", "/api/v1/zones/example.org/import?dryRun=true", { text: textOf(label) }),
-    );
-    const shop = requesterOf(server, "shop");
-    const { status } = await assertAlike((label) =>
-      shop("POST", "/api/v1/zones?dryRun=true", { zone: "b.shops.example", text: textOf(label) }),
-    );
-    assert.equal(status, 200);
-  });
+  await t.test(
+    "the status of an ALIAS does not reveal that its target is on this server",
+    async () => {
+      const alias = { ttl: 60, data: ["none.secret.example."] };
+      const { status, body } = await own("PUT", `${RECORDS}/flat.example.org/ALIAS`, alias);
+      assert.deepEqual([status, body.warnings ?? []], [200, []]);
 
-  await t.test("the status of an ALIAS does not show that its target is here", async () => {
-    const alias = { ttl: 60, data: ["none.secret.example."] };
-    const { status, body } = await own("PUT", `${RECORDS}/flat.example.org/ALIAS`, alias);
-    assert.deepEqual([status, body.warnings ?? []], [200, []]);
-
-    const describe = ({ aliases }) =>
-      new Set(aliases.map(({ kind, notes }) => `${kind} ${notes.length}`));
-    const path = "/api/v1/zones/example.org";
-    assert.deepEqual(describe((await own("GET", path)).body), new Set(["remote 0"]));
-    assert.deepEqual(describe((await own("GET", "/api/v1/zones")).body[0]), new Set(["remote 0"]));
-    assert.deepEqual(describe((await server.api(path)).body), new Set(["static 1"]));
-  });
+      const describe = ({ aliases }) =>
+        new Set(aliases.map(({ kind, notes }) => `${kind} ${notes.length}`));
+      const path = "/api/v1/zones/example.org";
+      assert.deepEqual(describe((await own("GET", path)).body), new Set(["remote 0"]));
+      assert.deepEqual(
+        describe((await own("GET", "/api/v1/zones")).body[0]),
+        new Set(["remote 0"]),
+      );
+      assert.deepEqual(describe((await server.api(path)).body), new Set(["static 1"]));
+    },
+  );
 
   await t.test("only an operator can aim the probe of a dynamic record at the server", async () => {
     const patchOf = (type: string, value: string) => {
@@ -270,7 +283,7 @@ test("rights limit a caller on every route", async (t) => {
     assert.doesNotMatch((await server.api("/api/v1/resources")).text, /probesUpMin/);
   });
 
-  await t.test("it can neither choose nor inflate its audit entries", async () => {
+  await t.test("a token can neither choose nor inflate its audit entries", async () => {
     const long = replace(
       "a.example.org.",
       "TXT",

@@ -129,7 +129,7 @@ test("a revision is rolled out in stages, promoted and withdrawn", { skip: skipT
   assert.match(await az(0, "rollback", "1", "--yes"), noA);
 });
 
-test("the same clients get it on every server, and a bad revision is withdrawn", {
+test("every server stages a revision for the same clients, and a bad revision is withdrawn", {
   skip: skipTls || skipUnlessLong,
 }, async (t) => {
   const sites = await createSites(t, ["ns1", "ns2"]);

@@ -9,7 +9,9 @@ import { runVerb } from "../support/verbs.ts";
 
 const noDig = findDaemon("dig") === null && "no dig here: scripts/install-peers.sh";
 
-test("a key in the format of tsig-keygen, and a broken key file", { skip: noDig }, async (t) => {
+test("a key in tsig-keygen format is read, and a broken key file removes nothing", {
+  skip: noDig,
+}, async (t) => {
   const secretFile = "edge.key";
   const site = createSite(t, {
     keys: { edge: { secretFile } },
@@ -43,7 +45,7 @@ test("a key in the format of tsig-keygen, and a broken key file", { skip: noDig 
   assert.equal(fetches(first), false);
 });
 
-test("a key whose file comes back is in force without a reload", { skip: noDig }, async (t) => {
+test("a key whose file reappears works without a reload", { skip: noDig }, async (t) => {
   const sections = (file: string) => ({
     keys: { edge: { secretFile: "edge.key" } },
     zones: { "example.org": { file, allowTransfer: [{ key: "edge" }] } },

@@ -18,7 +18,7 @@ test("a server answers over UDP and TCP, and counts what it did", async (t) => {
   site.write("example.org.zone", zoneText(7, "static A 192.0.2.80", "*.wild A 192.0.2.81", ...big));
   const server = await startTestDaemon(site);
 
-  await t.test("UDP on both families, from the address that was asked", async () => {
+  await t.test("UDP replies on IPv4 and IPv6 come from the address that was queried", async () => {
     for (const at of [server.v4, server.v6]) {
       const reply = await askUdp(at, { name: "static.example.org.", type: "A" });
       assert.equal(reply.from, at.host);
@@ -29,7 +29,7 @@ test("a server answers over UDP and TCP, and counts what it did", async (t) => {
     assert.match(soa[0]!, /^ns1\.example\.org\. hostmaster\.example\.org\. 7 /);
   });
 
-  await t.test("TCP: pipelined, and cut at any octet", async () => {
+  await t.test("TCP queries may be pipelined and split at any octet", async () => {
     for (const at of [server.v4, server.v6]) {
       const stream = await openStream(at);
       const names = ["static", "a.wild", "gone"];
@@ -172,7 +172,7 @@ test("TCP connections are bounded per client, in number and in idle time", async
   assert.equal(count("timed-out"), 5);
 });
 
-test("an octet now and then keeps no connection open, whole queries do, up to its total life", async (t) => {
+test("trickled octets do not keep a connection open; whole queries do, up to its lifetime", async (t) => {
   const limits = { tableMiB: 64, tcpIdleSecs: 1, tcpTotalSecs: 3 };
   const site = createSite(t, { ...SECTIONS, node: { workers: 1, limits } });
   site.write("example.org.zone", zoneText(1, "static A 192.0.2.80"));
@@ -204,7 +204,7 @@ test("an octet now and then keeps no connection open, whole queries do, up to it
   assert.ok(busy.replies.length > 3, `${busy.replies.length} answers`);
 });
 
-test("not ready while no zone could be loaded, ready when one is mended", async (t) => {
+test("the server is not ready while no zone loads, and is ready once one is repaired", async (t) => {
   const site = createSite(t, SECTIONS);
   site.write("example.org.zone", "this is no zone\n");
   const daemon = await start(site.configFile);

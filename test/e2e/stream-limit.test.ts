@@ -85,7 +85,7 @@ for (const kernel of ["ts", "auto"]) {
   });
 }
 
-test("handshakes cost what they cost, though nothing is asked", { skip }, async (t) => {
+test("TLS handshakes count towards the time limit even without queries", { skip }, async (t) => {
   const { server, ca } = await serve(t, ON, {
     tls: { certificate: "cert.pem", key: "key.pem", listen: ["127.0.0.1:0"] },
   });
@@ -109,7 +109,7 @@ test("handshakes cost what they cost, though nothing is asked", { skip }, async 
   assert.ok((await metric(server, LIMITED)) >= 1);
 });
 
-test("a reload turns it on, to a dry run, to another rate, for whom, and off", async (t) => {
+test("reloads enable the limit, switch to a dry run, change its rate and clients, and disable it", async (t) => {
   const { site, server } = await serve(t, { streamMode: "off" });
   const reload = (rateLimit: object): void => {
     site.configure(sections(rateLimit));

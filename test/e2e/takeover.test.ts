@@ -15,7 +15,7 @@ const UPDATES = [
   ["-gone 300 A 192.0.2.2"],
 ];
 
-test("journals of a released version", async (t) => {
+test("the journals of a released version are moved into the store", async (t) => {
   const site = dynamicSite(t, NAMES);
   const journalPath = (name: string): string => `state/updates/${name}.example.jnl`;
   const hasJournal = (name: string): boolean => existsSync(site.path(journalPath(name)));
@@ -41,7 +41,7 @@ test("journals of a released version", async (t) => {
   const warnings = async (): Promise<string> => (await server.api("/readyz")).text;
   const unmerged = (name: string): string[] => globSync(site.path(`state/unmerged/${name}.*`));
 
-  await t.test("are served whole, with their serials", async () => {
+  await t.test("journals are served completely, with their serials", async () => {
     await until("the rename has failed", async () => /not in the store yet/.test(await warnings()));
     for (const name of ["plain", "edited"]) {
       assert.deepEqual(await zone(name).ask("new"), ["192.0.2.3"]);
@@ -52,13 +52,16 @@ test("journals of a released version", async (t) => {
     assert.deepEqual(await Promise.all(serials), [12, 22, 13]);
   });
 
-  await t.test("what contradicts a later edit is reported until its file is removed", async () => {
-    const [file = ""] = unmerged("unraised");
-    assert.match(readFileSync(file, "utf8"), /^new\.unraised\.example\. 60 IN A 192\.0\.2\.3$/m);
-    assert.ok((await warnings()).includes(file));
-    rmSync(file);
-    await until("the warning ends", async () => !(await warnings()).includes(file));
-  });
+  await t.test(
+    "records that conflict with a later edit are reported until their file is removed",
+    async () => {
+      const [file = ""] = unmerged("unraised");
+      assert.match(readFileSync(file, "utf8"), /^new\.unraised\.example\. 60 IN A 192\.0\.2\.3$/m);
+      assert.ok((await warnings()).includes(file));
+      rmSync(file);
+      await until("the warning ends", async () => !(await warnings()).includes(file));
+    },
+  );
 
   assert.equal(await zone("plain").update("new 0 ANY A"), 0);
   assert.equal(
@@ -75,7 +78,7 @@ test("journals of a released version", async (t) => {
   site.write(journalPath("damaged"), damaged);
   server = await startTestDaemon(site);
 
-  await t.test("are taken once, also if they come back", async () => {
+  await t.test("journals are imported only once, even if they reappear", async () => {
     await until("they are gone", () => NAMES.filter(hasJournal).join() === "damaged");
     assert.deepEqual(await zone("plain").ask("new"), []);
     assert.deepEqual(await zone("plain").ask("later"), ["192.0.2.7"]);
@@ -83,7 +86,7 @@ test("journals of a released version", async (t) => {
     assert.deepEqual(unmerged("unraised"), []);
   });
 
-  await t.test("a journal from after a rollback is the later change", async () => {
+  await t.test("a journal written after a rollback wins as the later change", async () => {
     assert.deepEqual(await zone("again").ask("www"), ["192.0.2.8"]);
     assert.deepEqual(await zone("again").ask("b"), ["192.0.2.6"]);
     assert.ok((await zone("again").serial()) > 13);
@@ -97,12 +100,15 @@ test("journals of a released version", async (t) => {
     assert.deepEqual((await server.api("/api/v1/acme")).body, []);
   });
 
-  await t.test("a damaged one keeps its zone as it was, until it is removed", async () => {
-    const state = async () => (await server.api("/api/v1/zones/damaged.example")).body;
-    await until("it is reported", async () => /ZONE_UPDATES_BROKEN/.test((await state()).faults));
-    assert.deepEqual(await zone("damaged").ask("new"), ["192.0.2.3"]);
-    rmSync(site.path(journalPath("damaged")));
-    await until("the zone is loaded", async () => (await state()).state === "loaded");
-    assert.equal(await zone("damaged").update("z 60 A 192.0.2.9"), 0);
-  });
+  await t.test(
+    "a damaged journal keeps its zone unchanged until the journal is removed",
+    async () => {
+      const state = async () => (await server.api("/api/v1/zones/damaged.example")).body;
+      await until("it is reported", async () => /ZONE_UPDATES_BROKEN/.test((await state()).faults));
+      assert.deepEqual(await zone("damaged").ask("new"), ["192.0.2.3"]);
+      rmSync(site.path(journalPath("damaged")));
+      await until("the zone is loaded", async () => (await state()).state === "loaded");
+      assert.equal(await zone("damaged").update("z 60 A 192.0.2.9"), 0);
+    },
+  );
 });

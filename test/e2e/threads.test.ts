@@ -40,7 +40,7 @@ async function restartsOf(server: TestDaemon, name: string): Promise<number> {
   return found.state === "running" ? found.restarts : -1;
 }
 
-test("every thread may die", async (t) => {
+test("the server survives the death of any thread", async (t) => {
   const web = await startWeb(t);
   const site = createSite(t, sections(web.port));
   site.write("country.mmdb", countryMmdb({ "203.0.113.0/24": "DE", "2600::/12": "US" }));
@@ -58,28 +58,31 @@ test("every thread may die", async (t) => {
   };
   await until("the endpoints are up", isUp);
 
-  await t.test("control dies under load: not one query is lost, and it comes back", async () => {
-    const load = startLoad(server.v4, { clients: 8, query, check });
-    for (let round = 1; round <= 2; round += 1) {
-      const before = load.answered();
-      await threads.get("control")!.terminate();
-      await until("it is back", async () => (await restartsOf(server, "control")) === round);
-      assert.ok(load.answered() > before);
-    }
-    await until("it is ready", async () => (await server.api("/readyz")).status === 200);
-    site.replace("example.org.zone", zoneText(2, "static A 192.0.2.80", "new A 192.0.2.99"));
-    await until("an edit is served", async () => {
-      return (await ask(server.v4, "new.example.org."))[0] === "192.0.2.99";
-    });
-    await load.stop();
-    assert.equal(load.lost(), 0);
-    await until("the endpoints are probed again", isUp);
-    const { body } = await server.api("/api/v1/status");
-    assert.equal(body.source, "live");
-  });
+  await t.test(
+    "the control thread dies under load and is restarted without a lost query",
+    async () => {
+      const load = startLoad(server.v4, { clients: 8, query, check });
+      for (let round = 1; round <= 2; round += 1) {
+        const before = load.answered();
+        await threads.get("control")!.terminate();
+        await until("it is back", async () => (await restartsOf(server, "control")) === round);
+        assert.ok(load.answered() > before);
+      }
+      await until("it is ready", async () => (await server.api("/readyz")).status === 200);
+      site.replace("example.org.zone", zoneText(2, "static A 192.0.2.80", "new A 192.0.2.99"));
+      await until("an edit is served", async () => {
+        return (await ask(server.v4, "new.example.org."))[0] === "192.0.2.99";
+      });
+      await load.stop();
+      assert.equal(load.lost(), 0);
+      await until("the endpoints are probed again", isUp);
+      const { body } = await server.api("/api/v1/status");
+      assert.equal(body.source, "live");
+    },
+  );
 
   await t.test(
-    "control dies while the configuration is broken: the last good one is back",
+    "a control thread that restarts with a broken configuration uses the last good one",
     async () => {
       site.replace("azimuth.yaml", "node: [this is no node\n");
       await until("the fault is seen", async () => {
@@ -141,7 +144,7 @@ test("every thread may die", async (t) => {
     await until("it probes", async () => !(await isUp()));
   });
 
-  await t.test("control dies with a drain that could not be saved: the drain stays", async () => {
+  await t.test("an unsaved drain survives the death of the control thread", async () => {
     // No file can take the place of a folder.
     site.write("state/forced.json/obstacle", "");
     await runVerb(site, "drain", "fra", "--force", "--socket", site.socket);

@@ -22,7 +22,7 @@ const SECTIONS = {
   },
 };
 
-test("DoT, DoH and PROXY of a whole server; certificates come into force by themselves", {
+test("a server answers over DoT, DoH and PROXY, and loads new certificates automatically", {
   skip,
 }, async (t) => {
   const site = createSite(t, SECTIONS);

@@ -20,7 +20,7 @@ const sections = (node = {}, zones = {}) => ({
   zones: { "shops.example": SHOPS, ...zones },
 });
 
-test("review and undo", async (t) => {
+test("changes are reviewed and can be undone", async (t) => {
   const site = createSite(t, sections());
   site.write(
     "zone",
@@ -64,20 +64,23 @@ test("review and undo", async (t) => {
     await run("undo --yes", 1);
   });
 
-  await t.test("later-changes-stay, and an undo can be undone", async () => {
-    await run("record set shops.example www A 192.0.2.3");
-    const { id } = await latest();
-    await run("record set shops.example www A 192.0.2.4");
-    assert.match(await run(`undo ${id} --yes`, 1), /later change/);
-    await run(`undo ${id} --yes --force`);
-    assert.equal(await www(), FIRST);
-    await run(`undo ${(await latest()).id} --yes`);
-    assert.match(await www(), /^192.0.2.4/);
-    for (let i = 0; i < 2; i += 1) await run("undo --yes");
-    assert.equal(await www(), FIRST);
-  });
+  await t.test(
+    "later-changes-stay: undo overrides a later change only with --force, and can be undone",
+    async () => {
+      await run("record set shops.example www A 192.0.2.3");
+      const { id } = await latest();
+      await run("record set shops.example www A 192.0.2.4");
+      assert.match(await run(`undo ${id} --yes`, 1), /later change/);
+      await run(`undo ${id} --yes --force`);
+      assert.equal(await www(), FIRST);
+      await run(`undo ${(await latest()).id} --yes`);
+      assert.match(await www(), /^192.0.2.4/);
+      for (let i = 0; i < 2; i += 1) await run("undo --yes");
+      assert.equal(await www(), FIRST);
+    },
+  );
 
-  await t.test("changes that share a transaction are undone alone", async () => {
+  await t.test("changes that share a transaction are undone separately", async () => {
     const zone = dynamicZone(server.v4, "shops");
     const names = ["h1", "h2", "h3", "h4", "h5", "h6"];
     await Promise.all(names.map((name) => zone.update(`${name} 60 A 192.0.2.9`)));
@@ -141,15 +144,18 @@ test("review and undo", async (t) => {
     assert.match((await server.api(path)).text, /first note/);
   });
 
-  await t.test("a secondary gets its records back, and keeps later ones", async () => {
-    await run("zone add role.example --file zone");
-    await run(`zone set role.example --primaries 127.0.0.1:${server.v4.port}`);
-    await run("undo --yes");
-    const promotion = await latest();
-    assert.equal(await www("www.role.example."), FIRST);
-    await run("record set role.example new A 192.0.2.8");
-    assert.match(await run(`undo ${promotion.id} --yes`, 1), /has changed the zone since/);
-  });
+  await t.test(
+    "undoing the change to a secondary restores the records, and later ones are protected",
+    async () => {
+      await run("zone add role.example --file zone");
+      await run(`zone set role.example --primaries 127.0.0.1:${server.v4.port}`);
+      await run("undo --yes");
+      const promotion = await latest();
+      assert.equal(await www("www.role.example."), FIRST);
+      await run("record set role.example new A 192.0.2.8");
+      assert.match(await run(`undo ${promotion.id} --yes`, 1), /has changed the zone since/);
+    },
+  );
 
   await t.test("a new zone hides names only for a caller that may change them", async () => {
     const request = requesterOf(server, "customer");
@@ -175,7 +181,7 @@ test("review and undo", async (t) => {
     assert.doesNotMatch(await run("reload"), finding);
   });
 
-  await t.test("with requireForce a harm is refused", async () => {
+  await t.test("with requireForce a harmful change is refused", async () => {
     site.configure(sections({ requireForce: true }));
     assert.match(await run("reload"), /b.shops.example.: the zone is no longer served/);
     await run("record set shops.example www A 192.0.2.5");

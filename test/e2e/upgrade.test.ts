@@ -48,7 +48,7 @@ async function askOverTcp(at: BoundAddress, each: number, isOver: () => boolean)
   return answers;
 }
 
-test("the next program takes over without a lost query, and one that fails does not", async (t) => {
+test("an upgrade loses no query, and a program that fails does not take over", async (t) => {
   const site = createSite(t, {
     node: { log: { level: "info" } },
     zones: { "example.org": { file: "example.org.zone" } },

@@ -170,7 +170,9 @@ async function askByOtherWays(net: Net, ask: Ask): Promise<void> {
 }
 
 for (const mode of ["native", "generic"]) {
-  test(`mode ${mode}: the same answers as from sockets, counted once`, { skip }, async (t) => {
+  test(`in mode ${mode} XDP gives the same answers as the sockets, and counts them once`, {
+    skip,
+  }, async (t) => {
     const net = createNet(t);
     addClientAsNeighbour(net);
     const xdp = { interfaces: [net.server.interfaceName], mode };
@@ -228,7 +230,7 @@ const LISTENER = `require("node:net")
   .createServer((socket) => socket.on("error", () => {}))
   .listen(8080, "127.0.0.2")`;
 
-test("it follows edits and health, and frees the interface however it ends", {
+test("XDP follows edits and health, and releases the interface however the server ends", {
   skip,
 }, async (t) => {
   const net = createNet(t);
@@ -306,7 +308,9 @@ test("it follows edits and health, and frees the interface however it ends", {
   });
 });
 
-test("no answer is wrong while its space is reused as fast as it can be", { skip }, async (t) => {
+test("no XDP answer is wrong while table space is reused as fast as possible", {
+  skip,
+}, async (t) => {
   const net = createNet(t);
   const { interfaceName, v4 } = net.server;
   const file = join(ROOT, "test/support/kernel/xdp-edits.ts");
@@ -328,7 +332,7 @@ test("no answer is wrong while its space is reused as fast as it can be", { skip
   }
 });
 
-test("where it cannot run the sockets serve, and the status gives the reason", {
+test("where XDP cannot run, the sockets answer and the status gives the reason", {
   skip,
 }, async (t) => {
   const net = createNet(t);

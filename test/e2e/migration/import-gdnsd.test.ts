@@ -108,7 +108,7 @@ async function answersOf(server: BoundAddress, name: string, ecs: string): Promi
 
 const lacking = ["gdnsd"].find((name) => findDaemon(name) === null);
 
-test("a server of gdnsd, imported, gives every client the same", {
+test("an imported gdnsd configuration gives every client the same answers", {
   skip: lacking !== undefined && `no ${lacking} here`,
 }, async (t) => {
   const site = createSite(t, { zones: {} });
@@ -155,7 +155,7 @@ test("a server of gdnsd, imported, gives every client the same", {
     return String(mine) === String(other);
   });
 
-  await t.test("addresses by the client's network", async () => {
+  await t.test("addresses that depend on the client's network match", async () => {
     for (const name of BY_CLIENT) {
       for (const client of CLIENTS) {
         for (const type of ["A", "AAAA"]) {
@@ -167,7 +167,7 @@ test("a server of gdnsd, imported, gives every client the same", {
       }
     }
   });
-  await t.test("names with the same answer for all clients", async () => {
+  await t.test("names with one answer for all clients match", async () => {
     for (const name of FOR_ALL) {
       for (const type of ["A", "AAAA", "TXT"]) {
         const [mine, other] = await Promise.all(
@@ -177,7 +177,7 @@ test("a server of gdnsd, imported, gives every client the same", {
       }
     }
   });
-  await t.test("names that are left to chance have the same possible answers", async () => {
+  await t.test("randomised names have the same possible answers", async () => {
     for (const name of BY_CHANCE) {
       for (const client of name === "mixed." ? FAR_APART : FAR_APART.slice(0, 1)) {
         const of = (server: BoundAddress) => answersOf(server, `${name}example.org.`, client);

@@ -281,7 +281,7 @@ for (const kind of PRIMARY_KINDS) {
   const host = hosts[kind];
   const lacking = ["dig", "nsupdate", host.check].find((tool) => findDaemon(tool) === null);
   const skip = missing(kind) || (lacking !== undefined && `no ${lacking} here`);
-  test(`a server of ${kind}, imported, answers, fetches, gives and takes alike`, {
+  test(`an imported ${kind} configuration gives the same answers, transfers and updates`, {
     skip,
   }, async (t) => {
     const hidden = await startHidden(t);

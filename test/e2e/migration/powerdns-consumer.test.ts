@@ -16,7 +16,7 @@ const CATALOG = "/zones/list.test.";
 const SETTINGS = "/api/v1/zones/list.test/settings";
 const NAMESERVERS = ["ns.example.net."];
 
-test("a Consumer zone", async (t) => {
+test("a Consumer zone acts as a catalog", async (t) => {
   const keys = { xfr: { secret: UPDATE_SECRET } };
   const zoneDefaults = { allowTransfer: [{ key: "xfr" }] };
   const primary = await startTestDaemon(
@@ -40,7 +40,7 @@ test("a Consumer zone", async (t) => {
   const masters = [`127.0.0.1:${primary.v4.port}`];
   const zone = { name: "list.test.", kind: "Consumer", masters, slave_tsig_key_ids: ["xfr."] };
 
-  await t.test("needs masters, and has no records or signatures of its own", async () => {
+  await t.test("it needs masters, and has no records or signatures of its own", async () => {
     for (const wrong of [{ masters: [] }, { nameservers: NAMESERVERS }, { dnssec: true }]) {
       await sendAll(clientWith(KEY), [[422, "POST /zones", { ...zone, ...wrong }]]);
     }
@@ -48,18 +48,21 @@ test("a Consumer zone", async (t) => {
     assert.match((await server.api("/api/v1/zones", "POST", alone)).text, /needs primaries/);
   });
 
-  await t.test("brings its members with its key, and rights do not cover that", async () => {
-    await sendAll(clientWith("customer"), [[403, "POST /zones", zone]]);
-    assert.equal((await clientWith(KEY)("POST /zones", zone)).body.kind, "Consumer");
-    await servesMember();
-    await sendAll(clientWith("customer"), [
-      [403, `PUT ${CATALOG}`, { masters: ["127.0.0.1:1"] }],
-      [403, `DELETE ${CATALOG}`],
-      [204, `PUT ${CATALOG}`, { account: "customer" }],
-    ]);
-  });
+  await t.test(
+    "it fetches its members with its key, and a limited token cannot create or delete it",
+    async () => {
+      await sendAll(clientWith("customer"), [[403, "POST /zones", zone]]);
+      assert.equal((await clientWith(KEY)("POST /zones", zone)).body.kind, "Consumer");
+      await servesMember();
+      await sendAll(clientWith("customer"), [
+        [403, `PUT ${CATALOG}`, { masters: ["127.0.0.1:1"] }],
+        [403, `DELETE ${CATALOG}`],
+        [204, `PUT ${CATALOG}`, { account: "customer" }],
+      ]);
+    },
+  );
 
-  await t.test("has members only while it is of that kind, also after a restart", async () => {
+  await t.test("it has members only while its kind is Consumer, also after a restart", async () => {
     await sendAll(clientWith(KEY), [[204, `PUT ${CATALOG}`, { kind: "Slave" }]]);
     await until("the member is gone", async () => !(await hasMember()));
     await sendAll(clientWith(KEY), [[204, `PUT ${CATALOG}`, { kind: "Consumer" }]]);
@@ -69,7 +72,7 @@ test("a Consumer zone", async (t) => {
     await servesMember();
   });
 
-  await t.test("passes changed settings on to its members after an export too", async () => {
+  await t.test("it passes changed settings on to its members, also after an export", async () => {
     exportFiles(site.configFile, site.path("out"), false);
     const text = readFileSync(site.path("out/azimuth.yaml"), "utf8");
     assert.equal(parse(text).zones["list.test"].catalog, true);
@@ -85,7 +88,7 @@ test("a Consumer zone", async (t) => {
     });
   });
 
-  await t.test("loses its members by an edit, with a warning", async () => {
+  await t.test("an edit that removes its members gets a warning", async () => {
     const text = readFileSync(site.configFile, "utf8");
     site.replace("azimuth.yaml", text.replace(/ *catalog: true\n/, ""));
     assert.match(
@@ -97,7 +100,7 @@ test("a Consumer zone", async (t) => {
     await servesMember();
   });
 
-  await t.test("is deleted with its members, and with a warning", async () => {
+  await t.test("deleting it also deletes its members, with a warning", async () => {
     const { text } = await server.api("/api/v1/zones/list.test?dryRun=true", "DELETE");
     assert.match(text, /the zones of this catalog are no longer served: 1/);
     await sendAll(clientWith(KEY), [[204, `DELETE ${CATALOG}`]]);

@@ -42,7 +42,7 @@ interface World {
   configure(more: object): Promise<void>;
 }
 
-test("zones of the PowerDNS API", async (t) => {
+test("zones can be managed through the PowerDNS API", async (t) => {
   const tokens = {
     tools: { role: "operate", sha256: hash("sha256", KEY) },
     admin: { role: "admin", sha256: hash("sha256", "admin") },
@@ -71,6 +71,7 @@ test("zones of the PowerDNS API", async (t) => {
 const patch = (pdns: Ask, ...rrsets: readonly object[]) =>
   sendAll(pdns, [[204, `PATCH ${ZONE}`, { rrsets }]]);
 
+/** Checks serials and disabled records through the PowerDNS API. */
 async function records(t: TestContext, { server, pdns }: World): Promise<void> {
   await t.test("serials follow soa_edit_api", async () => {
     assert.match(
@@ -124,6 +125,7 @@ async function records(t: TestContext, { server, pdns }: World): Promise<void> {
   );
 }
 
+/** Checks requests on whole zones: large changes, PUT, lists and metadata. */
 async function wholeZones(t: TestContext, { server, pdns }: World): Promise<void> {
   await t.test("one plan may have more than a hundred dynamic records", async () => {
     const content = dynamicContent("A", { a: poolOf("192.0.2.7") }, [{ pool: "a" }]);
@@ -189,28 +191,26 @@ async function wholeZones(t: TestContext, { server, pdns }: World): Promise<void
   });
 }
 
+/** Checks that cryptokeys and nsec3param control the signing of a zone. */
 async function signing(t: TestContext, { server, pdns }: World): Promise<void> {
-  await t.test(
-    "the first cryptokey signs a zone, and its deletion begins to end that",
-    async () => {
-      const KEYS = "/zones/b.test./cryptokeys";
-      const wanted = { keytype: "ksk", active: true };
-      for (const wrong of [{ algorithm: "ed448" }, { bits: 1024 }, { privatekey: "x" }]) {
-        await sendAll(pdns, [[422, `POST ${KEYS}`, { ...wanted, ...wrong }]]);
-      }
-      const { status, body: key } = await pdns(`POST ${KEYS}`, { ...wanted, algorithm: "ED25519" });
-      assert.deepEqual([status, key.keytype, key.algorithm], [201, "csk", "ED25519"]);
-      await sendAll(pdns, [
-        [422, `POST ${KEYS}`, wanted],
-        [204, `PUT ${KEYS}/${key.id}`, { active: true }],
-        [204, `DELETE ${KEYS}/${key.id}`],
-        [404, `GET ${KEYS}/${key.id}`],
-      ]);
-      assert.equal((await pdns("GET /zones/b.test.")).body.dnssec, false);
-      assert.deepEqual(await ask(server.v4, "b.test", "DNSKEY"), [key.dnskey]);
-      assert.equal((await pdns(`POST ${KEYS}`, wanted)).body.id, key.id);
-    },
-  );
+  await t.test("the first cryptokey signs a zone, and deleting it starts unsigning", async () => {
+    const KEYS = "/zones/b.test./cryptokeys";
+    const wanted = { keytype: "ksk", active: true };
+    for (const wrong of [{ algorithm: "ed448" }, { bits: 1024 }, { privatekey: "x" }]) {
+      await sendAll(pdns, [[422, `POST ${KEYS}`, { ...wanted, ...wrong }]]);
+    }
+    const { status, body: key } = await pdns(`POST ${KEYS}`, { ...wanted, algorithm: "ED25519" });
+    assert.deepEqual([status, key.keytype, key.algorithm], [201, "csk", "ED25519"]);
+    await sendAll(pdns, [
+      [422, `POST ${KEYS}`, wanted],
+      [204, `PUT ${KEYS}/${key.id}`, { active: true }],
+      [204, `DELETE ${KEYS}/${key.id}`],
+      [404, `GET ${KEYS}/${key.id}`],
+    ]);
+    assert.equal((await pdns("GET /zones/b.test.")).body.dnssec, false);
+    assert.deepEqual(await ask(server.v4, "b.test", "DNSKEY"), [key.dnskey]);
+    assert.equal((await pdns(`POST ${KEYS}`, wanted)).body.id, key.id);
+  });
 
   await t.test("nsec3param chooses the policy that differs only in its denial", async () => {
     const nsec3param = "1 0 0 -";
@@ -307,6 +307,7 @@ async function updates(
   return (await updatedZone(v4, "a.test.", key).update("pc 60 A 192.0.2.8")) === Rcode.NOERROR;
 }
 
+/** Checks that TSIG keys can be used, changed, read and exported through the PowerDNS API. */
 async function tsigKeys(t: TestContext, { site, server, pdns, configure }: World): Promise<void> {
   const { key: secret } = (await pdns("POST /tsigkeys", { name: "dhcp", algorithm: "hmac-sha256" }))
     .body;
@@ -314,7 +315,7 @@ async function tsigKeys(t: TestContext, { site, server, pdns, configure }: World
     sendAll(pdns, [[200, `PUT ${ZONE}/metadata/${kind}`, { metadata }]]);
 
   await t.test(
-    "a TSIG key works from the networks of its zone, and stays while it is used",
+    "a TSIG key works only from the allowed networks, and cannot be deleted while in use",
     async () => {
       await set("ALLOW-DNSUPDATE-FROM", "192.0.2.0/24");
       await set("TSIG-ALLOW-DNSUPDATE", "dhcp");
@@ -338,39 +339,45 @@ async function tsigKeys(t: TestContext, { site, server, pdns, configure }: World
     }
   });
 
-  await t.test("G1: only an admin reads its secret, and nobody one of the files", async () => {
-    const admin = clientOf(server.daemon.api[0]!, "admin");
-    const replies = [
-      admin("GET /tsigkeys/dhcp."),
-      admin("GET /tsigkeys/own."),
-      pdns("GET /tsigkeys/dhcp."),
-      pdns("PUT /tsigkeys/dhcp.", {}),
-    ];
-    assert.deepEqual(
-      (await Promise.all(replies)).map(({ body }) => body.key),
-      [secret, "", "", ""],
-    );
-    await sendAll(pdns, [
-      [200, "PUT /tsigkeys/dhcp.", { key: secret }],
-      [400, "PUT /tsigkeys/dhcp.", `{"key": '${secret}'}`],
-    ]);
-    const texts = (await admin("GET /api/v1/audit")).text + (await admin("GET /tsigkeys")).text;
-    assert.ok(texts.includes("changeTsigKey") && !texts.includes(secret.slice(0, 8)));
-  });
+  await t.test(
+    "G1: only an admin can read a key's secret, and nobody can read that of a key from the files",
+    async () => {
+      const admin = clientOf(server.daemon.api[0]!, "admin");
+      const replies = [
+        admin("GET /tsigkeys/dhcp."),
+        admin("GET /tsigkeys/own."),
+        pdns("GET /tsigkeys/dhcp."),
+        pdns("PUT /tsigkeys/dhcp.", {}),
+      ];
+      assert.deepEqual(
+        (await Promise.all(replies)).map(({ body }) => body.key),
+        [secret, "", "", ""],
+      );
+      await sendAll(pdns, [
+        [200, "PUT /tsigkeys/dhcp.", { key: secret }],
+        [400, "PUT /tsigkeys/dhcp.", `{"key": '${secret}'}`],
+      ]);
+      const texts = (await admin("GET /api/v1/audit")).text + (await admin("GET /tsigkeys")).text;
+      assert.ok(texts.includes("changeTsigKey") && !texts.includes(secret.slice(0, 8)));
+    },
+  );
 
-  await t.test("an export names it, and the API still changes it, also for a restart", async () => {
-    exportFiles(site.configFile, site.path("out"), false);
-    const { keys, zones } = parse(readFileSync(site.path("out/azimuth.yaml"), "utf8"));
-    assert.deepEqual(keys.dhcp, { name: "dhcp.", fromApi: true });
-    assert.deepEqual(zones["a.test"].allowTransfer.slice(1), ["127.0.0.2", "+defaults"]);
-    const { faults } = await checkConfig(site.path("out/azimuth.yaml"));
-    assert.deepEqual(errorsOf(faults), []);
-    await configure({ keys });
-    await sendAll(pdns, [[200, "PUT /tsigkeys/dhcp.", { key: UPDATE_SECRET }]]);
-    await until("the new secret works", () => updates(server, UPDATE_SECRET));
-    assert.equal(await updates(server, secret), false);
-    await server.stop();
-    const again = await startTestDaemon(site);
-    await until("it works again", () => updates(again, UPDATE_SECRET));
-  });
+  await t.test(
+    "an exported key can still be changed by API, and the change survives a restart",
+    async () => {
+      exportFiles(site.configFile, site.path("out"), false);
+      const { keys, zones } = parse(readFileSync(site.path("out/azimuth.yaml"), "utf8"));
+      assert.deepEqual(keys.dhcp, { name: "dhcp.", fromApi: true });
+      assert.deepEqual(zones["a.test"].allowTransfer.slice(1), ["127.0.0.2", "+defaults"]);
+      const { faults } = await checkConfig(site.path("out/azimuth.yaml"));
+      assert.deepEqual(errorsOf(faults), []);
+      await configure({ keys });
+      await sendAll(pdns, [[200, "PUT /tsigkeys/dhcp.", { key: UPDATE_SECRET }]]);
+      await until("the new secret works", () => updates(server, UPDATE_SECRET));
+      assert.equal(await updates(server, secret), false);
+      await server.stop();
+      const again = await startTestDaemon(site);
+      await until("it works again", () => updates(again, UPDATE_SECRET));
+    },
+  );
 }

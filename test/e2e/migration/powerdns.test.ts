@@ -36,7 +36,7 @@ interface World {
   patch(status: number, ...rrsets: readonly object[]): Promise<string>;
 }
 
-test("the PowerDNS API", async (t) => {
+test("the server implements the PowerDNS API", async (t) => {
   const tokens = {
     tools: { role: "operate", sha256: hash("sha256", KEY) },
     viewer: { role: "read", sha256: hash("sha256", "viewer") },
@@ -68,12 +68,12 @@ test("the PowerDNS API", async (t) => {
   }
   await essentials(t, world);
   for (const [name, scene] of Object.entries(clientScenes)) {
-    await t.test(`the requests of ${name}`, () => scene(pdns, server.v4));
+    await t.test(`the requests of ${name} are handled`, () => scene(pdns, server.v4));
   }
 });
 
 async function essentials(t: TestContext, { server, patch }: World): Promise<void> {
-  await t.test("the SOA and the NS records of the apex outlast their deletion", async () => {
+  await t.test("the SOA and the apex NS records survive a request to delete them", async () => {
     const essential = () =>
       Promise.all(["SOA", "NS"].map((type) => ask(server.v4, "example.org", type)));
     await patch(204, replace("cut.example.org.", "NS", "ns.example.net."));
@@ -101,11 +101,14 @@ async function protocol(t: TestContext, { server, pdns }: World): Promise<void> 
     assert.deepEqual(await ask(server.v4, "www.text.test"), ["192.0.2.1"]);
   });
 
-  await t.test("/api stays a page for others, and OpenAPI has none of these routes", async () => {
-    assert.deepEqual((await pdns("GET /api")).body, [{ url: "/api/v1", version: 1 }]);
-    assert.match((await server.api("/api")).text, /^<!doctype html>/i);
-    assert.doesNotMatch((await server.api("/api/v1/openapi.json")).text, /servers\/localhost/);
-  });
+  await t.test(
+    "/api stays an HTML page for other clients, and OpenAPI omits the PowerDNS routes",
+    async () => {
+      assert.deepEqual((await pdns("GET /api")).body, [{ url: "/api/v1", version: 1 }]);
+      assert.match((await server.api("/api")).text, /^<!doctype html>/i);
+      assert.doesNotMatch((await server.api("/api/v1/openapi.json")).text, /servers\/localhost/);
+    },
+  );
 
   await t.test("a zone of more than a mebibyte is sent and read at once", async () => {
     const rrsets = Array.from({ length: 100 }, (_, i) => ({
@@ -122,8 +125,9 @@ async function protocol(t: TestContext, { server, pdns }: World): Promise<void> 
   });
 }
 
+/** Checks authentication, rights and the audit log on the PowerDNS API. */
 async function access(t: TestContext, { server, url, patch }: World): Promise<void> {
-  await t.test("the gate and the rights apply, with errors in the form of PowerDNS", async () => {
+  await t.test("authentication and rights apply, with errors in the PowerDNS format", async () => {
     const wrong = await clientOf(url, "wrong")("GET /zones");
     assert.deepEqual([wrong.status, wrong.headers["content-type"]], [401, "application/json"]);
     assert.deepEqual(Object.keys(wrong.body), ["error"]);
@@ -154,7 +158,7 @@ async function access(t: TestContext, { server, url, patch }: World): Promise<vo
     }
   });
 
-  await t.test("the audit log has each change, and no parameter gets one past it", async () => {
+  await t.test("the audit log has each change, and no query parameter bypasses it", async () => {
     const rrsets = [replace("log.example.org.", "A", "192.0.2.7")];
     await sendAll(clientOf(url), [
       [422, `PATCH ${ZONE}?dryRun=true`, { rrsets }],
@@ -169,26 +173,30 @@ async function access(t: TestContext, { server, url, patch }: World): Promise<vo
   });
 }
 
+/** Checks record texts, comments and concurrent changes through the PowerDNS API. */
 async function records(t: TestContext, { server, pdns, patch }: World): Promise<void> {
   const NAME = "text.example.org.";
   const read = async () => (await rrsetsOf(pdns, "example.org.")).get(`${NAME} TXT`);
   const contents = async () => (await read())?.records.map(({ content }) => content).sort();
   const OURS = `/api/v1/zones/example.org/records/${NAME}/TXT`;
 
-  await t.test("a record is read back as it was sent, while it is that record", async () => {
-    const sent = ['"v=DMARC1\\; p=none"', `"${"k".repeat(300)}"`].sort();
-    await patch(204, replace(NAME, "TXT", ...sent));
-    assert.deepEqual(await contents(), sent);
-    const served = [`"${"k".repeat(255)}" "${"k".repeat(45)}"`, '"v=DMARC1; p=none"'];
-    assert.deepEqual(await ask(server.v4, NAME, "TXT"), served);
-    await patch(204, replace(NAME, "TXT", ...served));
-    assert.deepEqual(await contents(), served);
-    await patch(204, replace(NAME, "TXT", ...sent));
-    await server.api(OURS, "PUT", { ttl: 60, data: [sent[1], "other"] });
-    assert.deepEqual(await contents(), ['"other"', sent[1]]);
-  });
+  await t.test(
+    "a record is read back in the form in which it was sent, until it changes",
+    async () => {
+      const sent = ['"v=DMARC1\\; p=none"', `"${"k".repeat(300)}"`].sort();
+      await patch(204, replace(NAME, "TXT", ...sent));
+      assert.deepEqual(await contents(), sent);
+      const served = [`"${"k".repeat(255)}" "${"k".repeat(45)}"`, '"v=DMARC1; p=none"'];
+      assert.deepEqual(await ask(server.v4, NAME, "TXT"), served);
+      await patch(204, replace(NAME, "TXT", ...served));
+      assert.deepEqual(await contents(), served);
+      await patch(204, replace(NAME, "TXT", ...sent));
+      await server.api(OURS, "PUT", { ttl: 60, data: [sent[1], "other"] });
+      assert.deepEqual(await contents(), ['"other"', sent[1]]);
+    },
+  );
 
-  await t.test("comments stay until they are replaced or their records go", async () => {
+  await t.test("comments stay until they are replaced or their records are deleted", async () => {
     const comments = [{ account: "netbox", content: "managed", modified_at: 5 }];
     await patch(204, { name: NAME, type: "TXT", changetype: "REPLACE", comments });
     await patch(204, replace(NAME, "TXT", '"new"'));
@@ -211,14 +219,20 @@ async function records(t: TestContext, { server, pdns, patch }: World): Promise<
     assert.deepEqual(await read(), { comments, name: NAME, records: [], ttl: 0, type: "TXT" });
   });
 
-  await t.test("of requests that meet, one has both the records and the comments", async () => {
-    const writes = ["1", "2", "3", "4", "5", "6"].map((content) =>
-      patch(204, { ...replace(NAME, "TXT", `"${content}"`), comments: [{ account: "", content }] }),
-    );
-    await Promise.all(writes);
-    const { comments, records } = (await read())!;
-    assert.equal(records[0]!.content, `"${comments[0]!.content}"`);
-  });
+  await t.test(
+    "after concurrent requests, the records and the comments come from the same one",
+    async () => {
+      const writes = ["1", "2", "3", "4", "5", "6"].map((content) =>
+        patch(204, {
+          ...replace(NAME, "TXT", `"${content}"`),
+          comments: [{ account: "", content }],
+        }),
+      );
+      await Promise.all(writes);
+      const { comments, records } = (await read())!;
+      assert.equal(records[0]!.content, `"${comments[0]!.content}"`);
+    },
+  );
 }
 
 async function ownRecords(t: TestContext, { server, pdns, patch }: World): Promise<void> {
@@ -245,6 +259,7 @@ async function ownRecords(t: TestContext, { server, pdns, patch }: World): Promi
   });
 }
 
+/** Checks how the fields, metadata and comments of PowerDNS apply to zones. */
 async function zones(t: TestContext, { server, pdns }: World): Promise<void> {
   const OWN = "/zones/own.test.";
   await t.test("fields and metadata become the settings of a zone", async () => {
@@ -267,13 +282,13 @@ async function zones(t: TestContext, { server, pdns }: World): Promise<void> {
     assert.deepEqual((await pdns(`GET ${OWN}`)).body.master_tsig_key_ids, ["xfr.example.net."]);
   });
 
-  await t.test("comments go with their zone, whoever deletes it", async () => {
+  await t.test("comments are deleted with their zone, whichever API deletes it", async () => {
     assert.equal((await server.api("/api/v1/zones/own.test", "DELETE")).status, 200);
     await pdns("POST /zones", { name: "own.test.", kind: "Native", zone: "@ 60 A 192.0.2.1\n" });
     assert.deepEqual((await rrsetsOf(pdns, "own.test.")).get("own.test. A")?.comments, []);
   });
 
-  await t.test("of a zone of the files only what has no effect can be set", async () => {
+  await t.test("a zone from the files accepts only settings that have no effect", async () => {
     await sendAll(pdns, [
       [204, `PUT ${ZONE}`, { kind: "Native", account: "ops", masters: [] }],
       [422, `PUT ${ZONE}`, { kind: "Slave", masters: ["127.0.0.1:1"] }],
@@ -302,6 +317,7 @@ const RULES = [
 const steeringOf = async (server: TestDaemon): Promise<string> =>
   (await server.api("/api/v1/resources")).text;
 
+/** Checks the creation, fallback and removal of a dynamic (LUA) record. */
 async function dynamics(t: TestContext, { server, pdns, patch }: World): Promise<void> {
   const NAME = "geo.example.org.";
   const content = dynamicContent("A", POOLS, RULES);
@@ -327,7 +343,7 @@ async function dynamics(t: TestContext, { server, pdns, patch }: World): Promise
     assert.deepEqual([read.ttl, read.records], [60, [{ content, disabled: false }]]);
   });
 
-  await t.test("its fallback serves when a pool does not", async () => {
+  await t.test("a dynamic record uses its fallback when a pool is down", async () => {
     const de = { values: [{ value: "192.0.2.1", status: "down" }], fallback: "eu" };
     await patch(204, replace(NAME, "LUA", dynamicContent("A", { ...POOLS, de }, RULES.slice(1))));
     assert.deepEqual(
@@ -337,21 +353,27 @@ async function dynamics(t: TestContext, { server, pdns, patch }: World): Promise
     assert.doesNotMatch(await steeringOf(server), /\.lab|81\.1\.0\.0/);
   });
 
-  await t.test("a second one does not take its place unasked", async () => {
+  await t.test("a second dynamic record does not silently replace the first", async () => {
     const v6 = dynamicContent("AAAA", { a: poolOf("2001:db8::1") }, [{ pool: "a" }]);
     assert.match(await patch(422, replace(NAME, "LUA", v6)), /can have no other/);
     await patch(204, replace(NAME, "AAAA", "2001:db8::1"));
     assert.deepEqual(await ask(server.v4, NAME, "AAAA"), ["2001:db8::1"]);
   });
 
-  await t.test("it leaves nothing behind when it becomes static", async () => {
-    await patch(204, remove(NAME, "LUA"), replace(NAME, "A", "192.0.2.98"));
-    assert.deepEqual([await answer("81.0.0.0"), await steeringOf(server)], ["192.0.2.98", before]);
-  });
+  await t.test(
+    "a dynamic record that becomes static leaves no steering resources behind",
+    async () => {
+      await patch(204, remove(NAME, "LUA"), replace(NAME, "A", "192.0.2.98"));
+      assert.deepEqual(
+        [await answer("81.0.0.0"), await steeringOf(server)],
+        ["192.0.2.98", before],
+      );
+    },
+  );
 }
 
 async function dynamicZones(t: TestContext, { server, pdns }: World): Promise<void> {
-  await t.test("dynamic records come and go with a zone", async () => {
+  await t.test("dynamic records are created and deleted with their zone", async () => {
     const before = await steeringOf(server);
     const alias = dynamicContent("CNAME", { a: poolOf("cdn.example.net.") }, [{ pool: "a" }]);
     const rrsets = [

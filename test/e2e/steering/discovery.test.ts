@@ -9,7 +9,7 @@ import { ask } from "../../support/daemon-client.ts";
 import { addresses, SECTIONS, targetsText } from "../../support/steering/discovery.ts";
 import { startAliasResolver } from "../../support/zones/alias-resolver.ts";
 
-test("a source, a host and an ALIAS are served, and stay without source and resolver", async (t) => {
+test("a source, a host and an ALIAS are served, even after source and resolver fail", async (t) => {
   const resolver = await startAliasResolver(t, {
     "cdn.test.": ["198.51.100.1"],
     "lb.test.": ["203.0.113.1", "10.0.0.1"],

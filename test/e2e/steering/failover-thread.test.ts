@@ -55,7 +55,7 @@ test("failover waits for no other thread", async (t) => {
   await isBack("failover", 0);
   await until("both are up", async () => (await statuses()) === "up,up");
 
-  await t.test("while control is in a loop, an endpoint leaves and returns", async () => {
+  await t.test("an endpoint fails over and returns while the control thread is stuck", async () => {
     const release = await holdThread(site, "control");
     await near.become("gone");
     await answers(FAR);
@@ -73,27 +73,30 @@ test("failover waits for no other thread", async (t) => {
     assert.equal((await thread("control")).restarts, 0);
   });
 
-  await t.test("a drain is in the answers when its command ends", async () => {
+  await t.test("answers reflect a drain by the time its command returns", async () => {
     await runVerb(site, "drain", "fra", "--force", "--socket", site.socket);
     assert.equal(await answer(), FAR);
     await runVerb(site, "undrain", "fra", "--socket", site.socket);
     assert.equal(await answer(), NEAR);
   });
 
-  await t.test("the prober dies while control is in a loop: the next one is heard", async () => {
-    const release = await holdThread(site, "control");
-    await threads.get("prober")!.terminate();
-    await near.become("gone");
-    await answers(FAR);
-    await near.become("well");
-    await answers(NEAR);
-    release();
-    await isBack("prober", 1);
-    assert.equal((await thread("control")).restarts, 0);
-  });
+  await t.test(
+    "a prober that is restarted while the control thread is stuck still drives failover",
+    async () => {
+      const release = await holdThread(site, "control");
+      await threads.get("prober")!.terminate();
+      await near.become("gone");
+      await answers(FAR);
+      await near.become("well");
+      await answers(NEAR);
+      release();
+      await isBack("prober", 1);
+      assert.equal((await thread("control")).restarts, 0);
+    },
+  );
 
   await t.test(
-    "the failover thread dies: what was down stays down, and probing goes on",
+    "after the failover thread dies, down endpoints stay down and probing continues",
     async () => {
       await near.become("gone");
       await answers(FAR);
@@ -108,7 +111,7 @@ test("failover waits for no other thread", async (t) => {
   );
 
   await t.test(
-    "control dies in its loop: the next one knows what has failed meanwhile",
+    "after a stuck control thread dies, its successor knows what failed meanwhile",
     async () => {
       const release = await holdThread(site, "control");
       await near.become("gone");

@@ -42,7 +42,7 @@ const CLIENT = "198.51.100.0/24";
 const probed = (p: number, m: number): string => `127.0.${p + 2}.${m + 1}`;
 const answered = (p: number, m: number): string => `203.0.${p + 1}.${m + 1}`;
 
-test("POP after POP dies and comes back under load; all machines of the next one share", async (t) => {
+test("POPs fail and return in turn under load, and all machines of the next POP share the clients", async (t) => {
   const port = await freePort();
   const servers = new Map<string, Server>();
   const open = async (p: number): Promise<void> => {

@@ -77,23 +77,26 @@ test("hints move with A when an endpoint goes down, and come back with it", asyn
   const server = await startTestDaemon(site);
   const www = (type: string) => ask(server.v4, "www.example.org.", type);
 
-  await t.test("the same addresses as A and AAAA, and the TTL of the policy", async () => {
-    await until("fra answers", async () => (await www("A"))[0] === FRA);
-    // Until all have been probed the TTL is that of trouble.
-    await until("the TTL is that of peace", async () => {
-      const { message } = await askUdp(server.v4, { name: "www.example.org.", type: "HTTPS" });
-      return message.answers[0]!.ttl === 300;
-    });
-    assert.deepEqual(await www("AAAA"), [FRA6]);
-    assert.deepEqual(await www("HTTPS"), [`1 . alpn="h3,h2" ipv4hint=${FRA} ipv6hint=${FRA6}`]);
-    assert.deepEqual(await ask(server.v4, "api.example.org.", "HTTPS"), [
-      `1 www.example.org. alpn="h2" ipv4hint=${FRA}`,
-    ]);
-  });
+  await t.test(
+    "hints have the same addresses as A and AAAA, and the TTL of the policy",
+    async () => {
+      await until("fra answers", async () => (await www("A"))[0] === FRA);
+      // Until all have been probed the TTL is that of trouble.
+      await until("the TTL is that of peace", async () => {
+        const { message } = await askUdp(server.v4, { name: "www.example.org.", type: "HTTPS" });
+        return message.answers[0]!.ttl === 300;
+      });
+      assert.deepEqual(await www("AAAA"), [FRA6]);
+      assert.deepEqual(await www("HTTPS"), [`1 . alpn="h3,h2" ipv4hint=${FRA} ipv6hint=${FRA6}`]);
+      assert.deepEqual(await ask(server.v4, "api.example.org.", "HTTPS"), [
+        `1 www.example.org. alpn="h2" ipv4hint=${FRA}`,
+      ]);
+    },
+  );
 
   for (const name of ["dig", "kdig"]) {
     const client = findDaemon(name);
-    await t.test(`${name} reads them`, { skip: client === null && `no ${name} here` }, () => {
+    await t.test(`${name} parses the hints`, { skip: client === null && `no ${name} here` }, () => {
       const [line, ...more] = lookUp(client!, server, "www.example.org", "HTTPS");
       assert.equal(more.length, 0);
       const told =
@@ -102,7 +105,7 @@ test("hints move with A when an endpoint goes down, and come back with it", asyn
     });
   }
 
-  await t.test("the endpoint dies: steered hints move, static ones do not", async () => {
+  await t.test("when the endpoint dies, steered hints change and static ones do not", async () => {
     await fra.become("gone");
     await until("A moved", async () => (await www("A"))[0] === IAD);
     assert.deepEqual(await www("HTTPS"), [`1 . alpn="h3,h2" ipv4hint=${IAD} ipv6hint=${IAD6}`]);
@@ -139,7 +142,7 @@ test("hints move with A when an endpoint goes down, and come back with it", asyn
     assert.deepEqual(picks[1], ["ipv6hint", ["web/iad1"]]);
   });
 
-  await t.test("it comes back, and so does the hint", async () => {
+  await t.test("when the endpoint returns, so does its hint", async () => {
     await fra.become("well");
     await until("A is back", async () => (await www("A"))[0] === FRA);
     await until("the hint is back", async () => {

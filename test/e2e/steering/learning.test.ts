@@ -18,6 +18,7 @@ const POPS = ["fra", "lhr", "iad"];
 const NETWORKS = range(250);
 const ROUND_MS = 600_000;
 
+/** Builds a latency service and a kernel for three POPs, with a mock clock. */
 function start(t, policy, london = {}, { backup = {}, hasSecond = false } = {}) {
   t.mock.timers.enable({ apis: ["Date"], now: 1_800_000_000_000 });
   const { folder, write } = createFolder(t);
@@ -89,7 +90,7 @@ function start(t, policy, london = {}, { backup = {}, hasSecond = false } = {}) 
   return { explainTo, core: loop.core, clientsOf, wait, report, live, restart, learned };
 }
 
-test("a region finds the faster POP, keeps it over a restart, and leaves it when it is slow", (t) => {
+test("a region learns the faster POP, keeps it across a restart, and leaves it when it slows down", (t) => {
   const { live, restart, wait, clientsOf, learned } = start(t, { learn: "on" });
   assert.deepEqual(live(8, { fra: 90, lhr: 20 }).at(-1), NETWORKS);
   assert.equal(learned().gainMs, 70);
@@ -104,7 +105,7 @@ test("a region finds the faster POP, keeps it over a restart, and leaves it when
   assert.deepEqual(clientsOf("fra"), NETWORKS, "without reports the map decides");
 });
 
-test("a preview tries with few and changing networks, stops, and moves no region", (t) => {
+test("preview mode runs trials on a few changing networks, then stops, and moves no region", (t) => {
   const { live, learned } = start(t, { learn: "preview" });
   const rounds = live(8, { fra: 90, lhr: 20 });
   const tried = rounds.flat();
@@ -118,7 +119,7 @@ for (const [reason, policy, london, latencies] of [
   ["if it has no agent", { learn: "on" }, {}, { fra: 90 }],
   ["if it costs more than it can gain", { learn: "on" }, { costKm: 10_000 }, { fra: 90, lhr: 20 }],
 ]) {
-  test(`nobody tries a POP ${reason}`, (t) => {
+  test(`no trial uses a POP ${reason}`, (t) => {
     assert.deepEqual(start(t, policy, london).live(4, latencies).flat(), []);
   });
 }
@@ -180,7 +181,7 @@ test("a trial ends after a few networks if all of them are clearly slower", (t) 
   }
 });
 
-test("a client that tries a POP has its endpoints in the explanation", (t) => {
+test("explain lists the endpoints of the trial POP for a client in a trial", (t) => {
   const { live, explainTo } = start(t, { learn: "on" });
   const [[client]] = live(1, { fra: 90, lhr: 20 });
   assert.deepEqual(

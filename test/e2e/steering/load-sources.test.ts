@@ -54,7 +54,7 @@ async function startWith(t: TestContext, port: number, load: object, site?: Site
   return { site: own, endpoint, load: load_, known };
 }
 
-test("nginx: a file of JSON, until it is from yesterday", {
+test("a load is read from a JSON file on nginx until the file is stale", {
   skip: skipWithout("nginx"),
 }, async (t) => {
   const nginx = await startNginx(t);
@@ -69,7 +69,7 @@ test("nginx: a file of JSON, until it is from yesterday", {
   assert.match((await server.load()).reason, /^the report is 864\d\d seconds old$/);
 });
 
-test("HAProxy: sessions of a frontend and how many it takes, from its own exporter", {
+test("the sessions and the session limit of a frontend are read from HAProxy's exporter", {
   skip: skipWithout("haproxy"),
 }, async (t) => {
   const haproxy = await startHaproxy(t);
@@ -84,7 +84,7 @@ test("HAProxy: sessions of a frontend and how many it takes, from its own export
   assert.equal(capacity, 50);
 });
 
-test("the node exporter: traffic as the growth of a counter", {
+test("traffic is computed from the growth of a node exporter counter", {
   skip: skipWithout("prometheus-node-exporter"),
 }, async (t) => {
   const exporter = await startNodeExporter(t);
@@ -96,7 +96,7 @@ test("the node exporter: traffic as the growth of a counter", {
   assert.ok((await known()).value! >= 0);
 });
 
-test("the agent: a number of its own, and a drain that takes the endpoint out of service", async (t) => {
+test("the agent reports a custom number, and its drain takes the endpoint out of service", async (t) => {
   const site = createSite(t, {});
   site.write("token", "secret\n");
   site.write("agent.yaml", "listen: 127.0.0.1:0\ntokenFile: token\nnumber.players: file players\n");

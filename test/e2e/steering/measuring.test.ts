@@ -18,6 +18,7 @@ const BOTH = [
   { pop: "iad", ms: 100 },
 ];
 
+/** Builds a measuring service for a small configuration, with a mock clock. */
 function start(t: TestContext, given = {}) {
   const { policy = { learn: "on" }, map = {}, pool = { load: "agent" }, iad = {} } = given;
   const { seesAllReports = true, format = "agent", other = {} } = given;
@@ -123,7 +124,7 @@ for (const [name, agents, cause] of [
   ["has a wrong clock", { iad: measure(20, 100, 3_600_000) }, /iad: .* 60 minutes ahead/],
   ["reports only its load", { iad: onlyLoad }, /web\/iad: .* add `latencies: ss`/],
 ]) {
-  test(`an agent that ${name} is a trouble within ten minutes, until it measures`, (t) => {
+  test(`an agent that ${name} raises a trouble within ten minutes, until it measures`, (t) => {
     const { live, troubles } = start(t);
     const all = { fra: sound, iad: sound };
     live(20, all);
@@ -139,7 +140,7 @@ for (const [name, agents, cause] of [
   });
 }
 
-test("an agent without connections is no trouble while its POP gets no clients", (t) => {
+test("an agent without connections raises no trouble while its POP gets no clients", (t) => {
   const { live, troubles, world } = start(t);
   live(30, { fra: sound, iad: empty });
   assert.equal(troubles(), "");
@@ -151,13 +152,13 @@ test("an agent without connections is no trouble while its POP gets no clients",
   assert.equal(troubles(), "");
 });
 
-test("a broken agent is no trouble if its endpoint is draining", (t) => {
+test("a broken agent raises no trouble if its endpoint is draining", (t) => {
   const { live, troubles } = start(t);
   live(30, { fra: () => ({ ...complain("no ss", false)(), draining: true }), iad: sound });
   assert.equal(troubles(), "");
 });
 
-test("a broken agent is no trouble if its policy uses no latencies", (t) => {
+test("a broken agent raises no trouble if its policy uses no latencies", (t) => {
   const { live, troubles } = start(t, { policy: {}, other: { preset: "fastest" } });
   live(30, { fra: empty, iad: complain("no ss", false) });
   assert.equal(troubles(), "");
@@ -169,13 +170,13 @@ test("the agents of one policy do not count for another", (t) => {
   assert.match(troubles(), /^learning-unmeasured other: no browser [^\n]*$/);
 });
 
-test("one agent for two POPs is a trouble", (t) => {
+test("one agent for two POPs raises a trouble", (t) => {
   const { live, troubles } = start(t, { iad: { v4: "192.0.2.1" } });
   live(3, { fra: sound });
   assert.match(troubles(), /one agent answers for endpoints at fra and iad/);
 });
 
-test("a pushed fault stays, though other servers pass the load on without it", (t) => {
+test("a pushed fault is kept although other servers relay the load without it", (t) => {
   const { live, troubles } = start(t, { format: "push" });
   for (const _ of range(3)) {
     live(0.5, { iad: complain("no ss", false) });
@@ -189,7 +190,7 @@ for (const [name, given, agents, cause] of [
   ["agents that do not answer", {}, {}, /none of its agents answers/],
   ["agents without latencies", {}, { fra: onlyLoad }, /report only their load/],
 ]) {
-  test(`learning with ${name} is a trouble, which one report ends for a day`, (t) => {
+  test(`learning with ${name} raises a trouble, which one report clears for a day`, (t) => {
     const { live, troubles, report } = start(t, given);
     live(7, agents);
     assert.equal(troubles(), "");
@@ -215,7 +216,7 @@ test("learning needs no reports on a follower, or with a file", async (t) => {
   }
 });
 
-test("reports that another server has received count", (t) => {
+test("reports received by another server are counted", (t) => {
   const { live, troubles, service } = start(t, { map: { reachability: {} } });
   live(9);
   assert.match(troubles(), /^learning-unmeasured .*\nreachability-unmeasured : map world/);
@@ -223,7 +224,7 @@ test("reports that another server has received count", (t) => {
   assert.equal(troubles(), "");
 });
 
-test("frequent reports that stop are a trouble", (t) => {
+test("a trouble is raised when frequent reports stop", (t) => {
   const { live, troubles, report } = start(t);
   report(100);
   live(9);
@@ -232,7 +233,7 @@ test("frequent reports that stop are a trouble", (t) => {
   assert.equal(troubles(), "");
 });
 
-test("a single refusal is no trouble, but explains why nothing is learned", (t) => {
+test("a single refusal raises no trouble, but explains why nothing is learned", (t) => {
   const { live, troubles, service } = start(t);
   service.noteRequest({ part: "script", status: 401, refusal: "credentials", peer: "192.0.2.1" });
   assert.equal(troubles(), "");
@@ -247,7 +248,7 @@ for (const [name, latencies, cause] of [
   ["impossible times", TOO_FAST, /travel time of light/],
   ["always the same POP", [BOTH[0]], /measure only "fra"/],
 ]) {
-  test(`reports with ${name} are a trouble, which good ones end`, (t) => {
+  test(`reports with ${name} raise a trouble, which good reports clear`, (t) => {
     const { troubles, report } = start(t);
     report(4, latencies);
     assert.equal(troubles(), "");
@@ -258,7 +259,7 @@ for (const [name, latencies, cause] of [
   });
 }
 
-test("a trouble of browsers ends when no requests come any more", (t) => {
+test("a trouble about browsers clears when requests stop", (t) => {
   const { troubles, report, live } = start(t, { policy: {} });
   report(20, TOO_FAST);
   live(9);
@@ -267,7 +268,7 @@ test("a trouble of browsers ends when no requests come any more", (t) => {
   assert.equal(troubles(), "");
 });
 
-test("one wrong web server of three is a trouble, but a few users of a VPN are none", (t) => {
+test("one misconfigured web server of three raises a trouble, but a few VPN users do not", (t) => {
   const { troubles, report, service } = start(t);
   const request = { part: "report", peer: "192.0.2.1", client: "85.214.0.1" };
   for (const _ of range(30)) {
@@ -279,20 +280,20 @@ test("one wrong web server of three is a trouble, but a few users of a VPN are n
   assert.match(troubles(), /^browser-reports : reports from 192.0.2.1 get status 403[^|]*$/);
 });
 
-test("reports that all have one client are a trouble", (t) => {
+test("a trouble is raised when all reports have the same client", (t) => {
   const { troubles, service } = start(t);
   for (const _ of range(20)) service.takeReport("10.0.0.1", { latencies: BOTH });
   assert.match(troubles(), /all reports come from one network/);
 });
 
-test("browsers that get no POPs to measure are a trouble", (t) => {
+test("a trouble is raised when browsers get no POPs to measure", (t) => {
   const { troubles, service } = start(t, { policy: { order: "weight" } });
   const request = { part: "targets", status: 200, peer: "", client: "10.0.0.1", policy: "www" };
   for (const _ of range(5)) service.noteRequest(request);
   assert.match(troubles(), /get no POPs to measure/);
 });
 
-test("reachability with reports that list no failures is a trouble", (t) => {
+test("a trouble is raised when reachability is used but reports list no failures", (t) => {
   const { troubles, report } = start(t, { map: { reachability: {} } });
   report(20);
   assert.match(troubles(), /add data-failures/);

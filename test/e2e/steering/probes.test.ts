@@ -38,7 +38,7 @@ interface Row {
   readonly addresses: readonly { readonly reason: string }[];
 }
 
-test("an edited probe does not bring a dead endpoint back, nor take a living one out", async (t) => {
+test("editing a probe neither revives a dead endpoint nor takes a healthy one out", async (t) => {
   const [fra, iad] = [await startWeb(t), await startWeb(t)];
   await fra.become("gone");
   const edit = (path: string) => sections({ fra: fra.port, iad: iad.port }, { kind: "http", path });
@@ -70,7 +70,7 @@ test("an edited probe does not bring a dead endpoint back, nor take a living one
   assert.equal(turned(after), turned(before));
 });
 
-test("an endpoint over TLS: up, with the end of its certificate for people and programs", {
+test("an endpoint probed over TLS is up, and the expiry of its certificate is reported", {
   skip,
 }, async (t) => {
   const pem = newCertificate("www.example.org");

@@ -107,6 +107,7 @@ function createServer(store, configFile, stateFolder, isLeader) {
   return server;
 }
 
+/** Builds one or more servers that learn from simulated latency reports, with a mock clock. */
 function start(t, { source = "agents", policy = { learn: "on" }, voters = 0 } = {}) {
   t.mock.timers.enable({ apis: ["Date"] });
   const store = createLeaseWorld((unixMs) => t.mock.timers.setTime(unixMs));
@@ -192,13 +193,13 @@ for (const source of ["agents", "browsers"]) {
   }
 }
 
-test("a POP that slows down loses its clients, also if no network comes twice", async (t) => {
+test("a POP that slows down loses its clients even if no network is seen twice", async (t) => {
   const world = start(t);
   await world.learn();
   await slowDown(world, 1.15, { hasNewClients: true });
 });
 
-test("browsers that find all POPs slower move nobody", async (t) => {
+test("no clients move when browsers find all POPs slower", async (t) => {
   const world = start(t, { source: "browsers" });
   await world.learn();
   for (const ms of range(20).map((i) => 10 * i)) {
@@ -220,7 +221,7 @@ test("a preview claims no gain once the nearest POP has become as fast", async (
   assert.equal(server.learned().gainMs, 0);
 });
 
-test("one slow POP does not make a region slow from an unmeasured one", async (t) => {
+test("a region with one slow POP is not marked slow on the basis of an unmeasured POP", async (t) => {
   const world = start(t);
   await world.live(2, { fra: 150 });
   const { bestMs, isSlow } = world.servers[0].learned();
@@ -252,7 +253,7 @@ for (const [slowRounds, restarts] of [
   });
 }
 
-test("a winner that has lost by a tie is tried within an hour too", async (t) => {
+test("a former winner that lost by a tie is also retried within an hour", async (t) => {
   const world = start(t);
   const [server] = world.servers;
   await world.learn();
@@ -275,7 +276,7 @@ test("after a sudden slowdown, the POP that takes over is shown with its own lat
   assert.ok(Math.abs(bestMs - 51) <= 6, `${bestMs} ms`);
 });
 
-test("a POP that has always been slower is left alone", async (t) => {
+test("a POP that has always been slower is not retried", async (t) => {
   const world = start(t);
   await world.learn();
   for (const _ of range(24)) {
@@ -349,7 +350,7 @@ for (const source of ["agents", "browsers"]) {
   });
 }
 
-test("a voter that was down forgets too, and brings nothing back as the leader", async (t) => {
+test("a voter that was down also forgets the result, and does not restore it as leader", async (t) => {
   const world = start(t, { voters: 3 });
   const [leader, other, absent] = world.servers;
   await world.learn();
@@ -367,7 +368,7 @@ test("a voter that was down forgets too, and brings nothing back as the leader",
   }
 });
 
-test("only what is selected is forgotten, and nothing after a refusal", async (t) => {
+test("relearn forgets only the selected results, and nothing if it is refused", async (t) => {
   const world = start(t);
   const [server] = world.servers;
   await world.learn();

@@ -30,7 +30,7 @@ const files = (v4: string, hasSpare = true) => ({
   zones: { "example.org": { file: "org", steer: { www: "web" }, transferSteered: "flatten" } },
 });
 
-test("steering resources", async (t) => {
+test("steering resources can be changed over REST, gRPC and the command line", async (t) => {
   const site = createSite(t, files("192.0.2.1"));
   const zone = (serial: number, ...lines: string[]) =>
     zoneText(serial, "plain A 192.0.2.7", "sub NS ns.example.net.", ...lines);
@@ -61,7 +61,7 @@ test("steering resources", async (t) => {
     }
   });
 
-  await t.test("a change is served when the reply comes, under a condition", async () => {
+  await t.test("a conditional change is already served when the reply arrives", async () => {
     const read = await server.api(FRA1);
     assert.deepEqual(
       [read.body.source, read.body.value],
@@ -107,7 +107,7 @@ test("steering resources", async (t) => {
   });
 
   await t.test(
-    "several resources are created together, and changes at once all count",
+    "several resources are created together, and concurrent changes all apply",
     async () => {
       const done = await change([
         { kind: "names", id: "video.example.org", value: "video", ifNoneMatch: "*" },
@@ -122,15 +122,21 @@ test("steering resources", async (t) => {
     },
   );
 
-  await t.test("an endpoint of the API can be drained, and stays so through a change", async () => {
-    const path = `${PATH}/endpoints/edge/fra2`;
-    await server.api(path, "PUT", { value: { pop: "fra", v4: "192.0.2.20" } });
-    assert.equal((await server.api("/api/v1/forced/drain?subject=edge/fra2", "POST")).status, 200);
-    await server.api(path, "PATCH", { set: { v4: "192.0.2.21", weight: 65_535 } });
-    assert.equal(await address(), "192.0.2.2");
-    assert.equal((await server.api(FRA1, "DELETE")).status, 422);
-    assert.equal((await server.api(path, "DELETE")).status, 200);
-  });
+  await t.test(
+    "an endpoint added by API can be drained, and stays drained after a change",
+    async () => {
+      const path = `${PATH}/endpoints/edge/fra2`;
+      await server.api(path, "PUT", { value: { pop: "fra", v4: "192.0.2.20" } });
+      assert.equal(
+        (await server.api("/api/v1/forced/drain?subject=edge/fra2", "POST")).status,
+        200,
+      );
+      await server.api(path, "PATCH", { set: { v4: "192.0.2.21", weight: 65_535 } });
+      assert.equal(await address(), "192.0.2.2");
+      assert.equal((await server.api(FRA1, "DELETE")).status, 422);
+      assert.equal((await server.api(path, "DELETE")).status, 200);
+    },
+  );
 
   await t.test("gRPC carries values as JSON text", async () => {
     const proto = loadSync(join(import.meta.dirname, "../../../docs/reference/gen/azimuth.proto"));
@@ -145,7 +151,7 @@ test("steering resources", async (t) => {
     assert.equal(JSON.parse(reply.resources[0].value).capacity, 9);
   });
 
-  await t.test("a dry run shows what moves", async () => {
+  await t.test("a dry run shows which clients would move", async () => {
     const { code, text } = await command("policy", "set", "web", "pool=spare", "--dry-run");
     assert.equal(code, 0, text);
     assert.match(text, /www\.example\.org\. \(policy web\): 100\.0 % of the clients move/);
@@ -164,17 +170,20 @@ test("steering resources", async (t) => {
     assert.deepEqual([await address(), await address("video")], ["192.0.2.4", "192.0.2.50"]);
   });
 
-  await t.test("a later edit wins for its resource, and a needed pool is held", async () => {
-    site.configure(files("192.0.2.9", false));
-    await until("the edit is served", async () => (await address()) === "192.0.2.9");
-    assert.equal(await address("video"), "192.0.2.50");
-    assert.match((await server.api("/readyz")).text, /pool spare stays as it was/);
-    const { text } = await command("check");
-    assert.match(text, /warning CONFIG_OVERRIDE.*pool spare stays as it was/);
-    site.configure(files("192.0.2.1"));
-    await until("the old file is served", async () => (await address()) === "192.0.2.1");
-    assert.equal((await server.api(`${PATH}/pools/spare`)).body.source, "file");
-  });
+  await t.test(
+    "a later file edit wins for its resource, and a pool that is still needed is kept",
+    async () => {
+      site.configure(files("192.0.2.9", false));
+      await until("the edit is served", async () => (await address()) === "192.0.2.9");
+      assert.equal(await address("video"), "192.0.2.50");
+      assert.match((await server.api("/readyz")).text, /pool spare stays as it was/);
+      const { text } = await command("check");
+      assert.match(text, /warning CONFIG_OVERRIDE.*pool spare stays as it was/);
+      site.configure(files("192.0.2.1"));
+      await until("the old file is served", async () => (await address()) === "192.0.2.1");
+      assert.equal((await server.api(`${PATH}/pools/spare`)).body.source, "file");
+    },
+  );
 
   await t.test("later records of the zone win over a name that was steered by API", async () => {
     site.replace("org", zone(2, "video A 192.0.2.8"));

@@ -119,24 +119,27 @@ test("clients are sent to their nearest POP, and away from dead ones", async (t)
     });
   }
 
-  await t.test("all down: all endpoints are returned, and it is counted", async () => {
-    await Promise.all([fra.become("gone"), iad.become("gone")]);
-    await until("both are down", async () => {
-      return (await statusOf("web/fra1")) === "down" && (await statusOf("web/iad1")) === "down";
-    });
-    const answers = await until("all are answered", async () => {
-      const before = await server.metrics();
-      const got = await www(GERMAN);
-      const after = await server.metrics();
-      const key = "azimuth_steered_all_down_total";
-      return after.get(key)! > before.get(key)! ? got : null;
-    });
-    assert.ok(answers.length >= 1 && answers.every((one) => one === FRA || one === IAD));
-    const { body } = await server.api("/api/v1/transitions?limit=100");
-    const seen = body.filter((one: { kind: string }) => one.kind === "endpoint");
-    assert.ok(seen.some((one: { to: string; reason: string }) => /refused/.test(one.reason)));
-    assert.ok(seen.some((one: { to: string; reason: string }) => /500/.test(one.reason)));
-  });
+  await t.test(
+    "when all endpoints are down, all are returned and the event is counted",
+    async () => {
+      await Promise.all([fra.become("gone"), iad.become("gone")]);
+      await until("both are down", async () => {
+        return (await statusOf("web/fra1")) === "down" && (await statusOf("web/iad1")) === "down";
+      });
+      const answers = await until("all are answered", async () => {
+        const before = await server.metrics();
+        const got = await www(GERMAN);
+        const after = await server.metrics();
+        const key = "azimuth_steered_all_down_total";
+        return after.get(key)! > before.get(key)! ? got : null;
+      });
+      assert.ok(answers.length >= 1 && answers.every((one) => one === FRA || one === IAD));
+      const { body } = await server.api("/api/v1/transitions?limit=100");
+      const seen = body.filter((one: { kind: string }) => one.kind === "endpoint");
+      assert.ok(seen.some((one: { to: string; reason: string }) => /refused/.test(one.reason)));
+      assert.ok(seen.some((one: { to: string; reason: string }) => /500/.test(one.reason)));
+    },
+  );
 });
 
 test("an endpoint that is back gets a small share of its clients first", async (t) => {

@@ -35,7 +35,9 @@ function linesOf(file: string): ReadonlySet<string> {
 
 for (const pump of ["auto", "dgram"]) {
   for (const over of ["unix", "tcp"]) {
-    test(`queries and answers over ${over}, with the pump ${pump}`, { skip }, async (t) => {
+    test(`dnstap sends queries and answers over ${over}, with the pump ${pump}`, {
+      skip,
+    }, async (t) => {
       const site = createSite(t, { zones: {} });
       const [socket, file, port] = [site.path("tap"), site.path("got"), await freePort()];
       const to = over === "unix" ? { socket } : { address: `127.0.0.1:${port}` };

@@ -82,7 +82,7 @@ interface Dashboard {
   readonly panels: readonly { readonly targets: readonly { readonly expr: string }[] }[];
 }
 
-test("every metric of the dashboard, the alerts and their table is one of the server", async (t) => {
+test("the server exports every metric that the dashboard, the alerts and their table use", async (t) => {
   const { server } = await startServer(t);
   const { text } = await until("a cluster of one server has a leader", async () => {
     const reply = await server.api("/metrics");
@@ -208,7 +208,7 @@ const SIGNING_ALERTS = [
   ],
 ] as const;
 
-test("promtool takes the rules, and they fire as they should", { skip }, (t) => {
+test("promtool accepts the alert rules, and they fire as expected", { skip }, (t) => {
   execFileSync("promtool", ["check", "rules", rulesFile], { stdio: "pipe" });
   const site = createSite(t, { zones: {} });
   const series = (name: string, values: string) => ({ series: name, values });

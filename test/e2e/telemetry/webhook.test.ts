@@ -6,7 +6,7 @@ import { createSite, startTestDaemon, until, zoneText } from "../../support/daem
 import { startReceiver } from "../../support/receiver.ts";
 import { startWeb } from "../../support/steering/daemon-web.ts";
 
-test("an outage and its end, and a broken zone file", async (t) => {
+test("a webhook is notified of an outage, its end, and a broken zone file", async (t) => {
   const receiver = await startReceiver(t);
   const web = await startWeb(t);
   const endpoint = { pop: "fra", v4: "192.0.2.1", probeAddress: "127.0.0.1", probePort: web.port };

@@ -43,12 +43,12 @@ const cleanup = (server: TestDaemon, fqdn: string, value: string) =>
   server.api("/api/v1/acme/cleanup", "POST", { fqdn, value });
 const quoted = (...values: readonly string[]) => values.map((one) => `"${one}"`);
 
-test("challenges of a server, and of its next start", async (t) => {
+test("ACME challenges are served, also after a restart", async (t) => {
   const site = acmeSite(t);
   const server = await startTestDaemon(site);
   const txt = (name: string) => ask(server.v4, name, "TXT");
 
-  await t.test("several at one name, removed one by one", async () => {
+  await t.test("several challenges at one name are removed one by one", async () => {
     const name = "_acme-challenge.www.example.org";
     const [first, second] = await Promise.all([present(server, name, A), present(server, name, B)]);
     assert.deepEqual([first.status, second.status], [200, 200], first.text + second.text);
@@ -83,7 +83,7 @@ test("challenges of a server, and of its next start", async (t) => {
     assert.doesNotMatch(text, /\ba\.example\.org/, "nothing is left behind");
   });
 
-  await t.test("a signed zone leads elsewhere by a CNAME", async () => {
+  await t.test("a challenge for a signed zone follows its CNAME to another zone", async () => {
     const done = await present(server, "_acme-challenge.signed.example", A);
     assert.deepEqual([done.status, done.body.name], [200, "signed.acme.example.org."], done.text);
     assert.deepEqual(await txt("signed.acme.example.org"), quoted(A));
@@ -116,7 +116,7 @@ test("challenges of a server, and of its next start", async (t) => {
     assert.equal(await serial(), before);
   });
 
-  await t.test("commands do the same", async () => {
+  await t.test("commands also add and remove challenges", async () => {
     const run = (...args: readonly string[]) =>
       runVerb(site, "acme", ...args, "--socket", site.socket);
     const added = await run("add", "*.example.org", C, "--for", "15m");
@@ -140,7 +140,7 @@ test("challenges of a server, and of its next start", async (t) => {
     }
   });
 
-  await t.test("a name is also taken as the list prints it", async () => {
+  await t.test("a name is also accepted in the form that the list prints", async () => {
     const run = (...args: readonly string[]) =>
       runVerb(site, "acme", ...args, "--socket", site.socket);
     const name = "_acme-challenge.shown.www.example.org";
@@ -157,7 +157,7 @@ test("challenges of a server, and of its next start", async (t) => {
     assert.deepEqual(await txt("signed.acme.example.org"), quoted(A));
   });
 
-  await t.test("a record ends by itself, also if the server was stopped meanwhile", async () => {
+  await t.test("a challenge record expires, even if the server was stopped meanwhile", async () => {
     const isGone = (at: TestDaemon, name: string) => async () =>
       (await askUdp(at.v4, { name, type: "TXT" })).message.answers.length === 0;
     await present(server, "_acme-challenge.soon.www.example.org", A, { for: "1s" });

@@ -51,7 +51,7 @@ const zoneOf = async (server: TestDaemon, zone: string) =>
   (await server.api(`/api/v1/zones/${zone}`)).body;
 const WWW = zoneText(1, "www A 192.0.2.1");
 
-test("BIND: members are fetched and served, come and go; a broken catalog changes nothing", {
+test("BIND: members are fetched, added and removed, and a broken catalog changes nothing", {
   skip: missing("bind"),
 }, async (t) => {
   const site = createSite(t, { node: { listen: ["127.0.0.1:0"] } });
@@ -105,7 +105,7 @@ test("BIND: members are fetched and served, come and go; a broken catalog change
   await isServed(again, "two.example.");
 });
 
-test("§5.4, BIND: another label drops what was kept, and the zone is fetched at once", {
+test("§5.4, BIND: a new member label discards the saved zone, which is fetched again at once", {
   skip: missing("bind"),
 }, async (t) => {
   const site = createSite(t, { node: { listen: ["127.0.0.1:0"] } });
@@ -184,7 +184,7 @@ test("§4.4.2, Knot: groups choose the settings, and changes of either keep the 
   await until("what was kept is gone", () => !existsSync(files[0]!));
 });
 
-test("a catalog from a file: members come from its primaries; clashes, coo, its removal", {
+test("a catalog from a file fetches its members, and handles clashes, coo and its own removal", {
   skip: missing("bind"),
 }, async (t) => {
   const site = createSite(t, {});

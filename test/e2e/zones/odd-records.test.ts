@@ -76,7 +76,7 @@ test("records of unknown form are served unchanged, or reported and left out", a
   assert.equal(message.answers[0]!.type, Type.MX);
 });
 
-test("a zone file without NS, with HTTPS records that clients may ignore", async (t) => {
+test("a zone without NS records and with unusual HTTPS records is served", async (t) => {
   const site = createSite(t, { zones: { "example.org": { file: "example.org.zone" } } });
   const odd = ["k HTTPS 1 . key65535=a", "n HTTPS 1 . no-default-alpn"];
   site.write("example.org.zone", zoneText(1, ...odd).replace(/^@ NS.*$/m, ""));

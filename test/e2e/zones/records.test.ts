@@ -12,7 +12,7 @@ interface Set {
   readonly data: readonly string[];
 }
 
-test("records over the API", async (t) => {
+test("records can be read and changed over the API", async (t) => {
   const site = createSite(t, {
     pops: { fra: { latitude: 50.11, longitude: 8.68, country: "DE" } },
     pools: { web: { endpoints: { one: { pop: "fra", v4: "192.0.2.80" } } } },
@@ -31,7 +31,7 @@ test("records over the API", async (t) => {
   const put = (name: string, type: string, data: readonly string[], ifMatch?: string) =>
     server.api(`${records}/${name}/${type}`, "PUT", { ttl: 60, data }, ifMatch);
 
-  await t.test("the records are those of the zone, in parts of any size", async () => {
+  await t.test("the records of a zone are listed in pages of any size", async () => {
     const whole = await server.api(records);
     assert.equal(whole.headers.etag, '"7"');
     const www = { name: "www.example.org.", type: "A", ttl: 300, data: ["192.0.2.1"] };
@@ -89,40 +89,43 @@ test("records over the API", async (t) => {
     assert.deepEqual(await ask(server.v4, "a.example.org"), [winner]);
   });
 
-  await t.test("so with drains, challenges and actions on zones", async () => {
-    const fqdn = "_acme-challenge.example.org";
-    const cases = [
-      ["/api/v1/forced", "/drain?subject=fra", "/down?subject=web/one"],
-      ["/api/v1/acme", "/present", "/present"],
-    ];
-    for (const [path, ...changes] of cases) {
-      const { etag } = (await server.api(path!)).headers;
-      const both = await Promise.all(
-        changes.map((change, i) => {
-          const value = String(i).repeat(43);
-          const body = path === "/api/v1/acme" ? { fqdn, value } : undefined;
-          return server.api(path + change, "POST", body, etag);
-        }),
+  await t.test(
+    "concurrent drains, challenges and zone actions also conflict on the same ETag",
+    async () => {
+      const fqdn = "_acme-challenge.example.org";
+      const cases = [
+        ["/api/v1/forced", "/drain?subject=fra", "/down?subject=web/one"],
+        ["/api/v1/acme", "/present", "/present"],
+      ];
+      for (const [path, ...changes] of cases) {
+        const { etag } = (await server.api(path!)).headers;
+        const both = await Promise.all(
+          changes.map((change, i) => {
+            const value = String(i).repeat(43);
+            const body = path === "/api/v1/acme" ? { fqdn, value } : undefined;
+            return server.api(path + change, "POST", body, etag);
+          }),
+        );
+        assert.deepEqual(both.map(({ status }) => status).sort(), [200, 412], both[0]!.text);
+        const { headers } = both.find(({ status }) => status === 200)!;
+        assert.notEqual(headers.etag, etag);
+        assert.equal(headers.etag, (await server.api(path!)).headers.etag);
+      }
+      // The server may notice the file by itself, so only the reload without a condition surely works.
+      const reloadLarge = (ifMatch?: string) =>
+        server.api("/api/v1/zones/large.example/reload", "POST", undefined, ifMatch);
+      site.replace("large", zoneText(2));
+      await reloadLarge();
+      assert.equal((await reloadLarge('"1"')).status, 412);
+      const again = await reloadLarge('"2"');
+      assert.deepEqual([again.status, again.headers.etag], [200, '"2"']);
+      const reload = await server.api("/api/v1/reload", "POST", undefined, '"1"');
+      assert.deepEqual(
+        [reload.status, reload.body.detail],
+        [412, "This path has no ETag, so it does not support If-Match."],
       );
-      assert.deepEqual(both.map(({ status }) => status).sort(), [200, 412], both[0]!.text);
-      const { headers } = both.find(({ status }) => status === 200)!;
-      assert.notEqual(headers.etag, etag);
-      assert.equal(headers.etag, (await server.api(path!)).headers.etag);
-    }
-    // The server may notice the file by itself, so only the reload without a condition surely works.
-    const reloadLarge = (ifMatch?: string) =>
-      server.api("/api/v1/zones/large.example/reload", "POST", undefined, ifMatch);
-    site.replace("large", zoneText(2));
-    await reloadLarge();
-    assert.equal((await reloadLarge('"1"')).status, 412);
-    const again = await reloadLarge('"2"');
-    assert.deepEqual([again.status, again.headers.etag], [200, '"2"']);
-    const reload = await server.api("/api/v1/reload", "POST", undefined, '"1"');
-    assert.deepEqual(
-      [reload.status, reload.body.detail],
-      [412, "This path has no ETag, so it does not support If-Match."],
-    );
-  });
+    },
+  );
 
   await t.test("several changes are applied atomically", async () => {
     const before = (await server.api(records)).body;

@@ -101,7 +101,7 @@ const largeText = (apex: string, serial: number, ...lines: string[]): string =>
 const smallText = (name: Story, serial: number, address: string): string =>
   `$ORIGIN ${name}.example.\n${zoneText(serial, `a A ${address}`)}`;
 
-test("zones of other servers are served, and kept", async (t) => {
+test("zones of other primaries are transferred, served and saved", async (t) => {
   const { site, start } = await secondarySite(t);
   const shortLived = smallText("expires", 1, "192.0.2.1").replace("7200 1800 1209600", "2 1 4");
   const first: Readonly<Record<Story, string>> = {
@@ -123,22 +123,26 @@ test("zones of other servers are served, and kept", async (t) => {
     );
 
   for (const kind of PRIMARY_KINDS) {
-    await t.test(`${kind}: fetched, told of a change`, { skip: missing(kind) }, async () => {
-      const apex = `${kind}.example.`;
-      await serves(`a.${kind}`, "192.0.2.1");
-      assert.equal(await addressOf(server, `h2999.${apex}`), `0 192.0.2.${2999 % 250}`);
-      assert.equal(await addressOf(server, `x.w.${apex}`), "0 192.0.2.9");
-      const next = largeText(apex, 2, "a A 192.0.2.77", "b A 192.0.2.2");
-      primaries.get(kind)!.update(next);
-      await serves(`b.${kind}`, "192.0.2.2");
-      assert.equal(await addressOf(server, `a.${apex}`), "0 192.0.2.77");
-      assert.equal(await addressOf(server, `h7.${apex}`), "0 192.0.2.7");
-      const status = await statusOf(kind);
-      assert.deepEqual(
-        [status.source, status.serial, status.secondary.error],
-        ["secondary", 2, null],
-      );
-    });
+    await t.test(
+      `${kind}: the zone is transferred, and updated after a NOTIFY`,
+      { skip: missing(kind) },
+      async () => {
+        const apex = `${kind}.example.`;
+        await serves(`a.${kind}`, "192.0.2.1");
+        assert.equal(await addressOf(server, `h2999.${apex}`), `0 192.0.2.${2999 % 250}`);
+        assert.equal(await addressOf(server, `x.w.${apex}`), "0 192.0.2.9");
+        const next = largeText(apex, 2, "a A 192.0.2.77", "b A 192.0.2.2");
+        primaries.get(kind)!.update(next);
+        await serves(`b.${kind}`, "192.0.2.2");
+        assert.equal(await addressOf(server, `a.${apex}`), "0 192.0.2.77");
+        assert.equal(await addressOf(server, `h7.${apex}`), "0 192.0.2.7");
+        const status = await statusOf(kind);
+        assert.deepEqual(
+          [status.source, status.serial, status.secondary.error],
+          ["secondary", 2, null],
+        );
+      },
+    );
   }
 
   const noKnot = missing("knot");
@@ -157,7 +161,7 @@ test("zones of other servers are served, and kept", async (t) => {
   );
 
   await t.test(
-    "RFC 1035 §3.3.13: expired is SERVFAIL, and good again when the primary is back",
+    "RFC 1035 §3.3.13: an expired zone gives SERVFAIL until the primary is back",
     {
       skip: noKnot,
     },
@@ -174,7 +178,7 @@ test("zones of other servers are served, and kept", async (t) => {
 
   const noNsd = missing("nsd");
   const kept = site.path("state/zones/strict.example.zone");
-  await t.test("a zone that is received is a master file", { skip: noNsd }, async () => {
+  await t.test("a transferred zone is saved as a master file", { skip: noNsd }, async () => {
     await serves("a.strict", "192.0.2.7");
     const file = readFileSync(kept, "utf8");
     assert.match(
@@ -185,7 +189,7 @@ test("zones of other servers are served, and kept", async (t) => {
   });
 
   await t.test(
-    "a version that fails the checks is not put in the place of the last good one",
+    "a version that fails the checks does not replace the last good one",
     {
       skip: noNsd,
     },
@@ -209,12 +213,12 @@ test("zones of other servers are served, and kept", async (t) => {
   rmSync(site.path(`state/${SAVED_TABLE_NAME}`), { force: true });
   server = await startTestDaemon(site);
   for (const kind of PRIMARY_KINDS) {
-    await t.test(`${kind}: kept over a restart`, { skip: missing(kind) }, async () => {
+    await t.test(`${kind}: the zone survives a restart`, { skip: missing(kind) }, async () => {
       await serves(`b.${kind}`, "192.0.2.2");
     });
   }
   await t.test(
-    "the last good version is kept over a restart, until one is sound",
+    "the last good version survives a restart, until a valid one arrives",
     {
       skip: noNsd,
     },
@@ -228,7 +232,7 @@ test("zones of other servers are served, and kept", async (t) => {
   );
 });
 
-test("the log of a secondary", async (t) => {
+test("a secondary logs its refreshes and transfers", async (t) => {
   const primary = { serial: 5 };
   const listener = createServer((socket) => {
     socket.on("error", () => {});
@@ -269,7 +273,7 @@ test("the log of a secondary", async (t) => {
   if (bind !== null) site.atEnd(() => bind.stop());
   const server = await startProcess(site);
 
-  await t.test("a primary whose serial went back is named at each refresh", async () => {
+  await t.test("a primary whose serial went back is reported at each refresh", async () => {
     await until("it is received", () => /"example.org.".*zone received/.test(server.stderr()));
     primary.serial = 3;
     const warnings = () => server.stderr().match(/serial":3,"have":5.*has an older serial/g) ?? [];

@@ -58,7 +58,7 @@ test("after a kill between store and publication, acknowledged updates are serve
   }
 });
 
-test("updates of a running server, and its next start", async (t) => {
+test("updates are served and survive a restart", async (t) => {
   const names = ["busy", "undone", "refused", "edited", "flushed", "parked", "included"];
   const site = dynamicSite(t, [...names, "linked", "including"]);
   symlinkSync("parked.zone", site.path("linked.zone"));
@@ -89,7 +89,7 @@ test("updates of a running server, and its next start", async (t) => {
     },
   );
 
-  await t.test("no update keeps the next one from undoing it", async () => {
+  await t.test("every accepted update can be undone by the next one", async () => {
     const zone = dynamicZone(v4, "undone");
     const key = Buffer.alloc(64, 5).toString("base64");
     const digest = "00".repeat(32);
@@ -111,7 +111,7 @@ test("updates of a running server, and its next start", async (t) => {
   });
 
   await t.test(
-    "an update is served beside a file that is refused, and the file stays a fault",
+    "an update is served although the zone file is refused, and the file's fault remains",
     async () => {
       const zone = dynamicZone(v4, "refused");
       assert.equal(await zone.update("b 300 A 192.0.2.2"), Rcode.NOERROR);
@@ -126,7 +126,7 @@ test("updates of a running server, and its next start", async (t) => {
   );
 
   const edited = dynamicZone(v4, "edited");
-  await t.test("an edit by hand meets updates: both are served, and the serial rises", async () => {
+  await t.test("a manual edit is merged with updates, and the serial rises", async () => {
     const { update, ask, serves, serial } = edited;
     assert.equal(await update("b 300 A 192.0.2.2"), Rcode.NOERROR);
     await serves("b", ["192.0.2.2"]);

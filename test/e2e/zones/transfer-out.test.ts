@@ -110,7 +110,7 @@ function sectionsOf(primaryPort: number): Sections {
   };
 }
 
-test("other servers follow our zones", async (t) => {
+test("NSD, Knot and BIND follow our zones as secondaries", async (t) => {
   const primaryPort = await freePort();
   const site = createSite(t, sectionsOf(primaryPort));
   for (const { apex, size } of cases) site.write(`${apex}zone`, zoneText(1, ...records(size, 7)));

@@ -58,7 +58,7 @@ test("zones are imported, and imported again", async (t) => {
     }
   });
 
-  await t.test("a cut export changes nothing", async () => {
+  await t.test("a truncated export changes nothing", async () => {
     site.write("export", EXPORTS.route53.text.slice(0, 500));
     assert.equal(
       await run("zone add a.test --file export", 1),
@@ -97,14 +97,14 @@ test("zones are imported, and imported again", async (t) => {
     assert.deepEqual([await address("old"), await address("new")], [["192.0.2.2"], []]);
   });
 
-  await t.test("a token needs the rights for the differences alone", async () => {
+  await t.test("a token needs rights only for the records that differ", async () => {
     const send = (sets: Record<string, string>) =>
       requesterOf(server, "web")("POST", `${ZONE}/import`, { text: list(sets) });
     assert.equal((await send({ ...first, new: "192.0.2.4" })).status, 403);
     assert.equal((await send({ ...first, www: "192.0.2.7" })).status, 200);
   });
 
-  await t.test("own-parts-stay: steered names and running challenges", async () => {
+  await t.test("own-parts-stay: an import keeps steered names and active challenges", async () => {
     await run("steer add shop.a.test policy=near --replace --force");
     const value = "x".repeat(43);
     await server.api("/api/v1/acme/present", "POST", { fqdn: "_acme-challenge.a.test", value });
@@ -116,7 +116,7 @@ test("zones are imported, and imported again", async (t) => {
     assert.equal((await ask(server.v4, "_acme-challenge.a.test", "TXT")).length, 1);
   });
 
-  await t.test("imports at the same time leave the records of one of them", async () => {
+  await t.test("concurrent imports leave the records of exactly one of them", async () => {
     const send = (name: string) =>
       server.api(`${ZONE}/import?force=true`, "POST", { text: list({ [name]: "192.0.2.1" }) });
     const names = ["p", "q", "r"];

@@ -25,7 +25,7 @@ async function isRefused({ v4 }: TestDaemon, name: string): Promise<boolean> {
   return (await askUdp(v4, { name, type: "SOA" })).message.rcode === Rcode.REFUSED;
 }
 
-test("zones by API", async (t) => {
+test("zones can be created, changed and deleted by API", async (t) => {
   const secret = Buffer.alloc(32, 1).toString("base64");
   const tokens = tokensOf({ tenant: [{ zones: ["*.tenant.example"], manage: true }] });
   const base = {
@@ -120,7 +120,7 @@ test("zones by API", async (t) => {
     assert.match((await run("zone settings one.example")).out, /^allowTransfer +\["127.0.0.1"\]$/m);
   });
 
-  await t.test("single records, by command", async () => {
+  await t.test("single records can be changed by command", async () => {
     const codeAndOut = async (line: string, ...more: string[]) => {
       const { code, out, err } = await run(line, ...more);
       return [code, out + err];
@@ -177,7 +177,7 @@ test("zones by API", async (t) => {
   });
 
   await t.test(
-    "a secondary by address follows, can become a primary, and leaves no copy",
+    "a secondary of a primary given by address syncs, can be promoted, and leaves no copy",
     async () => {
       const other = createSite(t, { zones: {} });
       const second = await startTestDaemon(other);
@@ -219,7 +219,7 @@ test("zones by API", async (t) => {
     }
   });
 
-  await t.test("steered names go with their zone", async () => {
+  await t.test("steered names are deleted with their zone", async () => {
     const steering = {
       pops: { fra: { latitude: 50.11, longitude: 8.68, country: "DE" } },
       pools: { web: { endpoints: { one: { pop: "fra", v4: "192.0.2.80" } } } },
@@ -237,15 +237,18 @@ test("zones by API", async (t) => {
     await server.api(`${ZONES}/cdn.example`, "DELETE");
   });
 
-  await t.test("they are served and changed after the end of the control thread", async () => {
-    await server.daemon.threads.get("control")!.terminate();
-    const isMade = async () => (await create({ zone: "three.example" })).status === 201;
-    await until("a zone is made", isMade);
-    assert.deepEqual(await ask(server.v4, "h7.one.example"), ["192.0.2.7"]);
-    assert.equal((await server.api(`${ZONES}/three.example`, "DELETE")).status, 200);
-  });
+  await t.test(
+    "API zones are served and can be changed after the control thread dies",
+    async () => {
+      await server.daemon.threads.get("control")!.terminate();
+      const isMade = async () => (await create({ zone: "three.example" })).status === 201;
+      await until("a zone is made", isMade);
+      assert.deepEqual(await ask(server.v4, "h7.one.example"), ["192.0.2.7"]);
+      assert.equal((await server.api(`${ZONES}/three.example`, "DELETE")).status, 200);
+    },
+  );
 
-  await t.test("they do not hide that a changed file removes all of its zones", async () => {
+  await t.test("API zones do not hide that a changed file removes all of its zones", async () => {
     site.write("file", zoneText(1));
     await configure({ zones: { "file.example": { file: "file" } } });
     const path = `${ZONES}/file.example`;
@@ -265,7 +268,7 @@ test("zones by API", async (t) => {
     assert.ok(await isRefused(server, "file.example"));
   });
 
-  await t.test("they are served after a restart with a refused configuration", async () => {
+  await t.test("API zones are served after a restart with a refused configuration", async () => {
     await server.stop();
     site.configure({ ...base, pools: 7 });
     server = await startTestDaemon(site);
@@ -280,7 +283,7 @@ test("zones by API", async (t) => {
   });
 
   await t.test(
-    "the files take a zone over when its file is served, with its other records",
+    "the files take over an API zone once its file loads, and its other records are kept",
     async () => {
       const origin = async () => (await server.api(`${ZONES}/two.example`)).body.origin;
       site.configure({ ...base, zones: { "two.example": { file: "missing" } } });

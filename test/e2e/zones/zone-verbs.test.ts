@@ -14,7 +14,7 @@ import { runVerb } from "../../support/verbs.ts";
 const run = (site: Site, ...args: readonly string[]) =>
   runVerb(site, "zone", ...args, "--socket", site.socket);
 
-test("reload, dump, and verbs that do not apply to a zone", async (t) => {
+test("zone reload and zone dump work, and commands that do not apply to a zone are refused", async (t) => {
   const site = createSite(t, {
     node: { watch: false },
     remotes: { ns1: { addresses: ["127.0.0.1:1"] } },
