@@ -70,7 +70,7 @@ function randomWorld() {
   return indexEndpoints({ pops, pools: [some("main"), some("backup")] });
 }
 
-test("shares add up to 1 and plans name groups that live, in any order of events", () => {
+test("shares add up to 1 and plans use only live groups, in any order of events", () => {
   let moved = 0;
   for (let world = 0; world < 60; world += 1) {
     const regions = [0, 1, 2, 3].map((i) =>

@@ -32,10 +32,10 @@ function property(octets: Uint8Array): void {
 }
 
 for (const name of readdirSync(corpus)) {
-  test(`corpus: ${name}`, () => property(readFileSync(join(corpus, name))));
+  test(`the loader handles corpus file ${name}`, () => property(readFileSync(join(corpus, name))));
 }
 
-test("any octets", () => {
+test("the loader handles arbitrary octets", () => {
   assertBounded(
     fc.property(fc.uint8Array({ maxLength: 200 }), (octets) => property(octets)),
     { numRuns: 500 },
@@ -69,7 +69,7 @@ const words = fc.constantFrom(
   ...["192.0.2.1", '"2001:db8::1"', "10.0.0.0/8", "-1", "1e9", ".nan", "true", "@", "*", "\ufeff"],
 );
 
-test("text from the parts of a configuration", () => {
+test("the loader handles random text made of configuration fragments", () => {
   assertBounded(
     fc.property(fc.array(words, { maxLength: 60 }), (parts) => {
       property(new TextEncoder().encode(parts.join("")));
@@ -78,7 +78,7 @@ test("text from the parts of a configuration", () => {
   );
 });
 
-test("a sound configuration with some octets changed", () => {
+test("the loader handles a valid configuration with some octets changed", () => {
   const sound = new TextEncoder().encode(configWith({}));
   const change = fc.tuple(fc.nat(sound.length - 1), fc.integer({ min: 0, max: 127 }));
   assertBounded(
@@ -91,6 +91,6 @@ test("a sound configuration with some octets changed", () => {
   );
 });
 
-test("canary: a property that cannot fail would prove nothing", () => {
+test("canary: the property can fail", () => {
   assert.throws(() => property(undefined as unknown as Uint8Array));
 });

@@ -10,7 +10,9 @@ import { createSite } from "../support/daemon.ts";
 import { fuzz, spoiled } from "../support/fuzz.ts";
 import { tarArchive } from "../support/packages/tar.ts";
 
-test("tar archives with any sizes and types", { timeout: 600_000 }, async () => {
+test("tar archives with any sizes and types are read or refused", {
+  timeout: 600_000,
+}, async () => {
   const member = fc.record(
     {
       name: fc.constant("a"),
@@ -27,7 +29,7 @@ test("tar archives with any sizes and types", { timeout: 600_000 }, async () => 
   await fc.assert(property, { numRuns: 500 });
 });
 
-test("the log of a cluster", async (t) => {
+test("a damaged cluster log is read or refused", async (t) => {
   const folder = createSite(t, {}).path("log");
   const log = await openLogFile(folder);
   for (const term of [1, 2]) {

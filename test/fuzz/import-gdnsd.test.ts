@@ -246,7 +246,7 @@ function spoiled(
   return words.join("");
 }
 
-test("a spoiled configuration is refused with its line, or becomes one that is sound", (t) => {
+test("a corrupted configuration is refused with its line, or is imported as a valid one", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-gdnsd-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   mkdirSync(join(folder, "zones/inc"), { recursive: true });

@@ -109,7 +109,7 @@ const edits = fc.array(
 );
 
 for (const [name, importer, sample] of SAMPLES) {
-  test(`${name}: a sample, spoiled`, () => {
+  test(`${name}: the importer handles a corrupted sample`, () => {
     const whole = importer("/k.conf", () => ({ text: sample }));
     assert.equal(Object.keys(parse(whole.yaml!).zones).length, 2);
     assertBounded(

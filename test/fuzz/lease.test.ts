@@ -62,7 +62,7 @@ function modelTtl(concerned: readonly EndpointFact[], now: number): number {
   return ttl;
 }
 
-test("the TTL follows whoever gets clients, or would; on every server, whatever it was before", () => {
+test("the TTL depends on the endpoints that get or would get clients, alike on every server", () => {
   const seen = new Map<number, number>();
   for (let world = 0; world < 25; world += 1) {
     const fields = { scorer: pick(SCORERS), allocator: pick(ALLOCATORS) };

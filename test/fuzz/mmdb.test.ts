@@ -69,7 +69,7 @@ const own: readonly (readonly [string, Uint8Array])[] = ([24, 28, 32] as const).
     ),
 );
 
-test("what is sound is read and folds", () => {
+test("a valid database is read and folded", () => {
   for (const [name, octets] of own) {
     const value = read(octets);
     assert.notEqual(value, null, name);
@@ -77,13 +77,13 @@ test("what is sound is read and folds", () => {
   }
 });
 
-test("what is damaged on purpose is refused", () => {
+test("a deliberately damaged database is refused", () => {
   const broken = files("broken");
   assert.ok(broken.length >= 8);
   for (const [name, octets] of broken) assert.equal(read(octets), null, name);
 });
 
-test("what fuzzing found", () => {
+test("inputs found by fuzzing do not crash the reader", () => {
   for (const [, octets] of files("found")) read(octets);
 });
 
@@ -106,7 +106,7 @@ function positionOf([where, n]: readonly [string, number], size: number): number
   return n % size;
 }
 
-test("octets changed at random", () => {
+test("randomly changed octets do not crash the reader", () => {
   const octet = fc.oneof(fc.constantFrom(0, 1, 0x20, 0x3f, 0x5f, 0xe0, 0xff), fc.nat(255));
   const changes = fc.array(fc.tuple(spot, octet), { minLength: 1, maxLength: 12 });
   assertBounded(
@@ -120,7 +120,7 @@ test("octets changed at random", () => {
   );
 });
 
-test("pieces moved about", () => {
+test("randomly moved pieces do not crash the reader", () => {
   assertBounded(
     fc.property(fc.constantFrom(...seeds), spot, spot, fc.nat(400), (file, from, to, size) => {
       const octets = Uint8Array.from(file);
@@ -133,7 +133,7 @@ test("pieces moved about", () => {
   );
 });
 
-test("octets that never were a database", () => {
+test("arbitrary octets do not crash the reader", () => {
   const marker = [0xab, 0xcd, 0xef, ...new TextEncoder().encode("MaxMind.com")];
   assertBounded(
     fc.property(

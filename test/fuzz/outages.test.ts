@@ -114,7 +114,7 @@ const ways = fc.record({
 
 const SEED = 20_261_218;
 
-test("whatever dies, every client gets a living endpoint of the family while there is one", () => {
+test("every client gets a healthy endpoint of its family as long as one exists", () => {
   fc.assert(
     fc.property(
       sites,
@@ -149,7 +149,7 @@ test("whatever dies, every client gets a living endpoint of the family while the
   );
 });
 
-test("an endpoint that dies moves its own clients alone, and they come back with it", () => {
+test("a failed endpoint moves only its own clients, which return when it recovers", () => {
   fc.assert(
     fc.property(
       sites,

@@ -20,6 +20,7 @@ const ZONES = ["example.org", "a.test", "b.test"];
 type World = ReturnType<typeof createWorld>;
 type Tally = Record<"accepted" | "refused", number>;
 
+/** Returns seeded generators of random changes to the steering resources. */
 function createDraws(seed: number) {
   const random = createPrng(seed);
   const below = (n: number): number => nextRandom(random) % n;
@@ -185,7 +186,7 @@ for (const [kind, firstRevision] of [
   ["a single server", undefined],
   ["a cluster with rollbacks", 1],
 ] as const) {
-  test(`in ${kind}, drawn changes, refusals and edits of the files give what a start gives`, () => {
+  test(`in ${kind}, random changes, refusals and file edits give the same result as a fresh start`, () => {
     const tally = { accepted: 0, refused: 0 };
     for (let round = 0; round < rounds(2, 100); round += 1)
       runSteps(SEED + round, firstRevision, tally);
@@ -193,7 +194,7 @@ for (const [kind, firstRevision] of [
   });
 }
 
-test("a pool that the files have removed leaves with the last policy that holds it", () => {
+test("a pool removed from the files is dropped with the last policy that uses it", () => {
   const files = { pools: { spare: null } };
   const world = createWorld();
   world.change(changeOf("policies  p0", { value: { pool: "spare" } }));

@@ -241,7 +241,7 @@ function checkOne(octets: Uint8Array, from: Sender): void {
   }
 }
 
-test(`no packet is too bad (SEED=${SEED} RUNS=${RUNS})`, () => {
+test(`every fuzzed packet gets a valid answer or none (SEED=${SEED} RUNS=${RUNS})`, () => {
   let answered = 0;
   for (let i = 0; i < RUNS; i += 1) {
     const octets = packet();
@@ -253,7 +253,7 @@ test(`no packet is too bad (SEED=${SEED} RUNS=${RUNS})`, () => {
   assert.ok(answered > RUNS / 10, `${answered} of ${RUNS} had no error`);
 });
 
-test("every prefix and every single bit of a question with everything", () => {
+test("the kernel handles every truncation and every bit flip of a query with EDNS and ECS", () => {
   const octets = composeQuery({ name: "rendezvous.t.", type: "A", ecs: "192.0.2.0/24", edns: {} });
   for (let size = 0; size <= octets.length; size += 1) checkOne(octets.slice(0, size), senders[0]!);
   for (let bit = 0; bit < octets.length * 8; bit += 1) {
@@ -263,7 +263,7 @@ test("every prefix and every single bit of a question with everything", () => {
   }
 });
 
-test("the packets that are kept", () => {
+test("the kernel handles every packet of the corpus", () => {
   const folder = join(import.meta.dirname, "corpus/packet");
   let count = 0;
   for (const file of readdirSync(folder).filter((name) => name.endsWith(".hex"))) {

@@ -19,7 +19,7 @@ test("canary: an endless loop and a crash are found", () => {
   assert.throws(() => fuzz({ samples: ["abcd"], pieces: ["a"], read }), /Property failed/);
 });
 
-test("what fuzzing found", () => {
+test("the parsers handle the inputs that fuzzing has found", () => {
   const run = (piece: string): string => piece.repeat(100_000);
   const bind = (list: string): string =>
     `${list} options { blackhole { a; }; }; zone "z" { type primary; file "z"; allow-transfer { a; }; also-notify { p; }; };`;

@@ -15,7 +15,7 @@ import { digest, endpoint, policy, steeringState } from "../support/table/tables
 const SEED = Number(process.env["SEED"] ?? 86);
 const sortById = (rows) => rows.toSorted((a, b) => (a.id < b.id ? -1 : 1));
 
-test("after drawn changes, a steering segment has the octets of one that is built from nothing", () => {
+test("after random changes, a steering segment equals one that is built from scratch", () => {
   const random = createPrng(SEED);
   const oneOf = (...list) => list[nextRandom(random) % list.length];
   const route = (pools, more = {}) => ({ match: [{ location: "default", pools, ...more }] });
@@ -104,7 +104,7 @@ test("the checks search for the changed policy, and visit no others", () => {
   assert.ok(visited < 30, `${visited} policies`);
 });
 
-test("planning makes no structure for policies that have the lines of another one", () => {
+test("planning builds no structure for a policy that has the same lines as another", () => {
   const core = createSteeringCore();
   const regions = [{ name: "EU", location: "EU", latitude: 50, longitude: 8 }];
   const maps = new Map([["geo", { regions, latencies: new Map() }]]);

@@ -86,7 +86,7 @@ function createFenced(policy, europe = [{ id: "fra1", v4: "192.0.2.1" }]) {
   return { world, ask };
 }
 
-test("only a denial that depends on the client has its scope", () => {
+test("a negative answer has a scope only if it depends on the client", () => {
   const { world, ask } = createFenced({ allDown: "none" });
   const down = { status: "down" };
   assert.deepEqual(["www AAAA", "www MX", "missing A"].map(ask), Array(3).fill("0 records /0"));

@@ -111,7 +111,7 @@ for (const [policies, regions, steps] of [
   [12, 11, rounds(30, 1000)],
   [270, 250, rounds(12, 200)],
 ]) {
-  test(`after drawn changes, ${policies} policies answer as after a start`, (t) => {
+  test(`after random changes, ${policies} policies answer as after a fresh start`, (t) => {
     const random = createPrng(SEED + policies);
     const sections = createSections(policies, regions);
     for (let i = 4; i < 10; i += 1) sections.policies[`n${i}`] = drawPolicy(random);
@@ -132,7 +132,7 @@ for (const [policies, regions] of [
   [12, 11],
   [270, 250],
 ]) {
-  test(`policies that come and go beside ${policies} others give the table and answers of a start, also in a drain`, (t) => {
+  test(`adding and removing policies beside ${policies} others equals a fresh start, also in a drain`, (t) => {
     const random = createPrng(SEED + regions);
     const below = (n) => nextRandom(random) % n;
     const sections = createSections(policies, regions);
@@ -175,7 +175,7 @@ test("policies share their lines only if each would have the same ones alone", (
   assert.equal(structures[0].lines, structures[1].lines);
 });
 
-test("in drawn states of health, a shared plan is that of its region alone", (t) => {
+test("in random health states, a shared plan equals the plan made for its region alone", (t) => {
   const random = createPrng(SEED);
   const below = (n) => nextRandom(random) % n;
   const sections = createSections(60, 14);
@@ -355,7 +355,7 @@ test("indices are copied as plain memory only before readers can reach them", (t
   assert.deepEqual(listAnswers(server), before);
 });
 
-test("a slow save keeps its own plans, and not those of each later change", (t) => {
+test("a slow save pins only its own plans, not those of each later change", (t) => {
   const sections = createSections(12, 11);
   const { publisher, reload } = start(t, sections);
   const usedRows = () => {

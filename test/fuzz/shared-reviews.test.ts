@@ -44,7 +44,7 @@ function start(t, sections) {
 const force = ({ desired, forced }, action, subject) =>
   decideForced(desired, forced, { action, subject, forMs: null, reason: "", author: "" }, 0).states;
 
-test("one more name reads no rule of other policies", () => {
+test("adding a name reads no rule of other policies", () => {
   const world = createWorld(createSections(50, REGIONS));
   let reads = 0;
   for (const policy of world.files.state.policies.filter(({ id }) => id !== "n1")) {
@@ -59,7 +59,7 @@ test("one more name reads no rule of other policies", () => {
   assert.equal(reads, 0);
 });
 
-test("one more name reads only one page of the other zones", () => {
+test("adding a name reads only one page of the other zones", () => {
   const others = range(3000).map((i) => [`z${i}.test`, { file: "z", steer: { www: "web" } }]);
   const world = createWorld({ zones: Object.fromEntries(others) });
   let reads = 0;
@@ -77,7 +77,7 @@ test("one more name reads only one page of the other zones", () => {
   assert.ok(reads <= 2 * 512, `${reads} reads`);
 });
 
-test("after any changes, checks, advice and offers equal those that are made from nothing", (t) => {
+test("after any changes, checks, advice and offers equal those that are computed from scratch", (t) => {
   const { sections, random, oneOf } = drawSections(20);
   const { maps } = start(t, sections).compiled.core;
   const regions = new Map([["world", maps.get("world").regions]]);

@@ -128,12 +128,12 @@ function askAll(): number {
   return answered;
 }
 
-test("the sound table answers", () => {
+test("the unmodified table answers queries", () => {
   assert.equal(openPlans(views, root, words), null);
   assert.ok(askAll() > 15);
 });
 
-test("O2: an accepted table gives answers that walk to the end", () => {
+test("O2: an accepted table gives answers that parse to the end", () => {
   let accepted = 0;
   const mutation = fc.tuple(fc.constantFrom(...targets), fc.nat(0xffff), fc.nat(255));
   assertBounded(

@@ -65,7 +65,7 @@ function mutated(list: readonly Mutation[]): TableViews {
 
 let accepted = 0;
 
-test("any mutation is refused, or the table is sound in every read", () => {
+test("a mutated table is refused, or every read stays within it", () => {
   assertBounded(
     fc.property(fc.array(mutation, { minLength: 1, maxLength: 4 }), (list) => {
       const views = mutated(list);
@@ -81,7 +81,7 @@ test("any mutation is refused, or the table is sound in every read", () => {
   assert.ok(accepted > 100, `${accepted} accepted`);
 });
 
-test("with digests any mutation is refused, but for what each process numbers itself", () => {
+test("with digests any mutation is refused, except in the revision and the zone counters", () => {
   // The revision, and the counters of zones.
   const own = [
     { at: root + SEGMENT_SIZE + DIRECTORY_REVISION_LOW, size: 8 },
@@ -101,7 +101,7 @@ test("with digests any mutation is refused, but for what each process numbers it
   );
 });
 
-test("any octets at all: no throw, no hang", () => {
+test("opening arbitrary octets neither throws nor hangs", () => {
   assertBounded(
     fc.property(fc.uint8Array({ minLength: 16, maxLength: 400 }), fc.nat(500), (octets, ref) => {
       const views = viewsOf(octets);
@@ -112,7 +112,7 @@ test("any octets at all: no throw, no hang", () => {
   );
 });
 
-test("any segment that claims a kind: no throw, no hang", () => {
+test("opening an arbitrary segment of any kind neither throws nor hangs", () => {
   const body = fc.uint8Array({ minLength: 64, maxLength: 1024 });
   assertBounded(
     fc.property(body, fc.nat(5), (octets, kind) => {
@@ -124,7 +124,7 @@ test("any segment that claims a kind: no throw, no hang", () => {
   );
 });
 
-test("a mutated map or steering segment is refused, or sound", () => {
+test("a mutated map or steering segment is refused or is valid", () => {
   const steered = soundTable("steered");
   const parts = [...steered.maps, steered.steering!];
   const place = fc.tuple(fc.constantFrom(...parts), fc.nat(0xffffffff), fc.nat(0xffffffff));

@@ -28,7 +28,7 @@ const query = fc.record({
   tag: fc.constantFrom(...TAGS, "81000008", "88a8006481000007"),
 });
 
-test("a frame is passed unchanged, or answered soundly", { skip }, () => {
+test("a frame is passed on unchanged or gets a valid answer", { skip }, () => {
   const { program, close } = openXdpWorld(addon!, richWorld);
   let answered = 0;
   const check = (frame: Uint8Array): void => {
@@ -69,7 +69,7 @@ const CDN_QUESTIONS = [
 ] as const;
 
 // A spoiled frame mostly fails at its checksum. These have the right one.
-test("a spoiled question of a CDN is passed, or answered as by the native kernel", {
+test("a corrupted CDN query is passed on, or answered as by the native kernel", {
   skip,
 }, (t) => {
   const xdp = openXdpWorld(addon!, richWorld);

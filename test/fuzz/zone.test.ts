@@ -86,16 +86,16 @@ function holds(text: Uint8Array, sizes: readonly number[]): void {
 
 const sizes = fc.array(fc.integer({ min: 1, max: 40 }), { maxLength: 6 });
 
-test("the corpus", () => {
+test("the scanner's properties hold for the corpus", () => {
   assert.ok(corpus.length > 0);
   for (const text of corpus) for (const cut of [[], [2], [3, 5], [64]]) holds(text, cut);
 });
 
-test("any octets", () => {
+test("the scanner's properties hold for arbitrary octets", () => {
   assertBounded(fc.property(fc.uint8Array({ maxLength: 200 }), sizes, holds), { numRuns: 1000 });
 });
 
-test("texts made of the scanner's own words", () => {
+test("the scanner's properties hold for random texts of zone file tokens", () => {
   const word = fc.constantFrom(
     ...'\n|\n|\n| |\t|(|)|;|"|\\|\\046|@|.|a|b.c|*|www.example.org.|x.example.com.|60|1h|IN|CH|A|AAAA'.split(
       "|",
@@ -113,7 +113,7 @@ test("texts made of the scanner's own words", () => {
   assertBounded(fc.property(text, sizes, holds), { numRuns: 1000 });
 });
 
-test("mutations of the corpus", () => {
+test("the scanner's properties hold for mutations of the corpus", () => {
   const edit = fc.tuple(fc.nat(), fc.constantFrom("set", "cut", "dup"), fc.nat(255), fc.nat(20));
   const mutated = fc
     .tuple(fc.constantFrom(...corpus), fc.array(edit, { maxLength: 4 }))
@@ -134,7 +134,7 @@ test("mutations of the corpus", () => {
   assertBounded(fc.property(mutated, sizes, holds), { numRuns: 600 });
 });
 
-test("canary: a scanner that forgets what a piece leaves over would be caught", () => {
+test("canary: a scanner that drops the remainder of a chunk would be caught", () => {
   const text = new TextEncoder().encode("$TTL 5\nwww A 192.0.2.1\n");
   const scanner = createScanner(optionsFor(text));
   scanner.push(text.subarray(0, 10));
