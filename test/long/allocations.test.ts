@@ -20,7 +20,7 @@ test("E2: no query allocates memory", async () => {
   for (const [kind, count] of Object.entries(found)) assert.equal(count, 0, kind);
 });
 
-test("E2 can fail: an object for each answer is seen", async () => {
+test("E2 can fail: one allocation per answer is detected", async () => {
   const found = await collections({ PLANT: "1", KIND: "hit" });
   assert.deepEqual(Object.keys(found), ["hit"]);
   assert.ok(found["hit"]! >= 2, `${found["hit"]} collections`);

@@ -34,7 +34,7 @@ function createRepository(t: TestContext) {
   return { folder, git, compare };
 }
 
-test("a commit with itself: a ratio with its interval for every row, and nothing is left", (t) => {
+test("comparing a commit with itself gives a ratio and interval per row, and cleans up", (t) => {
   const { folder, git, compare } = createRepository(t);
   const got = compare("main", "kernel", "--only", "hit", "--rounds", "1", "--ms", "20");
   assert.equal(got.status, 0, got.stderr);

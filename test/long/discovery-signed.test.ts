@@ -60,27 +60,33 @@ test("a signed zone that gets no signatures holds up no other pool", async (t) =
   await world.verb("signer", "apply", "azimuth.yaml", "--yes");
   await serve(["signer", ...keyless], addresses(3), addresses(2, 101));
 
-  await t.test("without the signer, and what has left is drained", async () => {
-    await cluster.end("signer");
-    list(addresses(3, 2), addresses(2, 102));
-    await serve(keyless, addresses(2, 2), addresses(2, 102));
-    assert.match(await warnings("edge"), /not served in example.org/);
-  });
+  await t.test(
+    "without the signer, removed endpoints are drained and the other pool is updated",
+    async () => {
+      await cluster.end("signer");
+      list(addresses(3, 2), addresses(2, 102));
+      await serve(keyless, addresses(2, 2), addresses(2, 102));
+      assert.match(await warnings("edge"), /not served in example.org/);
+    },
+  );
 
-  await t.test("after a restart", async () => {
+  await t.test("the other pool is still updated after a follower restarts", async () => {
     await cluster.end("edge", "SIGTERM");
     cluster.start("edge");
     list(addresses(3, 2), addresses(2, 103));
     await serve(keyless, addresses(2, 2), addresses(2, 103));
   });
 
-  await t.test("without a majority, and with none of the signed endpoints left", async () => {
-    await cluster.end("c");
-    list(addresses(3, 11), addresses(2, 104));
-    await serve(["b", "edge"], addresses(3), addresses(2, 104));
-  });
+  await t.test(
+    "without a majority, the old signed endpoints are served when none is listed any more",
+    async () => {
+      await cluster.end("c");
+      list(addresses(3, 11), addresses(2, 104));
+      await serve(["b", "edge"], addresses(3), addresses(2, 104));
+    },
+  );
 
-  await t.test("the signer returns", async () => {
+  await t.test("the new endpoints are served when the signer returns", async () => {
     for (const name of ["signer", "c"]) cluster.start(name);
     await serve(["signer", ...keyless], addresses(3, 11), addresses(2, 104));
     assert.doesNotMatch(await warnings("edge"), /not served in/);

@@ -15,7 +15,7 @@ import {
 import { stateFolder } from "../support/cluster/follow.ts";
 import { httpRequest } from "../support/daemon.ts";
 
-test("deletions in a zone with 16,000 exported RRsets", async (t) => {
+test("deletions work in a zone with 16,000 exported RRsets", async (t) => {
   const { step, cluster, editZone } = await createWorld(t);
   const socket = join(stateFolder(cluster, "one"), "control.sock");
   const url = "http://localhost/api/v1/zones/example.org/records";
@@ -35,7 +35,7 @@ test("deletions in a zone with 16,000 exported RRsets", async (t) => {
   await step([apply("out")], { host5: "" });
 });
 
-test("an export that the history cannot vouch for gets a warning", async (t) => {
+test("an export that the history cannot verify gets a warning", async (t) => {
   const { run, step, cluster, apply: applyFiles } = await changeAroundExport(t);
   const review = (folder: string) => run(`${apply(folder)} --dry-run`);
   const [ofConfig, ofZone] = [

@@ -49,7 +49,7 @@ test("many zones are served, edited, added and removed, across restarts", async 
     server.serves(7, undefined),
   ]);
 
-  await t.test("more changes than events are kept for", async () => {
+  await t.test("all changes are served even if they overflow the event queue", async () => {
     for (let i = 1000; i < 2500; i += 1) site.replace(fileOf(i), textOf(4));
     for (let i = 0; i < 600; i += 1) site.replace(fileOf(`more${i}`), textOf(4));
     for (const i of [1000, 2499, "more0", "more599"]) await server.serves(i, 4);

@@ -64,16 +64,16 @@ async function startService({ run, write }) {
 async function tryXdp(t, machine) {
   await awaitXdp(machine);
   for (const way of WAYS) {
-    await t.test(`anycast at XDP: ${way.name}`, async (t) => {
+    await t.test(`XDP answers on an anycast address: ${way.name}`, async (t) => {
       t.diagnostic(`all ${await assertAnsweredAtXdp(machine, way)} queries`);
     });
   }
-  await t.test("after a port of the bond has failed", async () => {
+  await t.test("XDP still answers after a port of the bond fails", async () => {
     await machine.run("ip link set eth1 down");
     await retry(() => machine.run("grep eth2 /sys/class/net/bond0/bonding/active_slave"));
     await assertAnsweredAtXdp(machine, WAYS[2]);
   });
-  await t.test("a driver without XDP gets its remedy", async () => {
+  await t.test("a driver without XDP support is reported with a remedy", async () => {
     assert.match(
       (await readStatus(machine)).xdp.interfaces[2].refusal,
       /does not support XDP.*generic/,
@@ -124,7 +124,7 @@ async function tryContainer({ run, write }) {
   assert.equal(await run("docker inspect -f '{{.State.ExitCode}}' ns1"), "0");
 }
 
-test("the oldest kernel", { skip }, async (t) => {
+test("the package works on the oldest kernel", { skip }, async (t) => {
   const image = await describeImage("linux-image-amd64");
   let { machine, boot } = await bootPop(t, image, 2, { workers: 1 });
   await startService(machine);
@@ -148,7 +148,7 @@ test("the container answers and stops", { skip }, async (t) => {
   await tryContainer(machine);
 });
 
-test("the newest kernel, with 16 processors", { skip }, async (t) => {
+test("the package works on the newest kernel with 16 processors", { skip }, async (t) => {
   const image = await describeImage("linux-image-6.12-amd64");
   const { machine } = await bootPop(t, image, 16, {});
   await startService(machine);
@@ -160,7 +160,7 @@ test("the newest kernel, with 16 processors", { skip }, async (t) => {
     udp.map(({ state, restarts }) => [state, restarts]),
     Array(16).fill(["running", 0]),
   );
-  await t.test("an upgrade with XDP on", () => tryUpgrade(machine));
+  await t.test("an upgrade works with XDP on", () => tryUpgrade(machine));
 });
 
 test("arm64", { skip }, async (t) => {

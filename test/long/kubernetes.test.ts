@@ -46,6 +46,7 @@ function buildFrom(name: string, context: string): string {
   return buildImage(folder, name, context, `registry.example.org/azimuth:${appVersion}`);
 }
 
+/** Starts Kubernetes and returns helpers that install, query and upgrade the Helm chart. */
 async function open(t: TestContext, archives: readonly string[]) {
   const settings = readMachineSettings();
   const kubernetes = await Kubernetes.start(t, archives);

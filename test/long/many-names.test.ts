@@ -26,7 +26,7 @@ const files = (more: object = {}) => ({
   zones: { "example.org": { file: "org", steer: { "@": "img", ...MANY, ...more } } },
 });
 
-test("one server", async (t) => {
+test("a single server serves and edits very many steered names", async (t) => {
   const site = createSite(t, files());
   site.write("org", zoneText(1));
   let server = await startTestDaemon(site);
@@ -57,7 +57,7 @@ test("one server", async (t) => {
   };
   await serves(`n${COUNT - 1}`, "192.0.2.1");
 
-  await t.test("edits of the file and by API", async () => {
+  await t.test("edits in the file and by API are served", async () => {
     site.configure(files({ n5: "img", n6: undefined, "a.b": "web" }));
     await serves("n5", "192.0.2.2");
     await steer("api", "img");
@@ -67,7 +67,7 @@ test("one server", async (t) => {
     await compareWithFresh();
   });
 
-  await t.test("lists, and explain", async () => {
+  await t.test("lists and explain cover all steered names", async () => {
     const { body } = await server.api("/api/v1/zones/example.org");
     assert.equal(body.steered.length, COUNT + 1);
     const { body: zones } = await server.api("/api/v1/zones?steeredMax=3");
@@ -88,24 +88,27 @@ test("one server", async (t) => {
     assert.ok(code === 0 && out.includes("web"), out);
   });
 
-  await t.test("beside records of the API, also one that rests beside a name", async () => {
-    assert.notEqual((await record("n8")).status, 200);
-    for (const label of ["row", "rests"]) assert.equal((await record(label)).status, 200);
-    site.configure(files({ rests: "img" }));
-    await serves("rests", "192.0.2.2");
-    await steer("more.x", "web");
-    await steer("n9", null);
-    assert.equal((await record("later")).status, 200);
-    await steer("more.x", null);
-    site.configure(files());
-    await serves("rests", "192.0.2.9");
-    await steer("last", "web");
-    const answers = await Promise.all(["row", "later", "n9", "last"].map(address));
-    assert.deepEqual(answers, ["192.0.2.9", "192.0.2.9", "", "192.0.2.1"]);
-    await compareWithFresh();
-  });
+  await t.test(
+    "steered names coexist with API records, and a hidden record returns when steering ends",
+    async () => {
+      assert.notEqual((await record("n8")).status, 200);
+      for (const label of ["row", "rests"]) assert.equal((await record(label)).status, 200);
+      site.configure(files({ rests: "img" }));
+      await serves("rests", "192.0.2.2");
+      await steer("more.x", "web");
+      await steer("n9", null);
+      assert.equal((await record("later")).status, 200);
+      await steer("more.x", null);
+      site.configure(files());
+      await serves("rests", "192.0.2.9");
+      await steer("last", "web");
+      const answers = await Promise.all(["row", "later", "n9", "last"].map(address));
+      assert.deepEqual(answers, ["192.0.2.9", "192.0.2.9", "", "192.0.2.1"]);
+      await compareWithFresh();
+    },
+  );
 
-  await t.test("a start with a broken file has the last edit", async () => {
+  await t.test("a start with a broken file serves the last edit", async () => {
     site.configure(files({ newest: "img" }));
     await serves("newest", "192.0.2.2");
     await server.stop();
@@ -116,7 +119,7 @@ test("one server", async (t) => {
   });
 });
 
-test("a cluster", async (t) => {
+test("a cluster applies revisions with very many steered names", async (t) => {
   const site = createSite(t, files());
   site.write("org", zoneText(1));
   const folder = mkdtempSync(join(tmpdir(), "azimuth-names-"));

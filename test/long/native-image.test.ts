@@ -175,7 +175,7 @@ for (const [name, count] of [
   ["steering", 250],
   ["shares", 1500],
 ] as const) {
-  test(`both openers say the same of ${name}, changed`, { skip }, () => {
+  test(`both verifiers agree on mutations of ${name}`, { skip }, () => {
     const image = load(join(GOLDEN, "image", `${name}.bin`))!;
     const { lines, here } = story(createPrng(SEED), image, count * RUNS);
     const there = verdictsThere(lines);
@@ -190,13 +190,13 @@ for (const [name, count] of [
   });
 }
 
-test("both openers say the same of shards with variants, changed", { skip }, () => {
+test("both verifiers agree on mutated shards with variants", { skip }, () => {
   const image = load(join(GOLDEN, "image/steering.bin"))!;
   const { lines, here } = story(createPrng(SEED), image, 1500 * RUNS, SEGMENT_KIND_ZONE_SHARD);
   assert.deepEqual(verdictsThere(lines), here, `SEED=${SEED}`);
 });
 
-test("both openers refuse each broken block of variants at the same place", { skip }, (t) => {
+test("both verifiers refuse each broken block of variants at the same place", { skip }, (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-variants-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const plans = new Int32Array(4 * PLAN_ROW_WORDS);
@@ -222,7 +222,7 @@ test("both openers refuse each broken block of variants at the same place", { sk
 const { addon, reason } = nativeForTests();
 const exported = addon as unknown as Readonly<Record<string, unknown>> | null;
 
-test("the addon opens images", { skip: reason }, (t) => {
+test("the addon verifies images", { skip: reason }, (t) => {
   // The names that src/runtime/dataplane/native.ts hands on may not hold it, so the file is asked.
   const file = process.env["AZIMUTH_NATIVE"] || join(ROOT, "native/build/azimuth.node");
   const verify = createRequire(import.meta.url)(file).verifyImage ?? exported?.["verifyImage"];

@@ -101,7 +101,7 @@ test("an install in a checkout builds the addon, or gives the reason in one line
   assert.equal(prepare(folder, tools), "", "a layer of an image has nothing to build");
 });
 
-test("an updated checkout passes over its old addon until npm ci, wherever it was moved", {
+test("an updated checkout ignores its old addon until npm ci, even after it is moved", {
   skip,
 }, (t) => {
   const parent = folderFor(t);

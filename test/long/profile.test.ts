@@ -24,7 +24,7 @@ function runProfile(t: TestContext, ...args: readonly string[]) {
   return { ...got, out };
 }
 
-test("a profile of all threads in three forms, and the functions of those that worked", (t) => {
+test("profiling writes all threads in three formats, and lists the functions of the busy ones", (t) => {
   const options = ["--seconds", "1", "--rate", "3000", "--names", "100", "--generator", "own"];
   const choices = ["--workload", "mixed", "--kernel", "ts", "--pump", "dgram"];
   const { status, stdout, stderr, out } = runProfile(t, ...options, ...choices);

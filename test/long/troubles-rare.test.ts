@@ -59,7 +59,7 @@ async function hasTraffic(site: Site, server: BoundAddress): Promise<boolean> {
   return (await api(site, "history")).body.some((one) => one.queriesPerSecond > 0);
 }
 
-test("a zone that is signed elsewhere runs out", async (t) => {
+test("expiring signatures of a presigned zone raise a trouble", async (t) => {
   const site = createSite(t, { zones });
   /** The server does not verify signatures. */
   const sign = (...windows: (readonly [fromDays: number, toDays: number])[]) => {
@@ -83,7 +83,9 @@ test("a zone that is signed elsewhere runs out", async (t) => {
 
 const noClock = canShiftClock && uptime() > 600 ? false : "needs faketime, and some uptime";
 
-test("signatures run out while the keys are gone", { skip: noClock }, async (t) => {
+test("signatures that expire while the keys are missing raise a trouble", {
+  skip: noClock,
+}, async (t) => {
   const parent = await startParent(t, ["own"]);
   const site = createSite(t, {
     node: LOUD,
@@ -122,7 +124,7 @@ test("signatures run out while the keys are gone", { skip: noClock }, async (t) 
   await lists(site);
 });
 
-test("certificates run out, and are renewed", async (t) => {
+test("expiring certificates raise a trouble until they are renewed", async (t) => {
   const files = (use: string) => ({ certificate: `${use}.pem`, key: `${use}.key` });
   const servers = { test: `127.0.0.1:${await freePort()}` };
   const site = createSite(t, {
@@ -161,7 +163,7 @@ test("certificates run out, and are renewed", async (t) => {
   }
 });
 
-test("a secondary zone expires, and a webhook fails to tell it", async (t) => {
+test("an expired secondary zone and a failing webhook raise troubles", async (t) => {
   const primary = await startSimplePrimary(t, { times: "1 1 10" });
   let status = 204;
   const receiver = await startReceiver(t, (response) => void response.writeHead(status).end());
@@ -183,7 +185,7 @@ test("a secondary zone expires, and a webhook fails to tell it", async (t) => {
   await lists(site);
 });
 
-test("a full and a read-only state folder", async (t) => {
+test("a full or read-only state folder raises a trouble", async (t) => {
   const site = createSite(t, { node: LOUD, zones });
   const state = site.path("state");
   mkdirSync(state);
@@ -229,7 +231,9 @@ test("a full and a read-only state folder", async (t) => {
   assert.doesNotMatch(server.stderr(), /"error".*(troubles|traffic)\.json/);
 });
 
-test("an overload", { skip: nativeForTests().reason || process.getuid?.() !== 0 }, async (t) => {
+test("an overload raises a trouble", {
+  skip: nativeForTests().reason || process.getuid?.() !== 0,
+}, async (t) => {
   const site = createSite(t, { node: LOUD, zones });
   site.write("zone", zoneText(1));
   const { v4, child } = await startProcess(site);
@@ -246,7 +250,7 @@ test("an overload", { skip: nativeForTests().reason || process.getuid?.() !== 0 
   await lists(site);
 });
 
-test("the files of troubles and traffic: damaged, and for a released program", async (t) => {
+test("damaged trouble and traffic files are set aside, and new ones do not break a released version", async (t) => {
   const port = await freePort();
   const site = createSite(t, { node: { listen: [`127.0.0.1:${port}`] }, zones });
   const names = ["state/troubles.json", "state/traffic.json"];

@@ -109,7 +109,9 @@ function assertAddsUp(report: LoadReport): void {
   assert.ok(report.idlePart >= 0 && report.idlePart <= 1);
 }
 
-test("closed: what is sent comes back, and the server's time is reported", { skip }, async (t) => {
+test("closed loop: every query is answered, and the server's time is reported", {
+  skip,
+}, async (t) => {
   const bare = await bareFor(t);
   const report = await runLoad({
     ...QUICK,
@@ -133,7 +135,7 @@ test("closed: what is sent comes back, and the server's time is reported", { ski
   assert.ok(report.rssKib!.total > 0);
 });
 
-test("open: queries are sent at the rate, and timed from when they were due", {
+test("open loop: queries are sent at the rate, and timed from when they were due", {
   skip,
 }, async (t) => {
   const bare = await bareFor(t);
@@ -161,7 +163,7 @@ test("a rate that cannot be kept is reported, with the offered one", { skip }, a
   assertAddsUp(report!);
 });
 
-test("larger answers, and more sockets than queries", { skip }, async (t) => {
+test("the counts add up with larger answers and more sockets than queries", { skip }, async (t) => {
   const bare = await bareFor(t, { size: 400, loop: "spin" });
   const questions = fileOf([{ name: "a.example.", type: "A", rcode: 0, answers: 20 }]);
   const options = { ...QUICK, server: bare.address, questions, outstanding: 3, sockets: 16 };
@@ -170,7 +172,7 @@ test("larger answers, and more sockets than queries", { skip }, async (t) => {
   assert.equal(report.wrong, 0);
 });
 
-test("the bare responder's answers are messages, with the OPT behind the record", {
+test("the bare responder sends valid messages, with the OPT after the answer record", {
   skip,
 }, async (t) => {
   const bare = await bareFor(t);
@@ -189,7 +191,7 @@ test("the bare responder's answers are messages, with the OPT behind the record"
   }
 });
 
-test("answers that are not what was asked for are wrong, each in its way", { skip }, async (t) => {
+test("each kind of mismatched answer is counted as wrong with its reason", { skip }, async (t) => {
   const change = (bend: (octets: Uint8Array) => void) => (query: Uint8Array) => {
     const octets = answerOf(query);
     bend(octets);
@@ -253,7 +255,7 @@ test("an unanswered query counts as lost, is replaced, and its late answer is ig
   assert.equal(report!.wrong, 0);
 });
 
-test("a silent server ends with 1, and so does a closed port", {
+test("a silent server or a closed port gives exit code 1", {
   skip,
 }, async (t) => {
   const silent = await serverFor(t, () => []);
@@ -279,7 +281,7 @@ test("a silent server ends with 1, and so does a closed port", {
   await assert.rejects(runLoad(nobody), /answered nothing/);
 });
 
-test("bad input ends with 2 and is named", { skip }, () => {
+test("bad input is reported and gives exit code 2", { skip }, () => {
   const whole = readFileSync(found);
   const damaged = join(folder, "damaged.azq");
   const server = "127.0.0.1:9";
@@ -307,7 +309,7 @@ test("bad input ends with 2 and is named", { skip }, () => {
   assert.match(help.stdout, /^azimuth-load: asks a DNS server/);
 });
 
-test("the workloads are what they are called, and always the same", () => {
+test("the workloads match their descriptions and are reproducible", () => {
   const of = (questions: Iterable<QuestionSpec>) => [...questions];
   const one = of(questionsW1({ count: 2000, names: 100 }));
   const missing = one.filter((question) => question.rcode === 3);
@@ -376,7 +378,7 @@ async function tcpServerFor(
   return { seen, port, load };
 }
 
-test("TCP: kept connections take answers that come in pieces", { skip }, async (t) => {
+test("TCP: persistent connections accept answers that arrive in pieces", { skip }, async (t) => {
   const { seen, load } = await tcpServerFor(t, (socket, frame, count) => {
     const cut = 1 + (count % 20);
     socket.write(frame.subarray(0, cut));

@@ -10,7 +10,7 @@ import { inFolder } from "../../../bench/support/kit.ts";
 
 const cost = (values: Comparison["values"]): Comparison => ({ label: "ms", values });
 
-test("all servers that are better by a tenth are ahead", () => {
+test("every server that is better by a tenth is listed as ahead", () => {
   const row = cost({ Azimuth: 100, NSD: 50, Knot: 80, gdnsd: 95 });
   assert.deepEqual(verdictOf(row), { ratio: 2, ahead: "NSD, Knot" });
   assert.deepEqual(verdictOf({ ...row, isRate: true }), { ratio: 100 / 95, ahead: "level" });

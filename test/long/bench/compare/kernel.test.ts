@@ -40,7 +40,7 @@ test("a slower kernel is reported, with the same questions and answers", async (
   assert.equal(verdict, "faster", `the working tree is faster than the slow one, ${ratio}`);
 });
 
-test("only rows of both with equal questions are compared", () => {
+test("only rows that both trees have, with equal questions, are compared", () => {
   const row = (name: string, questions = "q", answers = "a") => ({ name, questions, answers });
   const base = [row("same"), row("gone"), row("other", "p"), row("answers", "q", "b")];
   const head = [row("same"), row("new"), row("other"), row("answers")];

@@ -20,14 +20,14 @@ function roundsOf(headFactor: number, seed: number, count = 9) {
 
 const SEEDS = Array.from({ length: 40 }, (_, i) => i + 1);
 
-test("one and the same program is neither faster nor slower, nearly always", () => {
+test("a program compared with itself is nearly always neither faster nor slower", () => {
   const wrong = SEEDS.filter(
     (seed) => compareRounds(roundsOf(1, seed)).verdict !== "no difference",
   );
   assert.ok(wrong.length <= 4, `${wrong.length} of ${SEEDS.length} were told apart`);
 });
 
-test("a planted half is found, in both directions, and stays within the interval", () => {
+test("a planted factor of two is found in both directions, and lies within the interval", () => {
   for (const seed of SEEDS) {
     const slow = compareRounds(roundsOf(1.5, seed));
     assert.equal(slow.verdict, "slower", `seed ${seed}: ${JSON.stringify(slow)}`);
@@ -37,7 +37,7 @@ test("a planted half is found, in both directions, and stays within the interval
   }
 });
 
-test("B1: a time that is half is a ratio of two; equal rounds leave no doubt", () => {
+test("B1: half the time gives a ratio of two, and equal rounds give no uncertainty", () => {
   const row = compareRounds({ name: "a", unit: "ns", base: [10, 10, 10], head: [5, 5, 5] });
   assert.deepEqual(
     [row.ratio, row.low, row.high, row.baseMedian, row.headMedian, row.verdict],
@@ -51,7 +51,7 @@ test("B2: the same rounds give the same interval", () => {
   assert.deepEqual(compareRounds(roundsOf(1.1, 3)), compareRounds(roundsOf(1.1, 3)));
 });
 
-test("B3: below the limit and beyond doubt is a failure; noise and small losses are none", () => {
+test("B3: a significant ratio below the limit fails, but noise and small losses pass", () => {
   const surely = compareRounds({ name: "s", unit: "ns", base: [10, 11, 10], head: [20, 21, 20] });
   const perhaps = compareRounds({ name: "p", unit: "ns", base: [10, 30, 10], head: [20, 12, 20] });
   const little = compareRounds({
@@ -65,7 +65,7 @@ test("B3: below the limit and beyond doubt is a failure; noise and small losses 
   assert.deepEqual(failuresOf([surely, perhaps, little], 0), []);
 });
 
-test("rounds that are missing are no comparison", () => {
+test("a comparison with missing rounds throws", () => {
   assert.throws(() => compareRounds({ name: "a", unit: "ns", base: [], head: [] }), /0 rounds/);
   assert.throws(() => compareRounds({ name: "a", unit: "ns", base: [1], head: [1, 2] }), /2 of/);
 });

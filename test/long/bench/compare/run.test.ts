@@ -19,7 +19,7 @@ test("a ref alone runs the default benchmarks", () => {
   });
 });
 
-test("names, numbers and switches", () => {
+test("benchmark names, numbers and switches are parsed", () => {
   const words = ["HEAD~2", "served", "--rounds", "3", "--fail-below=0.95", "--pump", "dgram"];
   const got = readOptions([...words, "--no-native", "--only", "wrr", "--only", "native"]);
   assert.ok(typeof got !== "string");

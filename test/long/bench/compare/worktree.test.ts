@@ -43,7 +43,7 @@ function createRepository(t: TestContext) {
   return { folder, trees };
 }
 
-test("the tree is that of the commit, has the packages, and is gone afterwards", async (t) => {
+test("the worktree has the commit and the packages, and is removed afterwards", async (t) => {
   const { folder, trees } = createRepository(t);
   let was = "";
   const result = await inWorktree(folder, commitOf(folder, "main~1"), async (tree) => {

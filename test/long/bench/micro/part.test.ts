@@ -17,14 +17,14 @@ function sum(): number {
   return all;
 }
 
-test("rate and time of one operation belong together", () => {
+test("the rate and the time per operation are consistent", () => {
   const { group, name, perSecond, nanosEach } = measurePart(part(sum), 0.05);
   assert.deepEqual([group, name], ["hash", "sum"]);
   assert.ok(perSecond > 0 && nanosEach > 0);
   assert.ok(Math.abs((perSecond * nanosEach) / 1e9 - 1) < 0.05, `${perSecond} × ${nanosEach} ns`);
 });
 
-test("U2: a wrong result is no measurement, be it the first, one in between or the last", () => {
+test("U2: a wrong first, middle or last result fails the measurement", () => {
   assert.throws(
     () =>
       measurePart(

@@ -6,14 +6,14 @@ import { loadNative } from "../../../../src/runtime/dataplane/native.ts";
 
 const parts = partsOf([]);
 
-test("U2: every part computes what another way of computing it gives, again and again", () => {
+test("U2: every part repeatedly gives the same result as a reference computation", () => {
   for (const { group, name, work, expected } of parts) {
     assert.equal(work(), expected, `${group}, ${name}, first`);
     assert.equal(work(), expected, `${group}, ${name}, second`);
   }
 });
 
-test("every part of the kernel is there, and a name of its own for each", () => {
+test("every part of the kernel has a benchmark with a unique name", () => {
   assert.deepEqual(
     [...new Set(parts.map(({ group }) => group))],
     ["hash", "parse", "lookup", "respond", "map", "pick", "answer"],
@@ -24,7 +24,7 @@ test("every part of the kernel is there, and a name of its own for each", () => 
   assert.equal(natives.length, loadNative().addon === null ? 0 : 2);
 });
 
-test("words choose", () => {
+test("command line words select the parts to run", () => {
   const names = partsOf(["map", "wrr"]).map(({ group, name }) => `${group}, ${name}`);
   assert.equal(names.length, 4);
   assert.ok(names.every((name) => /map|wrr/.test(name)));

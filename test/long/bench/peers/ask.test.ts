@@ -26,7 +26,7 @@ test("the first address of an answer is found, behind other records too", () => 
   assert.equal(contentOf(answer([], 5)), "RCODE 5");
 });
 
-test("any octets are borne", () => {
+test("arbitrary and truncated replies are parsed without an exception", () => {
   fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), (octets) => contentOf(octets) !== ""));
   const whole = answer([CNAME, A_RECORD]);
   for (let size = 0; size < whole.length; size += 1) {
@@ -50,7 +50,7 @@ async function serve(
   return { port: socket.address().port, close: () => socket.close() };
 }
 
-test("it waits until the right answer comes and no other", async () => {
+test("the wait ends only when the right answer arrives", async () => {
   let asked = 0;
   const server = await serve(() => {
     asked += 1;
@@ -65,7 +65,7 @@ test("it waits until the right answer comes and no other", async () => {
   server.close();
 });
 
-test("a server that ended is not waited for", async () => {
+test("the wait stops when the server has exited", async () => {
   const asker = await openAsker(9);
   const options = { startedAt: performance.now(), waitMs: 20_000, broken: () => "it ended with 1" };
   await assert.rejects(until(asker, QUESTION, "192.0.2.1", options), /it ended with 1/);

@@ -15,7 +15,7 @@ function isThere(pid: number): boolean {
   }
 }
 
-test("a server and what it forks are found, measured and ended", async () => {
+test("a server and its child processes are found, measured and stopped", async () => {
   const running = startServer({ command: ["sh", "-c", FORK], reload: { by: "itself" } });
   while (!running.output().includes("here")) await pause(5);
   const tree = treeOf(running.pid);
@@ -29,14 +29,14 @@ test("a server and what it forks are found, measured and ended", async () => {
   assert.notEqual(running.ended(), null);
 });
 
-test("a program that is not there is a reason and no exception", async () => {
+test("a missing program gives a reason instead of an exception", async () => {
   const running = startServer({ command: ["/no/such/program"], reload: { by: "itself" } });
   while (running.ended() === null) await pause(5);
   assert.match(running.ended()!, /ENOENT/);
   await running.stop();
 });
 
-test("the last words of a server that fails are kept", async () => {
+test("the last output of a failed server is kept", async () => {
   const command = ["sh", "-c", "echo first; echo wrong >&2; exit 3"];
   const running = startServer({ command, reload: { by: "itself" } });
   while (running.ended() === null || !running.output().includes("wrong")) await pause(5);

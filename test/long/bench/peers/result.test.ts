@@ -29,7 +29,7 @@ test("figures are medians over the rounds that were measured, each by itself", (
   assert.equal(one!.editMs, null);
 });
 
-test("a limit is no peer, nor is Azimuth, nor a server that does not steer in W2", () => {
+test("the best peer is never a limit, Azimuth, or in W2 a server that does not steer", () => {
   const result = resultOf();
   assert.equal(bestPeer(result, "W1")!.server, "bind");
   assert.equal(bestPeer(result, "W2")!.server, "gdnsd");

@@ -45,7 +45,7 @@ test("G1: widths are parts of the work of all threads, children lie below their 
   assert.match(page, /class="node"[^>]*>send</);
 });
 
-test("G2: a name is text, whatever it looks like", () => {
+test("G2: function names are escaped as text", () => {
   const page = flameGraph([{ frame: frame('<script>"&', 10), idleUs: 0 }], "<b>", ["<i>"]);
   assert.ok(page.includes("&lt;script&gt;&quot;&amp;"));
   assert.ok(!page.includes('<script>"'));

@@ -29,7 +29,7 @@ const merged: CpuProfile = {
   timeDeltas: [0, 10, 20, 30, 40, 25],
 };
 
-test("waiting is counted apart, wherever it hides; places are short", () => {
+test("idle time is counted separately at any depth, and source locations are shortened", () => {
   const [thread] = threadFrames(merged, "/home/a b");
   assert.equal(thread!.idleUs, 40 + 25);
   assert.equal(thread!.frame.name, "udp-0");

@@ -24,7 +24,7 @@ async function startEcho(t: TestContext, loseEvery: number) {
   return seen;
 }
 
-test("it sends all queries despite losses, and reports the number lost", async (t) => {
+test("the generator sends all queries despite losses, and reports the number lost", async (t) => {
   const echo = await startEcho(t, 10);
   const run = await runLoad(echo, QUERIES, 2);
   assert.equal(echo.names.size, 2);
@@ -34,7 +34,7 @@ test("it sends all queries despite losses, and reports the number lost", async (
   assert.ok(run.perSec > 0 && run.latencyUs > 0);
 });
 
-test("it does not exceed the given rate", async (t) => {
+test("the generator does not exceed the given rate", async (t) => {
   const echo = await startEcho(t, Number.POSITIVE_INFINITY);
   const run = await runLoad(echo, QUERIES, 0.5, 400);
   assert.ok(echo.count <= 201, `${echo.count} came`);

@@ -44,7 +44,7 @@ function timesByPath(profile: CpuProfile): Record<string, number> {
   return out;
 }
 
-test("a sample lasts until the next one, the last until the end; a late one takes nothing", () => {
+test("a sample lasts until the next one or the end, and an out-of-order sample gets no time", () => {
   assert.deepEqual([...sampleTimes(small)], [10, 10, 10, 10]);
   const late = { ...small, timeDeltas: [0, 30, -20, 10] };
   assert.deepEqual([...sampleTimes(late)], [30, 0, 10, 20]);

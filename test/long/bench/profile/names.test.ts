@@ -52,7 +52,7 @@ test("every thread of a process leaves its name, and V8 a profile of the same nu
   if (process.platform === "linux") assert.equal(new Set(names.map((one) => one.systemId)).size, 4);
 });
 
-test("other files are no threads", (t) => {
+test("unrelated files are not read as thread names", (t) => {
   const folder = createFolder(t);
   for (const file of ["thread-x-1-a", "CPU.1.2.3.4.5.cpuprofile", "thread-7-0-stream-1"]) {
     writeFileSync(join(folder, file), "");

@@ -42,7 +42,7 @@ test("functions of the program and of the system are separated by thread", {
   assert.ok(readdirSync(folder).some((file) => file.endsWith(".map")));
 });
 
-test("a process that is not there is a complaint and no exception", async (t) => {
+test("recording a missing process returns an error instead of throwing", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-perf-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const recording = recordPerf(2 ** 22 + 1, folder);

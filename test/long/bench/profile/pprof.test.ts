@@ -54,7 +54,7 @@ const frame = (name: string, place: string, selfUs: number, children: Frame[] = 
   children,
 });
 
-test("stacks, times, places and threads come back as they were", () => {
+test("stacks, times, source locations and threads survive a round trip", () => {
   const threads = [
     {
       frame: frame("udp-0", "", 0, [

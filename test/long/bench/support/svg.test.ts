@@ -18,7 +18,7 @@ const CHART: Chart = {
 const bars = (text: string): number[] =>
   [...text.matchAll(/<rect[^>]* width="([\d.]+)" height/g)].map((match) => Number(match[1]));
 
-test("a bar for each figure, its length in proportion, its figure beside it", () => {
+test("each figure gets a proportional bar with its value beside it", () => {
   const text = barChart(CHART);
   const [first, second, third] = bars(text);
   assert.equal(bars(text).length, 3);
