@@ -34,6 +34,7 @@ export function makeConfig(node: object): string {
   });
 }
 
+/** Connects the machine's cards, VLANs and bond to a router in a network namespace. */
 export async function connectRouter({ run }: Machine): Promise<void> {
   await run(`modprobe -a virtio_net e1000; modprobe bonding max_bonds=0
     echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore

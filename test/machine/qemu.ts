@@ -37,6 +37,7 @@ exec setpriv --pdeathsig KILL "$@" -nodefaults -no-reboot -display none -serial 
   -accel tcg,thread=multi,tb-size=1024 -kernel vmlinuz -initrd initrd -drive file=disk,format=raw,if=virtio,cache=unsafe \\
   $cards -netdev hubport,id=old,hubid=0 -device e1000,netdev=old,romfile=`;
 
+/** Boots an emulated machine, and returns functions to run scripts on it and cut its power. */
 export async function bootMachine(
   t: TestContext,
   folder: string,
