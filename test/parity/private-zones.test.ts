@@ -64,7 +64,7 @@ const createZones = (memory?) =>
     "t.": { denial: "nsec" },
   });
 
-test("both kernels answer exactly the clients of a drawn list, and show others nothing", {
+test("both kernels answer only the clients on a random allow list, and reveal nothing to others", {
   skip: reason,
 }, () => {
   const random = createPrng(85);
@@ -159,7 +159,9 @@ test("the rules without a key can be read back from the table", () => {
   assert.deepEqual([read("signed."), read("t.")], [written, undefined]);
 });
 
-test("XDP passes on all that leads to a private zone", { skip: xdpReason(addon, reason) }, (t) => {
+test("XDP passes on every query that leads to a private zone", {
+  skip: xdpReason(addon, reason),
+}, (t) => {
   const rules = [{ prefix: "11.0.0.0/8", key: null, tls: false }];
   const xdp = openXdpWorld(addon!, (memory) => restrict(createZones(memory), rules));
   t.after(() => xdp.close());

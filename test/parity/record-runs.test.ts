@@ -105,7 +105,9 @@ function compare(messages: readonly Uint8Array[], options: Options = {}): number
   return nativeCount;
 }
 
-test("the addon reads usual records, and goes on after each other one", { skip }, () => {
+test("the addon reads common records, and resumes after each record that it cannot read", {
+  skip,
+}, () => {
   assert.equal(compare([composeLines(USUAL)]), USUAL.length);
   for (const line of UNUSUAL) {
     assert.equal(compare([composeLines([line])]), 0, line);
@@ -123,7 +125,7 @@ test("IPv6 addresses are shortened alike for each pattern of zeros", { skip }, (
   assert.ok(compare([composeLines(lines)]) > 250);
 });
 
-test("a large zone has the same marks, also with records larger than the room", { skip }, () => {
+test("a large zone gets the same marks, even with records larger than the buffer", { skip }, () => {
   const messages = Array.from({ length: 40 }, (_, i) => {
     const hosts = Array.from({ length: 300 }, (_, k) => `h${i}-${k} 60 A 192.0.2.1`);
     const large = `t${i} 60 TXT \\# 20480 ${"ff".repeat(20_480)}`;

@@ -21,7 +21,7 @@ const STRIDE = PACKET_SLOT_SIZE + UDP_SIZE_MAX;
 const zones = { "t.": REFLECT_ZONE, "signed.": REFLECT_ZONE };
 const NAMES = ["client", "resolver", "subnet", "both", "text", "x.any", "alias", "mixed", FAR_NAME];
 
-test("both kernels reflect alike", { skip: reason }, () => {
+test("both kernels give the same answers for REFLECT records", { skip: reason }, () => {
   const world = signWorld(createWorld({ zones }), { "signed.": { denial: "nsec3" } });
   const pair = createPair(addon!, world.memory, world.kernel.root, STRIDE);
   const random = createPrng(53);
@@ -46,7 +46,9 @@ test("both kernels reflect alike", { skip: reason }, () => {
   }
 });
 
-test("XDP passes them on, and no other denial", { skip: xdpReason(addon, reason) }, (t) => {
+test("XDP passes on REFLECT names, but no other negative answer", {
+  skip: xdpReason(addon, reason),
+}, (t) => {
   const xdp = openXdpWorld(addon!, (memory) => createWorld({ zones, memory }));
   t.after(() => xdp.close());
   const isAnswered = (name: string): boolean =>

@@ -16,7 +16,7 @@ import { askOctets, createWorld, hex, setFacts } from "../support/world.ts";
 const { addon, reason } = nativeForTests();
 const RESOLVER = Uint8Array.of(11, 0, 0, 1);
 
-test("drawn policies and failures give equal scopes", { skip: xdpReason(addon, reason) }, () => {
+test("random policies and failures give equal scopes", { skip: xdpReason(addon, reason) }, () => {
   let answered = 0;
   for (const seed of range(rounds(6, 100))) {
     const random = createPrng(seed + 1);

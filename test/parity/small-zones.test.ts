@@ -128,13 +128,13 @@ test("zones at the limits of size are declined or equal", { skip }, (t) => {
   assert.ok(compiles(`${HEAD}a TXT ${"x".repeat(64_000)}`));
 });
 
-test("the inputs that the fuzzer has kept", { skip }, (t) => {
+test("inputs from the fuzzer's corpus are declined or compiled alike", { skip }, (t) => {
   const compiles = createComparison(t);
   for (const name of readdirSync(CORPUS))
     for (const apex of [APEX, "."]) compiles(kept(name), apex);
 });
 
-test("random and edited SVCB and HTTPS records", { skip }, (t) => {
+test("random and edited SVCB and HTTPS records are declined or compiled alike", { skip }, (t) => {
   const compiles = createComparison(t);
   const random = createPrng(SEED);
   const count = rounds(1500, 30_000);
@@ -150,7 +150,7 @@ test("random and edited SVCB and HTTPS records", { skip }, (t) => {
   assert.ok(compiled > count / 10 && compiled < count * 0.8, `${compiled} of ${count}`);
 });
 
-test("random and edited texts", { skip }, (t) => {
+test("random and edited zone texts are declined or compiled alike", { skip }, (t) => {
   const compiles = createComparison(t);
   const random = createPrng(SEED);
   const samples = [kept("hosted.zone"), kept("other-forms.zone")];

@@ -101,7 +101,7 @@ function run(stream: Stream, count: number, story: string): void {
   compareCursors(pair);
 }
 
-test("one of everything, by grammar", { skip }, () => {
+test("both kernels agree on generated queries to a table with every feature", { skip }, () => {
   const stream = open(addon!, createPrng(SEED), richWorld(), false);
   const count = Math.ceil(QUESTIONS * 0.6);
   for (let done = 0; done < count; done += 1_000_000) {
@@ -116,7 +116,7 @@ test("one of everything, by grammar", { skip }, () => {
   assert.deepEqual(never, [], "a stream that leaves a counter at zero has not been everywhere");
 });
 
-test("zones of chance, by grammar", { skip }, () => {
+test("both kernels agree on generated queries to random zones", { skip }, () => {
   const random = createPrng(SEED + 1);
   const count = Math.ceil(QUESTIONS * 0.2);
   for (let done = 0; done < count; done += WORLD_QUESTIONS) {
@@ -125,7 +125,7 @@ test("zones of chance, by grammar", { skip }, () => {
   }
 });
 
-test("signed zones: each way to prove absence", { skip }, () => {
+test("both kernels agree on signed zones with each kind of denial of existence", { skip }, () => {
   const random = createPrng(SEED + 5);
   const ways = [
     {},
@@ -143,12 +143,12 @@ test("signed zones: each way to prove absence", { skip }, () => {
   }
 });
 
-test("spoiled octets", { skip }, () => {
+test("both kernels agree on corrupted queries", { skip }, () => {
   const stream = open(addon!, createPrng(SEED + 2), richWorld(), true);
   run(stream, Math.ceil(QUESTIONS * 0.2), `--seed ${SEED}, spoiled`);
 });
 
-test("a stream's room: messages that need more than a datagram", { skip }, () => {
+test("both kernels agree on stream answers that are larger than a datagram", { skip }, () => {
   const random = createPrng(SEED + 3);
   const world = richWorld();
   const stride = Math.ceil((slot.PACKET_SLOT_SIZE + TCP_SIZE_MAX) / 64) * 64;
@@ -168,7 +168,7 @@ test("a stream's room: messages that need more than a datagram", { skip }, () =>
   }
 });
 
-test("before the first table both say SERVFAIL", { skip }, () => {
+test("both kernels return SERVFAIL before the first table", { skip }, () => {
   const random = createPrng(SEED + 4);
   const world = richWorld();
   const pair = createPair(addon!, world.world.memory, 0, BATCH_MAX * UDP_SLOT_STRIDE);

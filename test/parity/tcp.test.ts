@@ -104,18 +104,21 @@ test("a connection that leaves the pump loses and repeats nothing", { skip }, as
     transferring.socket.write(Buffer.concat([WWW, AXFR, WWW]));
     assert.deepEqual((await transferring.got(3)).map(({ id }) => id).sort(), [0, 0, 99]);
   });
-  await t.test("both still count for their client, until they end", async () => {
-    await (await openStream(server.v4)).closed;
-    assert.equal(await count("refused"), 1);
-    slowReader.socket.resetAndDestroy();
-    await until("there is room again", async () => {
-      const next = await openStream(server.v4);
-      next.socket.write(WWW);
-      await next.got(1).finally(() => next.socket.destroy());
-      return true;
-    });
-    transferring.socket.destroy();
-  });
+  await t.test(
+    "connections that have left the pump count towards their client's limit until they close",
+    async () => {
+      await (await openStream(server.v4)).closed;
+      assert.equal(await count("refused"), 1);
+      slowReader.socket.resetAndDestroy();
+      await until("there is room again", async () => {
+        const next = await openStream(server.v4);
+        next.socket.write(WWW);
+        await next.got(1).finally(() => next.socket.destroy());
+        return true;
+      });
+      transferring.socket.destroy();
+    },
+  );
 });
 
 test("only the native pump holds its connections in an epoll of its own", { skip }, async (t) => {

@@ -11,7 +11,7 @@ import { askOctets, createWorld, hex } from "../support/world.ts";
 
 const { addon, reason } = nativeForTests();
 
-test("two buckets of networks get the group of a trial", {
+test("two buckets of networks are sent to the trial group", {
   skip: xdpReason(addon, reason),
 }, (t) => {
   let world: ReturnType<typeof createWorld>;

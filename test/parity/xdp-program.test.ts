@@ -22,12 +22,12 @@ const skip =
 
 const program = skip === false ? compileProgram() : null;
 
-test("the program is that of its sources", { skip }, () => {
+test("the checked-in program matches its sources", { skip }, () => {
   // Not assert.equal: the difference of two such texts tells nobody anything.
   assert.ok(programHeader(program!) === kept, "run npm run build:xdp");
 });
 
-test("the program is of this layout", () => {
+test("the checked-in program matches the current layout", () => {
   const found = /program_fingerprint = (0x[0-9a-f]+)u/.exec(kept)?.[1];
   assert.equal(found, `0x${FINGERPRINT.toString(16)}`, "run npm run build:xdp, with clang");
 });

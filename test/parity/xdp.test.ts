@@ -158,7 +158,7 @@ function typed(random: Prng, name: string): { name: string; type: string } {
   return services[kind % services.length]!;
 }
 
-test("what resolvers ask: most of it is answered", { skip }, () => {
+test("XDP answers most typical resolver queries", { skip }, () => {
   const random = createPrng(SEED + 2);
   const { xdp, world, rows } = open(random);
   for (let i = 0; i < QUESTIONS; i += 1) {
@@ -207,7 +207,7 @@ const KINDS: Readonly<Record<string, readonly [names: string[], types: string[]]
 };
 
 for (const [kind, [names, types]] of Object.entries(KINDS)) {
-  test(`it answers with ${kind}`, { skip }, (t) => {
+  test(`XDP answers with ${kind}`, { skip }, (t) => {
     const random = createPrng(SEED + 4);
     const { xdp, world, rows } = open(random);
     for (let i = 0; i < QUESTIONS / 4; i += 1) {
@@ -237,7 +237,9 @@ const REPEATED = ["www", "any.w"].map((owner) => ({
   message: composeQuery({ name: `${owner}.example.org.`, type: "A" }),
 }));
 
-test("rate limits: the same are answered, cut short and dropped", { skip }, () => {
+test("rate limits answer, truncate and drop the same queries as in the native kernel", {
+  skip,
+}, () => {
   const random = createPrng(SEED + 3);
   const { xdp, rows } = open(random);
   const below = (n: number): number => nextRandom(random) % n;
@@ -290,7 +292,9 @@ test("a planted difference is found", { skip: skip || skipUnlessLong }, () => {
 });
 
 for (const isSpoiled of [false, true]) {
-  test(`questions of a grammar${isSpoiled ? ", spoiled" : ""}`, { skip }, () => {
+  test(`XDP agrees with the native kernel on generated queries${isSpoiled ? ", spoiled" : ""}`, {
+    skip,
+  }, () => {
     const random = createPrng(SEED + Number(isSpoiled));
     const { xdp, world, rows, slab, grammar } = open(random);
     for (let i = 0; i < QUESTIONS / 2; i += 1) {
