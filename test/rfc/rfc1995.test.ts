@@ -67,7 +67,7 @@ test("RFC 1995 §2: a client that is up to date, or ahead, gets the SOA alone", 
   }
 });
 
-test("RFC 1995 §4: a zone with hints that are filled in always goes whole: they change with other names", async (t) => {
+test("RFC 1995 §4: a zone with automatic hints is always sent in full", async (t) => {
   const thread = await startTransferThread(t);
   await thread.want({ zones });
   const service = "s HTTPS 1 a ipv4hint=auto";
@@ -139,7 +139,7 @@ test("RFC 1995 §4: a serial that the journal does not know gets the whole zone"
   }
 });
 
-test("RFC 1995 §5: a journal begins anew where the serial did not grow", async (t) => {
+test("RFC 1995 §5: the journal restarts when the serial does not increase", async (t) => {
   const thread = await startTransferThread(t);
   await threeVersions(thread);
   // Other data with the same serial: nobody who has 2 may be led to it by the old journal.
@@ -160,7 +160,7 @@ test("RFC 1995 §5: a journal begins anew where the serial did not grow", async 
   ]);
 });
 
-test("RFC 1982 §3.2: serials go round", async (t) => {
+test("RFC 1982 §3.2: serials wrap around", async (t) => {
   const thread = await startTransferThread(t);
   await thread.want({ zones });
   await publish(thread, 0xffff_ffff, "a A 192.0.2.1");
@@ -181,7 +181,7 @@ test("a change of TTL alone is a difference of records", async (t) => {
   ]);
 });
 
-test("the journal survives a restart of the thread, and a torn end costs the last version", async (t) => {
+test("the journal survives a restart of the thread, and a torn write loses only the last version", async (t) => {
   const thread = await startTransferThread(t);
   await threeVersions(thread);
   const before = answerLines(await thread.ask(transferQuery(APEX, 1)));

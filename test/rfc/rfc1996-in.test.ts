@@ -62,7 +62,7 @@ test("§3.7, §4.7: a primary is answered with its question, authoritative, and 
   }
 });
 
-test("§3.10: a sender that is no primary is refused, unless the configuration lists it", async (t) => {
+test("§3.10: a sender that is not a primary is refused, unless the configuration lists it", async (t) => {
   const thread = await startThread(t);
   const rcode = async (octets: Uint8Array, client: string): Promise<number> =>
     parse((await thread.ask(octets, { client }))[0]!).rcode;

@@ -72,7 +72,7 @@ test("RFC 1996 §3.7, §3.8: a NOTIFY has the zone as question, AA, and nothing 
   answer(heard[0]!);
 });
 
-test("RFC 1996 §3.1, §4.1: at the start, and whenever the serial changes; not otherwise", async (t) => {
+test("RFC 1996 §3.1, §4.1: NOTIFY is sent only at the start and when the serial changes", async (t) => {
   const { heard, remote, answer } = await listen(t);
   const thread = await startTransferThread(t);
   await thread.want({ remotes: [remote], zones: [wantedZone(APEX, { notify: ["other"] })] });
@@ -108,7 +108,7 @@ test("RFC 1996 §3.6: NOTIFY is repeated until a matching response arrives", asy
   answer(heard[1]!);
 });
 
-test("RFC 1996 §3.6: five tries, each wait twice the one before, then it is given up", () => {
+test("RFC 1996 §3.6: NOTIFY is tried five times with doubling waits, then abandoned", () => {
   const plan = createNotifyPlan(10);
   plan.announce(APEX, 1, ["other"], 0);
   const times: number[] = [];
@@ -123,7 +123,7 @@ test("RFC 1996 §3.6: five tries, each wait twice the one before, then it is giv
   assert.equal([...plan.tasks.values()][0]!.state, "failed");
 });
 
-test("a server that a zone names no more is not asked again; other zones go on", () => {
+test("a server removed from a zone gets no more retries, and other zones continue", () => {
   const plan = createNotifyPlan(10);
   for (const apex of [APEX, "other."]) plan.announce(apex, 1, ["a", "b"], 0);
   plan.retain(APEX, ["b", "c"]);
@@ -133,7 +133,7 @@ test("a server that a zone names no more is not asked again; other zones go on",
   );
 });
 
-test("N1: a dead server delays no other, and its own zones by one wait each", () => {
+test("N1: a dead server delays no other server, and each of its own zones by one wait", () => {
   const plan = createNotifyPlan(64);
   for (let i = 0; i < 200; i += 1) plan.announce(`z${i}.`, 1, ["good", "dead"], 0);
   let heard = 0;
@@ -160,7 +160,7 @@ test("an answer that comes before a newer serial was sent does not end its task"
   assert.equal(plan.take(1)[0]?.serial, 2);
 });
 
-test("RFC 1996 §4.8: any answer ends it, and a refusal is remembered", () => {
+test("RFC 1996 §4.8: any response ends the retries, and a refusal is recorded", () => {
   const plan = createNotifyPlan(10);
   plan.announce(APEX, 1, ["a", "b"], 0);
   plan.take(0);

@@ -111,26 +111,29 @@ const serves = (server: TestDaemon, name: string, type: string, count: number): 
 test("clients change a zone of a server", { skip }, async (t) => {
   const { site, server } = await dynamicSite(t);
 
-  await t.test("§3.1, §3.3, RFC 3007 §3: a client without permission changes nothing", async () => {
-    const change = ["update add b.example.org. 300 A 192.0.2.2"];
-    assert.equal(await nsupdate(server, change, null), "update failed: REFUSED");
-    const stranger = { ...good(), name: "stranger" };
-    assert.equal(await nsupdate(server, change, stranger), "update failed: REFUSED");
-    const forged = await nsupdate(server, change, { ...good(), secret: OTHER });
-    assert.match(forged, /BADSIG|NOTAUTH/);
-    const unknown = await nsupdate(server, change, { ...good(), name: "nobody" });
-    assert.match(unknown, /BADKEY|NOTAUTH/);
-    const fixed = ["zone fixed.org.", "update add b.fixed.org. 300 A 192.0.2.2"];
-    assert.equal(await nsupdate(server, fixed), "update failed: REFUSED");
-    const foreign = ["zone example.net.", "update add b.example.net. 300 A 192.0.2.2"];
-    assert.match(await nsupdate(server, foreign), /NOTAUTH/);
-    const outside = ["update add b.example.net. 300 A 192.0.2.2"];
-    assert.equal(await nsupdate(server, outside), "update failed: NOTZONE");
-    assert.equal(await serialOf(server), 7);
-    assert.deepEqual(await ask(server.v4, "b.example.org."), []);
-  });
+  await t.test(
+    "§3.1, §3.3, RFC 3007 §3: a client without permission cannot change the zone",
+    async () => {
+      const change = ["update add b.example.org. 300 A 192.0.2.2"];
+      assert.equal(await nsupdate(server, change, null), "update failed: REFUSED");
+      const stranger = { ...good(), name: "stranger" };
+      assert.equal(await nsupdate(server, change, stranger), "update failed: REFUSED");
+      const forged = await nsupdate(server, change, { ...good(), secret: OTHER });
+      assert.match(forged, /BADSIG|NOTAUTH/);
+      const unknown = await nsupdate(server, change, { ...good(), name: "nobody" });
+      assert.match(unknown, /BADKEY|NOTAUTH/);
+      const fixed = ["zone fixed.org.", "update add b.fixed.org. 300 A 192.0.2.2"];
+      assert.equal(await nsupdate(server, fixed), "update failed: REFUSED");
+      const foreign = ["zone example.net.", "update add b.example.net. 300 A 192.0.2.2"];
+      assert.match(await nsupdate(server, foreign), /NOTAUTH/);
+      const outside = ["update add b.example.net. 300 A 192.0.2.2"];
+      assert.equal(await nsupdate(server, outside), "update failed: NOTZONE");
+      assert.equal(await serialOf(server), 7);
+      assert.deepEqual(await ask(server.v4, "b.example.org."), []);
+    },
+  );
 
-  await t.test("§2.4, §3.2: prerequisites hold or nothing is done", async () => {
+  await t.test("§2.4, §3.2: an update with a failed prerequisite changes nothing", async () => {
     const change = "update add b.example.org. 300 A 192.0.2.2";
     const failing = [
       ["prereq nxdomain a.example.org.", "YXDOMAIN"],
@@ -151,7 +154,7 @@ test("clients change a zone of a server", { skip }, async (t) => {
   });
 
   await t.test(
-    "§2.5, §3.6: a token of a certificate authority comes and goes, and the serial grows",
+    "§2.5, §3.6: a certificate authority's token is added and removed, and the serial grows",
     async () => {
       const name = "_acme-challenge.example.org.";
       let before = await serialOf(server);
@@ -201,48 +204,48 @@ test("clients change a zone of a server", { skip }, async (t) => {
     assert.deepEqual(names(), []);
   });
 
-  await t.test("§3.4.2: SOA, last NS and CNAME are kept whole", async () => {
-    const harmless = [
-      "update delete example.org. SOA",
-      "update delete example.org. NS",
-      "update add alias.example.org. 300 A 192.0.2.3",
-      "update add a.example.org. 300 CNAME b.example.org.",
-    ];
-    const before = await serialOf(server);
-    for (const line of harmless) assert.equal(await nsupdate(server, [line]), "", line);
-    assert.equal(await serialOf(server), before);
-    assert.equal((await ask(server.v4, "example.org.", "NS")).length, 1);
-    const soa = "ns1.example.org. hostmaster.example.org. 2000 7200 1800 1209600 300";
-    const raised = [`update add example.org. 300 SOA ${soa}`, "update delete a.example.org."];
-    assert.equal(await nsupdate(server, raised), "");
-    await until("the serial of the client", async () => (await serialOf(server)) === 2000);
-    assert.deepEqual(await ask(server.v4, "a.example.org."), []);
-  });
-
   await t.test(
-    "§3.4: hints that are filled in stay auto in the journal and in the file",
+    "§3.4.2: updates that would break the SOA, the last NS or a CNAME are ignored",
     async () => {
-      const hint = async (): Promise<string> => {
-        const { message } = await askUdp(server.v4, { name: "www.hints.org.", type: "HTTPS" });
-        return message.answers.map(({ rdata }) => Buffer.from(rdata).toString("hex")).join();
-      };
-      // Key 4 of 4 octets: the address that the zone has.
-      const filled = (address: string) => async () => (await hint()).endsWith(`00040004${address}`);
-      await until("the hint is filled in", filled("c0000201"));
-      const change = [
-        "zone hints.org.",
-        "update delete www.hints.org. A",
-        "update add www.hints.org. 300 A 192.0.2.9",
+      const harmless = [
+        "update delete example.org. SOA",
+        "update delete example.org. NS",
+        "update add alias.example.org. 300 A 192.0.2.3",
+        "update add a.example.org. 300 CNAME b.example.org.",
       ];
-      assert.equal(await nsupdate(server, change), "");
-      await until("the hint follows the update", filled("c0000209"));
-      assert.equal((await server.api("/api/v1/zones/hints.org./flush", "POST")).status, 200);
-      const text = readFileSync(site.path("hints.org.zone"), "utf8");
-      assert.match(text, /^www\.hints\.org\. 300 IN HTTPS 1 \. alpn="h2" port=8 ipv4hint=auto$/m);
-      assert.match(text, /^www\.hints\.org\. 300 IN A 192\.0\.2\.9$/m);
-      assert.ok(await filled("c0000209")());
+      const before = await serialOf(server);
+      for (const line of harmless) assert.equal(await nsupdate(server, [line]), "", line);
+      assert.equal(await serialOf(server), before);
+      assert.equal((await ask(server.v4, "example.org.", "NS")).length, 1);
+      const soa = "ns1.example.org. hostmaster.example.org. 2000 7200 1800 1209600 300";
+      const raised = [`update add example.org. 300 SOA ${soa}`, "update delete a.example.org."];
+      assert.equal(await nsupdate(server, raised), "");
+      await until("the serial of the client", async () => (await serialOf(server)) === 2000);
+      assert.deepEqual(await ask(server.v4, "a.example.org."), []);
     },
   );
+
+  await t.test("§3.4: automatic hints stay `auto` in the journal and in the file", async () => {
+    const hint = async (): Promise<string> => {
+      const { message } = await askUdp(server.v4, { name: "www.hints.org.", type: "HTTPS" });
+      return message.answers.map(({ rdata }) => Buffer.from(rdata).toString("hex")).join();
+    };
+    // Key 4 of 4 octets: the address that the zone has.
+    const filled = (address: string) => async () => (await hint()).endsWith(`00040004${address}`);
+    await until("the hint is filled in", filled("c0000201"));
+    const change = [
+      "zone hints.org.",
+      "update delete www.hints.org. A",
+      "update add www.hints.org. 300 A 192.0.2.9",
+    ];
+    assert.equal(await nsupdate(server, change), "");
+    await until("the hint follows the update", filled("c0000209"));
+    assert.equal((await server.api("/api/v1/zones/hints.org./flush", "POST")).status, 200);
+    const text = readFileSync(site.path("hints.org.zone"), "utf8");
+    assert.match(text, /^www\.hints\.org\. 300 IN HTTPS 1 \. alpn="h2" port=8 ipv4hint=auto$/m);
+    assert.match(text, /^www\.hints\.org\. 300 IN A 192\.0\.2\.9$/m);
+    assert.ok(await filled("c0000209")());
+  });
 
   await t.test("§3.5: an update answered with NOERROR survives a restart", async () => {
     const text = readFileSync(site.path("example.org.zone"), "utf8");
@@ -331,7 +334,7 @@ test("§3.3: a steered name cannot be updated, its neighbours can", async (t) =>
   store.close();
 });
 
-test("§3.3: a zone that was signed elsewhere is not changed here", async (t) => {
+test("§3.3: a zone that was signed elsewhere cannot be updated", async (t) => {
   const signature = "@ RRSIG SOA 13 2 300 20300101000000 20200101000000 1 example.org. AAAA";
   const zone = builtZone("example.org.", `${apexText(7)}${signature}\n`);
   const { thread, store } = await threadWith(t, { put: [zone] });
@@ -339,7 +342,7 @@ test("§3.3: a zone that was signed elsewhere is not changed here", async (t) =>
   assert.equal(store.head().version, 0);
 });
 
-test("the DS goes with the last NS of its delegation, if the key may delete it", {
+test("the DS is deleted with the last NS of its delegation, if the key may delete it", {
   skip,
 }, async (t) => {
   const rights = [{ zones: ["example.org"], types: ["NS"] }];

@@ -47,7 +47,7 @@ test("RFC 5936 §2.1: header and question of each message are those of the query
   }
 });
 
-test("RFC 5936 §2.2: every record once, between two SOA", async (t) => {
+test("RFC 5936 §2.2: every record is sent once, between two SOA records", async (t) => {
   const thread = await startTransferThread(t);
   const odd = ["*.sub TXT a", "a.b.c.d A 192.0.2.1", "\\000\\255x A 192.0.2.2", "cut NS ns.cut"];
   const glue = ["ns.cut A 192.0.2.3", "www A 192.0.2.4", "www A 192.0.2.5", "x DNAME other.net."];
@@ -72,7 +72,7 @@ test("RFC 5936 §2.2: every record once, between two SOA", async (t) => {
   ]);
 });
 
-test("RFC 5936 §2.2: messages are filled, up to what one may have", async (t) => {
+test("RFC 5936 §2.2: messages are filled up to the maximum size", async (t) => {
   const thread = await startTransferThread(t);
   const lines = Array.from({ length: 20_000 }, (_, i) => `host${i} A 192.0.2.${i % 256}\n`);
   await serve(thread, lines.join(""));
@@ -83,7 +83,7 @@ test("RFC 5936 §2.2: messages are filled, up to what one may have", async (t) =
   }
 });
 
-test("RFC 5936 §2.2.5: EDNS in the first message, if the query had it; RFC 7314 §4: EXPIRE", async (t) => {
+test("RFC 5936 §2.2.5: the first message has EDNS if the query did, with EXPIRE (RFC 7314 §4)", async (t) => {
   const thread = await startTransferThread(t);
   await serve(thread, Array.from({ length: 6000 }, (_, i) => `h${i} A 192.0.2.1\n`).join(""));
   assert.equal(parse((await thread.ask(transferQuery(APEX, null)))[0]!).edns, null);
@@ -123,7 +123,7 @@ test("RFC 5936 §4.2: there is no AXFR over UDP", async (t) => {
   assert.equal(rcodeOf(await thread.ask(transferQuery(APEX, null), udp)), Rcode.FORMERR);
 });
 
-test("RFC 5936 §5: the list of a zone is by address, by key, or both; others are REFUSED", async (t) => {
+test("RFC 5936 §5: transfers are allowed by address, by key or both; others are REFUSED", async (t) => {
   const thread = await startTransferThread(t);
   const rule = { prefix: "192.0.2.0/25", key: null, tls: false };
   const v6 = { prefix: "2001:db8::/32", key: null, tls: false };
@@ -169,7 +169,7 @@ test("RFC 5936 §6: a transfer shows one version, whatever is published meanwhil
   assert.equal(seen.size, 1);
 });
 
-test("RFC 5936 §3: hints that are filled in go out filled, by static and by flattened targets", async (t) => {
+test("RFC 5936 §3: automatic hints are sent with the addresses of static and flattened targets", async (t) => {
   const thread = await startTransferThread(t);
   const owner = nameFromText("geo.example.org.")!;
   const flattened = flattenedOf([

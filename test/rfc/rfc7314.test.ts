@@ -97,7 +97,7 @@ async function lateSecondary(t: TestContext): Promise<TestDaemon> {
   return server;
 }
 
-test("a secondary whose primary is gone", async (t) => {
+test("a secondary counts down its expire time while its primary is down", async (t) => {
   const between = await lateSecondary(t);
 
   await t.test(

@@ -10,7 +10,7 @@ import { startStreamThread } from "../support/kernel/stream-thread.ts";
 
 const query = (id: number, name = "www.t.", type = "A") => frame({ name, type, id });
 
-test("§5  queries are answered over TCP, of both families, with answers that UDP would cut", async (t) => {
+test("§5  queries are answered over TCP on IPv4 and IPv6, with answers that UDP would truncate", async (t) => {
   const thread = await startStreamThread(t);
   for (const at of thread.tcp) {
     const stream = await openStream(at);
@@ -118,7 +118,7 @@ test("§7  slow requests of one connection are bounded: the next one waits", asy
   assert.deepEqual(got.map(({ id }) => id).sort(), [1, 2, 3, 4]);
 });
 
-test("§8  length and message come in one segment; a frame may come octet by octet", async (t) => {
+test("§8  length and message are sent in one segment; a query may arrive octet by octet", async (t) => {
   const { tcp } = await startStreamThread(t);
   const stream = await openStream(tcp[0]!);
   const sizes: number[] = [];
@@ -132,7 +132,7 @@ test("§8  length and message come in one segment; a frame may come octet by oct
   assert.ok(sizes[0]! > 30);
 });
 
-test("§8  a length below a header's is malformed: earlier queries are answered, then it closes", async (t) => {
+test("§8  a frame shorter than a header closes the connection after earlier queries are answered", async (t) => {
   const thread = await startStreamThread(t);
   const stream = await openStream(thread.tcp[0]!);
   stream.socket.write(Buffer.concat([query(6), Buffer.of(0, 11), Buffer.alloc(40)]));

@@ -54,7 +54,7 @@ async function open({ host, port }: BoundAddress, pem: Pem, options: ConnectionO
   return stream;
 }
 
-test("§3.2  TLS from the start, 1.3 if the client can and 1.2 if not; ALPN dot, or none", {
+test("§3.2  connections use TLS 1.3 or else 1.2, with ALPN dot or none", {
   skip,
 }, async (t) => {
   const { thread, pem } = await startTls(t);
@@ -100,7 +100,9 @@ test("§3.2  TLS 1.1, another protocol and plain DNS are refused, and others are
   stream.socket.destroy();
 });
 
-test("§3.3  frames as over TCP, pipelined, with large answers", { skip }, async (t) => {
+test("§3.3  queries are framed as over TCP, can be pipelined, and get large answers", {
+  skip,
+}, async (t) => {
   const { pem, at } = await startTls(t, { queuedOctetsMax: 16 * 1024 });
   const stream = await open(at, pem);
   const ids = Array.from({ length: 500 }, (_, i) => i);

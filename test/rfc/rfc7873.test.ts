@@ -42,7 +42,7 @@ test("§5.2 answers of the transfer thread have a cookie as well, and the NSID o
   }
 });
 
-test("RFC 6891 §6.1.3: a version of EDNS that is not ours is BADVERS in every opcode", async (t) => {
+test("RFC 6891 §6.1.3: an unsupported EDNS version gets BADVERS for every opcode", async (t) => {
   const thread = await startTransferThread(t);
   await thread.want({ zones: [wantedZone("example.org.")] });
   for (const opcode of [Opcode.NOTIFY, Opcode.UPDATE]) {

@@ -164,7 +164,7 @@ test("§4.2.1  a query that only the transfer thread can answer is answered by i
   assert.equal(heard.filter(({ kind }) => kind === "request").length, 2);
 });
 
-test("§4.2.1  a request that is no query gets the matching status, and no body", {
+test("§4.2.1  a request that is not a query gets the matching status and no body", {
   skip,
 }, async (t) => {
   const server = await startHttps(t);

@@ -68,7 +68,7 @@ function cutMac(octets: Uint8Array, size: number): Uint8Array {
   return out;
 }
 
-test("RFC 8945 §4.2: the record holds what it was made of", () => {
+test("RFC 8945 §4.2: the record contains the key name, algorithm, time and MAC of its signing", () => {
   for (const algorithm of tsigAlgorithms) {
     const mine = { ...key, algorithm };
     const { octets, mac } = signRequest(query, mine, NOW, tsigCrypto);
@@ -93,7 +93,7 @@ test("RFC 8945 §4.2: the time has 48 bits", () => {
   assert.equal(word(verify(octets, late)), "good");
 });
 
-test("RFC 8945 §4.3.2: another id on the way does not matter, another octet does", () => {
+test("RFC 8945 §4.3.2: a changed message ID still verifies, but any other changed octet does not", () => {
   const { octets } = signRequest(query, key, NOW, tsigCrypto);
   const forwarded = octets.slice();
   forwarded.set([0xab, 0xcd]);
@@ -105,7 +105,7 @@ test("RFC 8945 §4.3.2: another id on the way does not matter, another octet doe
   }
 });
 
-test("RFC 8945 §4.3.3: names in the record have no case", () => {
+test("RFC 8945 §4.3.3: names in the record are case-insensitive", () => {
   const { octets } = signRequest(query, key, NOW, tsigCrypto);
   const { at } = recordOf(octets);
   const upper = octets.slice();
@@ -162,7 +162,7 @@ test("RFC 8945 §5.2.2: another secret is BADSIG and unsigned", () => {
   assert.equal(record.error, TsigError.BADSIG);
 });
 
-test("RFC 8945 §5.2.2.1, §5.2.4: a MAC may be cut to its half, which our policy is BADTRUNC", () => {
+test("RFC 8945 §5.2.2.1, §5.2.4: a MAC truncated to half is valid, but our policy gives BADTRUNC", () => {
   const { octets } = signRequest(query, key, NOW, tsigCrypto);
   assert.equal(word(verify(cutMac(octets, 16), NOW, key, false)), "good");
   const check = verify(cutMac(octets, 16));

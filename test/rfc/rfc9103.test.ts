@@ -65,7 +65,7 @@ async function startGreeter(site: Site, own: { pem: string; key: string }, optio
   return { server, port: (server.address() as AddressInfo).port };
 }
 
-test("zones come over TLS, or not at all", { skip }, async (t) => {
+test("zones are transferred over TLS or not at all", { skip }, async (t) => {
   const listen = await freePort();
   const site = createSite(t, {});
   const own = certificate(site, "own", "ns.example.net");
@@ -117,7 +117,7 @@ test("zones come over TLS, or not at all", { skip }, async (t) => {
     return error;
   };
 
-  await t.test("§7.9, §7.10: AXFR and IXFR over TLS, signed as well", async () => {
+  await t.test("§7.9, §7.10: AXFR and IXFR work over TLS, also with TSIG", async () => {
     const is = (text: string) =>
       until(text, async () => (await ask(server.v4, "a.sound.example.")).join() === text);
     await is("192.0.2.1");
@@ -127,12 +127,12 @@ test("zones come over TLS, or not at all", { skip }, async (t) => {
     assert.deepEqual([body.serial, body.secondary.error], [2, null]);
   });
 
-  await t.test("§9.3.2: a certificate for another name is worth nothing", async () => {
+  await t.test("§9.3.2: a certificate for another name is rejected", async () => {
     assert.match(await errorOf("misnamed"), /altnames|does not match/i);
   });
 
   await t.test(
-    "§9.3.2: nor is one that others have signed, without a fall back to the clear",
+    "§9.3.2: a certificate from another authority is rejected, with no fallback to cleartext",
     async () => {
       assert.match(await errorOf("forged"), /self.signed|certificate/i);
     },
@@ -148,7 +148,7 @@ test("zones come over TLS, or not at all", { skip }, async (t) => {
     socket.destroy();
   });
 
-  await t.test("§7.2: a server of TLS 1.2 is not spoken to", async () => {
+  await t.test("§7.2: the client refuses a server that has only TLS 1.2", async () => {
     assert.match(await errorOf("old"), /version|protocol/i);
     assert.equal(connections, 0);
   });

@@ -93,7 +93,7 @@ test("§4.2  thousands of idle connections are held, and each is answered", asyn
   for (const { socket } of streams) socket.destroy();
 });
 
-test("§4.3  a connection ends at its age, however busy it is", async (t) => {
+test("§4.3  a connection is closed at its maximum age, however busy it is", async (t) => {
   const thread = await startStreamThread(t, { totalMs: 1000 });
   const stream = await asked(thread.tcp[0]!);
   const asking = setInterval(() => stream.socket.write(query(4)), 50);

@@ -29,14 +29,14 @@ function brokenBy(text: string): string {
   return read.broken;
 }
 
-test("§4.3.1: exactly one version, and the one we know", () => {
+test("§4.3.1: a catalog needs exactly one version, which must be supported", () => {
   assert.deepEqual(catalog(VERSION), { members: [] });
   assert.match(brokenBy("a.zones PTR one.example.\n"), /`version` is missing/);
   assert.match(brokenBy('version TXT "1"\n'), /"1" is not supported/);
   assert.match(brokenBy(`${VERSION}version TXT "3"\n`), /more than one/);
 });
 
-test("§4.1: members by label; names in any case, records of other kinds passed over", () => {
+test("§4.1: members are read by label, case-insensitively, and other records are ignored", () => {
   const text = `${VERSION}AbC.zones PTR One.Example.
 x.zones PTR two.example.
 x.zones TXT "comment"
@@ -60,7 +60,7 @@ test("§4.1, §5.1: two zones at a node or two nodes of a zone break the catalog
   assert.match(brokenBy(coos), /more than one coo/);
 });
 
-test("§4.2, §4.4, §4.5: properties group and coo; foreign and orphaned properties are ignored", () => {
+test("§4.2, §4.4, §4.5: group and coo are read; unknown and orphaned properties are ignored", () => {
   const text = `${VERSION}a.zones PTR one.example.
 group.a.zones TXT "nodnssec"
 group.a.zones TXT "a" "b"
@@ -86,7 +86,7 @@ const none: ReadonlySet<string> = new Set();
 const labels = (settled: ReturnType<typeof settleCatalogs>): string[] =>
   settled.memberships.map((one) => `${one.zone} ${one.catalog} ${one.label}`);
 
-test("§4.4.2: a group's settings, the first listed of several; unknown values are ignored", () => {
+test("§4.4.2: the first configured group of a member applies, and unknown groups are ignored", () => {
   const known = ["gold", "silver"];
   assert.equal(groupOf(["silver"], known), "silver");
   assert.equal(groupOf(["silver", "gold", "x"], known), "gold");
@@ -98,7 +98,7 @@ test("§4.4.2: a group's settings, the first listed of several; unknown values a
   assert.deepEqual(read.members[0]?.groups, ["äb"], "the whole RDATA, as UTF-8");
 });
 
-test("§5.2: the first owner keeps a zone; a second catalog and the configuration clash", () => {
+test("§5.2: the first owner keeps a zone when catalogs or the configuration clash", () => {
   const catalogs = new Map([
     ["c1.", [member("z.")]],
     ["c2.", [member("z.", "b"), member("y.")]],
@@ -114,7 +114,7 @@ test("§5.2: the first owner keeps a zone; a second catalog and the configuratio
   assert.ok(own.clashes.every((one) => one.owner === "the configuration"));
 });
 
-test("§5.3: a zone that its catalog lists no more goes, and only if that catalog had it", () => {
+test("§5.3: a zone that is no longer listed is removed only if that catalog owned it", () => {
   const before = [held("c1.", member("z.", "a")), held("c1.", member("y.", "k"))];
   const now = settleCatalogs(new Map([["c1.", [member("z.", "a")]]]), none, before);
   assert.deepEqual([labels(now), now.removed, now.reset], [["z. c1. a"], ["y."], []]);
@@ -132,7 +132,7 @@ test("§5.3: a zone that its catalog lists no more goes, and only if that catalo
   assert.deepEqual([labels(gone), gone.removed], [[], ["z."]], "the catalog itself went");
 });
 
-test("§5.4, §5.6: another label is a removal and a new zone of the same name", () => {
+test("§5.4, §5.6: a changed label removes the zone and adds it anew", () => {
   const before = [held("c1.", member("z.", "a")), held("c1.", member("y.", "k"))];
   const lists = new Map([["c1.", [member("z.", "b"), member("y.", "k")]]]);
   const now = settleCatalogs(lists, none, before);
@@ -170,7 +170,7 @@ test("§4.4.1: coo hands a zone over when the other catalog lists it, not before
   assert.deepEqual(shut.reset, ["z."], "a label that changes with the coo gives no state away");
 });
 
-test("§4.4.1, §5.5: a coo that is gone with its member hands nothing over: a new zone", () => {
+test("§4.4.1, §5.5: a coo removed with its member hands nothing over, so the zone is new", () => {
   const before = [held("c1.", member("z.", "a", "c2."))];
   const lists = new Map([
     ["c1.", []],
