@@ -42,6 +42,7 @@ const warnings = async ({ api }: TestDaemon): Promise<string> =>
 const listed = async ({ api }: TestDaemon, address: string): Promise<boolean> =>
   (await api("/api/v1/status")).body.listen.includes(address);
 
+/** Checks that a wildcard listener follows added and removed addresses, also after threads die. */
 async function followsWildcard(t: TestContext, pump: string): Promise<void> {
   // Without its peer the interface has no carrier, and an IPv6 address stays tentative.
   ip("link add near type veth peer name far");
@@ -84,16 +85,19 @@ async function followsWildcard(t: TestContext, pump: string): Promise<void> {
 }
 
 if (!isAlone) {
-  test("addresses come and go", { skip: netnsReason() }, async (t) => {
+  test("the server follows addresses that are added and removed", {
+    skip: netnsReason(),
+  }, async (t) => {
     const { code, text } = await runAlone(t, import.meta.filename, []);
     assert.equal(code, 0, text);
   });
 } else {
   for (const pump of ["auto", "dgram"]) {
-    test(`a wildcard follows the machine, with pump ${pump}`, (t) => followsWildcard(t, pump));
+    test(`a wildcard listener follows the machine's addresses, with pump ${pump}`, (t) =>
+      followsWildcard(t, pump));
   }
 
-  test("an address that failed its check for duplicates does not end the start", async (t) => {
+  test("an address that failed duplicate address detection does not prevent the start", async (t) => {
     ip("link add near type veth peer name far");
     t.after(() => ip("link delete near"));
     for (const name of ["near", "far"]) ip(`link set ${name} up`);

@@ -186,7 +186,9 @@ test("BIRD keeps no route to an address that is gone", { skip: bgpReason() }, as
   await reports(site, "announced");
 });
 
-test("sites with a wrong test do not all leave", { skip: bgpReason() }, async (t) => {
+test("sites with a misconfigured health check do not all withdraw their routes", {
+  skip: bgpReason(),
+}, async (t) => {
   const net = createNet(t);
   const names = ["a", "b", "c"];
   const sites = Object.fromEntries(names.map((name, i) => [name, `${net.server.v4}:${5302 + i}`]));

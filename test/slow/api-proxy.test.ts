@@ -28,7 +28,9 @@ const world = {
   zones: { "example.org": { file: "org", steer: { www: "nearest" } } },
 };
 
-test("behind a proxy a person drains a POP, and sees that as the reason", { skip }, async (t) => {
+test("behind a proxy a user drains a POP, and sees the drain given as the reason", {
+  skip,
+}, async (t) => {
   const site = createSite(t, world);
   site.write("org", zoneText(1));
   site.write("country.mmdb", countryMmdb({ "85.0.0.0/8": "DE" }));

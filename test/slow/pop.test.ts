@@ -255,7 +255,9 @@ async function upgrade(guest: Guest, chosen: Package): Promise<void> {
 type Step = (guest: Guest, chosen: Package) => Promise<void>;
 
 for (const [name, prepare] of Object.entries({ Debian: prepareDebian, npm: prepareNpm })) {
-  test(`a POP with the ${name} package`, { skip }, async (t) => {
+  test(`a POP runs under systemd with the ${name} package and the commands of the manual`, {
+    skip,
+  }, async (t) => {
     const [root, chosen] = await Promise.all([buildRoot(), prepare(t)]);
     const mounts = [...chosen.mounts, `--bind=${createFolder(t).folder}:/var/backups`];
 

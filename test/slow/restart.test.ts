@@ -120,7 +120,7 @@ test("answers come from the saved table before any zone is scanned, or if it is 
   });
 });
 
-test("an endpoint that returned while no server was there gets its clients gradually", async (t) => {
+test("an endpoint that recovered while the server was stopped gets its clients gradually", async (t) => {
   const machine = createServer((socket) => socket.on("error", () => {}));
   t.after(() => machine.close());
   const port = await freePort();
@@ -146,7 +146,7 @@ test("an endpoint that returned while no server was there gets its clients gradu
   assert.ok((await remembers(false)).recoveredAt !== null);
 });
 
-test("a table that is not whole is refused, and the zones are served", async (t) => {
+test("an incomplete saved table is refused, and the zones are served", async (t) => {
   const site = await savedSite(t, { log: { level: "info" } });
   const sound = readFileSync(site.path(SAVED));
   const spoilt: Readonly<Record<string, Uint8Array>> = {
@@ -193,7 +193,7 @@ function withWrongZoneCount(saved: Uint8Array): Uint8Array {
   return Buffer.concat([head, table, rows]);
 }
 
-test("killed while it saves, a server starts again from a whole table", async (t) => {
+test("a server that is killed while saving restarts from a complete table", async (t) => {
   const hosts = Array.from({ length: 20_000 }, (_, i) => `h${i} A 10.0.${(i >> 8) & 255}.1`);
   const version = (n: number): string => zoneText(n, `v A 192.0.2.${n}`, ...hosts);
   const site = createSite(t, {
@@ -275,7 +275,7 @@ test("SIGTERM: the last answers are given, the table is saved, the exit code is 
   const first = await startProcess(site, 3, under);
   await until("it serves", async () => (await ask(first.v4, "a.example.org.")).length === 1);
 
-  await t.test("a second server binds nothing, names the first, and ends with 1", async () => {
+  await t.test("a second server binds nothing, names the first, and exits with 1", async () => {
     const second = runAzimuth(site, ["serve", site.configFile]);
     assert.equal(await second.ended, 1);
     assert.match(second.stderr(), new RegExp(`state folder .*: process ${first.child.pid}\n$`));
@@ -287,7 +287,7 @@ test("SIGTERM: the last answers are given, the table is saved, the exit code is 
   await until("it serves", async () => (await ask(first.v4, "a.example.org."))[0] === "192.0.2.11");
   first.child.kill("SIGTERM");
   assert.equal(await first.ended, 0);
-  await t.test("systemd was notified of both", { skip: skipSystemd }, () => {
+  await t.test("systemd is notified of the start and the stop", { skip: skipSystemd }, () => {
     const words = notices!.said().map((line) => line.split(" ")[0]);
     assert.deepEqual(words, ["READY=1", "STOPPING=1"]);
   });
@@ -298,7 +298,7 @@ test("SIGTERM: the last answers are given, the table is saved, the exit code is 
   assert.equal(message.rcode, 0);
   assert.deepEqual(await ask(second.v4, "a.example.org."), ["192.0.2.11"]);
 
-  await t.test("the claim of a killed server does not block the next start", async () => {
+  await t.test("the lock of a killed server does not block the next start", async () => {
     second.child.kill("SIGKILL");
     await second.ended;
     const third = await startProcess(site);
@@ -308,7 +308,7 @@ test("SIGTERM: the last answers are given, the table is saved, the exit code is 
   });
 });
 
-test("a saved table with a zone without data is served, and the zone is no good one", async (t) => {
+test("a saved table with a zone without data is served, and that zone does not count as loaded", async (t) => {
   const zones = {
     "example.org": { file: "example.org.zone" },
     "sub.example.org": { file: "sub.zone" },
@@ -333,7 +333,7 @@ test("a saved table with a zone without data is served, and the zone is no good 
   assert.deepEqual(await ask(second.v4, "www.sub.example.org."), ["192.0.2.40"]);
 });
 
-test("SIGTERM while zones are compiled: nothing is taken for a fault of theirs", async (t) => {
+test("SIGTERM during compilation is not reported as a fault of the zones", async (t) => {
   const site = createSite(t, {
     node: { log: { level: "info" } },
     zones: { "example.org": { file: "a.zone" }, "example.net": { file: "b.zone" } },
@@ -350,7 +350,7 @@ test("SIGTERM while zones are compiled: nothing is taken for a fault of theirs",
   assert.doesNotMatch(server.stderr(), /COMPILER_FAILED|"to":"(?:failed|stale)|"level":"error"/);
 });
 
-test("after a restart an edit does not wait for probes, though their steering does", async (t) => {
+test("after a restart a zone edit is served at once, while steering waits for the probes", async (t) => {
   const silent = createServer((socket) => socket.on("error", () => {}));
   t.after(() => silent.close());
   await new Promise<void>((resolve) => silent.listen(0, "127.0.0.1", resolve));

@@ -61,7 +61,7 @@ async function start(t: TestContext, texts = 160) {
   return { site, server, run, assertSteeringChanges };
 }
 
-test("each way in refuses a change that does not fit, and stores nothing", async (t) => {
+test("every interface refuses a change that does not fit the table, and stores nothing", async (t) => {
   const { site, server, run, assertSteeringChanges } = await start(t, 260);
   const powerDns = clientOf(server.daemon.api[0]!);
   const patch = (...rrsets: object[]) => powerDns("PATCH /zones/own.test.", { rrsets });
@@ -112,7 +112,7 @@ test("each way in refuses a change that does not fit, and stores nothing", async
   assert.equal((await patch(...textSets(5, "h"))).status, 204);
 });
 
-test("a steered zone that does not fit holds up no other steering", async (t) => {
+test("a steered zone that does not fit the table does not block other steering", async (t) => {
   const { site, server, run, assertSteeringChanges } = await start(t);
   site.write("customer", zoneText(2, ...listTexts(200, "other")));
   assert.match(await run("reload", 1), /TABLE_FULL/);
@@ -131,7 +131,7 @@ test("a steered zone that does not fit holds up no other steering", async (t) =>
   assert.deepEqual(await ask(server.v4, "blog.customer.test."), ["198.51.100.1"]);
 });
 
-test("a map that does not fit holds up no other steering, also after a restart", async (t) => {
+test("a map that does not fit the table does not block other steering, also after a restart", async (t) => {
   const { site, server, run, assertSteeringChanges } = await start(t, 60);
   const more = {
     maps: { all: { database: "builtin" } },

@@ -67,7 +67,7 @@ test("a stored token alone opens an API to other machines, until it is revoked",
   assert.equal(await statusOf(token), 401);
 });
 
-test("a token has its role, its zones and its time", async (t) => {
+test("a token is limited to its role, its zones and its lifetime", async (t) => {
   const tokens = { ops: { role: "admin", sha256: hash("sha256", WRITTEN) } };
   const { verb, add, statusOf } = await start(t, "0.0.0.0", { tokens });
   const reader = await add("reader --role read");
@@ -127,7 +127,7 @@ test("a backup keeps tokens, and neither it nor an export brings a revoked one b
   assert.deepEqual(await statuses(), [200, 401]);
 });
 
-test("gRPC makes and takes tokens, and a revocation ends an open stream", async (t) => {
+test("gRPC creates and accepts tokens, and a revocation ends an open stream", async (t) => {
   const { site, port, verb, add } = await start(t, "127.0.0.1", { loopbackRole: "none" });
   // biome-ignore lint/suspicious/noExplicitAny: made of the file at run time.
   const { azimuth } = loadPackageDefinition(loadSync(PROTO)) as any;

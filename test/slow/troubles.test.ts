@@ -48,7 +48,7 @@ async function untilCalm(ask: Asker): Promise<void> {
   ).catch(() => assert.deepEqual(last, []));
 }
 
-test("zones, a refused configuration, and a restart", async (t) => {
+test("troubles report stale zones and a refused configuration, and survive a restart", async (t) => {
   const many = Array.from({ length: 200 }, (_, i) => [`z${i}.example`, { file: "many" }]);
   const node = {
     apiAccess: { tokens: tokensOf({ own: [{ zones: ["z7.example", "good.example"] }] }) },
@@ -60,40 +60,46 @@ test("zones, a refused configuration, and a restart", async (t) => {
   const ask: Asker = () => askerOf(server)();
   await untilCalm(ask);
 
-  await t.test("many stale zones are one trouble, noted although nobody looks", async () => {
-    site.replace("many", zoneText(2, "www A 192.0.2"));
-    await server.api("/api/v1/reload", "POST");
-    const file = join(site.socket, "../troubles.json");
-    await until("it is saved", () =>
-      readFileSync(file, "utf8").includes("zone-stale:z99.example."),
-    );
-    const askedAt = new Date().toISOString();
-    const stale = await found(ask, "zone-stale:*");
-    assert.deepEqual(
-      [stale.title, stale.examples.length],
-      ["200 zones are served in an older version", 5],
-    );
-    assert.match(stale.examples[0].detail, /many:5:7: A: not an IPv4 address/);
-    assert.ok(stale.isSinceKnown && stale.since < askedAt);
-    assert.ok((await server.api(PATH)).text.length < 3000);
-  });
+  await t.test(
+    "many stale zones are one trouble, which is recorded without any request",
+    async () => {
+      site.replace("many", zoneText(2, "www A 192.0.2"));
+      await server.api("/api/v1/reload", "POST");
+      const file = join(site.socket, "../troubles.json");
+      await until("it is saved", () =>
+        readFileSync(file, "utf8").includes("zone-stale:z99.example."),
+      );
+      const askedAt = new Date().toISOString();
+      const stale = await found(ask, "zone-stale:*");
+      assert.deepEqual(
+        [stale.title, stale.examples.length],
+        ["200 zones are served in an older version", 5],
+      );
+      assert.match(stale.examples[0].detail, /many:5:7: A: not an IPv4 address/);
+      assert.ok(stale.isSinceKnown && stale.since < askedAt);
+      assert.ok((await server.api(PATH)).text.length < 3000);
+    },
+  );
 
-  await t.test("the configuration: file, line and why, without its secrets", async () => {
-    const cookies = { secrets: ["hunter2-is-no-hex"] };
-    const keys = { k: { secret: "hunter2 is no base64!" } };
-    site.configure({ node: { ...node, cookies }, keys, zones });
-    await server.api("/api/v1/reload", "POST");
-    const { details } = await found(ask, "configuration-refused");
-    assert.match(details.join("\n"), /azimuth\.yaml:\d+:\d+: .*secret/);
-    assert.doesNotMatch((await server.api(PATH)).text, /hunter2/);
-    const { out } = await runVerb(site, "troubles", "--socket", site.socket);
-    assert.match(
-      out,
-      /^warning: The configuration was refused\n {2}since \d.*Z\n.*azimuth\.yaml:\d/,
-    );
-  });
+  await t.test(
+    "a refused configuration is reported with file, line and reason, without its secrets",
+    async () => {
+      const cookies = { secrets: ["hunter2-is-no-hex"] };
+      const keys = { k: { secret: "hunter2 is no base64!" } };
+      site.configure({ node: { ...node, cookies }, keys, zones });
+      await server.api("/api/v1/reload", "POST");
+      const { details } = await found(ask, "configuration-refused");
+      assert.match(details.join("\n"), /azimuth\.yaml:\d+:\d+: .*secret/);
+      assert.doesNotMatch((await server.api(PATH)).text, /hunter2/);
+      const { out } = await runVerb(site, "troubles", "--socket", site.socket);
+      assert.match(
+        out,
+        /^warning: The configuration was refused\n {2}since \d.*Z\n.*azimuth\.yaml:\d/,
+      );
+    },
+  );
 
-  await t.test("a limited token gets its own zones", async () => {
+  await t.test("a limited token sees only the troubles of its own zones", async () => {
     const { body } = await requesterOf(server, "own")("GET", PATH);
     assert.deepEqual(
       body.troubles.map(({ id }) => id),
@@ -102,7 +108,7 @@ test("zones, a refused configuration, and a restart", async (t) => {
     assert.equal(body.version, "");
   });
 
-  await t.test("since when outlasts a restart", async () => {
+  await t.test("the start time of a trouble survives a restart", async () => {
     site.configure({ node, zones });
     await server.api("/api/v1/reload", "POST");
     const before = await found(ask, "zone-stale:*");
@@ -115,7 +121,7 @@ test("zones, a refused configuration, and a restart", async (t) => {
   });
 });
 
-test("a secondary is no trouble while its first transfer is under way", async (t) => {
+test("a secondary zone raises no trouble during its first transfer", async (t) => {
   const sockets: Socket[] = [];
   const slow = createServer((socket) => sockets.push(socket.on("error", () => {})));
   const port = await freePort();
@@ -134,7 +140,7 @@ test("a secondary is no trouble while its first transfer is under way", async (t
   assert.doesNotMatch(details.join(), /no such file/);
 });
 
-test("what was broken at the start may be older", async (t) => {
+test("a trouble found at startup is not assumed to have begun then", async (t) => {
   const site = createSite(t, {
     node: { apiAccess: { certificate: "cert.pem", key: "key.pem" } },
     remotes: { gone: { addresses: [`127.0.0.1:${await freePort()}`] } },
@@ -154,7 +160,7 @@ test("what was broken at the start may be older", async (t) => {
   assert.match(expired.details[0], /the API/);
 });
 
-test("a source and an ALIAS target that fail", async (t) => {
+test("a failing source and a failing ALIAS target each raise a trouble", async (t) => {
   const site = createSite(t, {
     node: { resolvers: [`127.0.0.1:${await freePort()}`] },
     sources: { own: { file: "targets.json" } },
@@ -169,7 +175,7 @@ test("a source and an ALIAS target that fail", async (t) => {
   assert.ok((await ask()).every(({ kind }) => kind !== "other"));
 });
 
-test("a dead POP of a policy by weight, without traffic", async (t) => {
+test("a dead POP of a weighted policy lists the affected regions, even without traffic", async (t) => {
   const policies = { www: { pools: ["video"], order: "weight" }, video: { pools: ["backup"] } };
   const cdn = await startCdn(t, (given) => ({ ...given, policies }));
   await cdn.report("gru", "down");
@@ -179,7 +185,7 @@ test("a dead POP of a policy by weight, without traffic", async (t) => {
   assert.ok(regions[0].pops.length === 3 && !regions[0].pops.includes("gru"));
 });
 
-test("a full POP, and policies with nothing left", async (t) => {
+test("a full POP and a policy without healthy endpoints each raise a trouble", async (t) => {
   const tokens = tokensOf({ org: [{ zones: ["example.org"] }], net: [{ zones: ["example.net"] }] });
   const cdn = await startCdn(t, (given) => ({
     ...given,
@@ -203,7 +209,7 @@ test("a full POP, and policies with nothing left", async (t) => {
   assert.deepEqual([await idsOf("org"), await idsOf("net")], [["policy-down:video"], []]);
 });
 
-test("a cluster: a rollout, a server that differs, and lost servers", async (t) => {
+test("a cluster reports a rollout, a diverging server and lost servers as troubles", async (t) => {
   const names = ["ns1", "ns2", "ns3"];
   const port = await freePort();
   const cluster = await createCluster({

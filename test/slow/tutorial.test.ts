@@ -44,6 +44,7 @@ const steps = [...PAGE.matchAll(/^(\w+)\$ (.*)\n((?:(?!```|\w+\$ ).*\n)*)/gm)].m
   },
 );
 
+/** Builds the tutorial's machines as network namespaces that run the package unprivileged. */
 async function createWorld(t: TestContext) {
   const site = createSite(t, { zones: {} });
   const home = await install(t);

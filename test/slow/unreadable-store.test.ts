@@ -12,7 +12,7 @@ import { runVerb } from "../support/verbs.ts";
 
 const endpoint = (pop: string, last: number) => ({ pop, v4: `192.0.2.${last}` });
 
-test("it keeps its last state, goes on steering, says so, and recovers", async (t) => {
+test("the server keeps its last state, continues steering, reports the fault, and recovers", async (t) => {
   const site = createSite(t, {
     pops: { fra: { latitude: 50, longitude: 8 } },
     maps: { world: { default: "EU" } },

@@ -41,7 +41,7 @@ function isAllowed(caller: Caller, { role, path }: Pick<RouteRow, "role" | "path
 
 const callers = Object.keys(ROLES) as Caller[];
 
-test("a route that changes something needs the role operate, but for three", () => {
+test("all but three routes that change something need the operate or admin role", () => {
   const weaker = everyRoute.filter(
     ({ method, role }) => method !== "GET" && role !== "operate" && role !== "admin",
   );
@@ -164,6 +164,7 @@ async function sendRevision(world: Guarded, files: Record<string, string>, path 
   });
 }
 
+/** Checks that a revision cannot reveal key files or other secrets through the files it names. */
 async function tryRevisions(world: Guarded): Promise<void> {
   const { voter, servers, findSecrets } = world;
   const config = voter.read("next.yaml");
@@ -348,7 +349,9 @@ test("each caller gets what SECURITY.md says, and no more", async (t) => {
   await t.test("every route refuses each caller that lacks its role or zone", () =>
     sweepRest(world),
   );
-  await t.test("so does every method of gRPC", () => sweepGrpc(world));
+  await t.test("every gRPC method refuses each caller that lacks its role or zone", () =>
+    sweepGrpc(world),
+  );
 
   const page = readFileSync(join(import.meta.dirname, "../../../SECURITY.md"), "utf8");
   const [, ...rows] = Array.from(page.matchAll(/^\| (.+?) \|/gm), ([, who]) => who!);

@@ -70,7 +70,9 @@ async function rolesOf(cluster: Cluster, by = "ns1"): Promise<readonly [string, 
   return [leader, one, two];
 }
 
-test("the life of a cluster", { skip: skipTls }, async (t) => {
+test("a cluster survives a frozen leader, new certificates and a lost server", {
+  skip: skipTls,
+}, async (t) => {
   const { cluster, apply, serves, verb } = await start(t, {}, ["ns4"]);
 
   await t.test("a frozen leader is replaced, and follows when it thaws", async () => {
@@ -88,7 +90,7 @@ test("the life of a cluster", { skip: skipTls }, async (t) => {
   });
 
   await t.test(
-    "new certificates count for the next connection, one machine after the other",
+    "new certificates apply to the next connection, one machine after the other",
     async () => {
       for (const [i, name] of NAMES.entries()) {
         cluster.renewCertificate(name);
@@ -175,7 +177,7 @@ test("a server with a full disk answers, and rejoins when space is free", {
 });
 
 longTest(
-  "with an etcd too the others know of a full disk, and the server catches up",
+  "with etcd, a full disk is also reported to the others, and the server catches up",
   {
     skip: skipTls || skipEtcd || mountReason(),
   },

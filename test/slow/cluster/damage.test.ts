@@ -23,7 +23,7 @@ async function clusterOfOne(t: TestContext) {
   return { site, port, cluster };
 }
 
-test("with a damaged log or a port in use it stays ready, and commands give the reason", async (t) => {
+test("with a damaged log or a port in use the server stays ready, and commands give the reason", async (t) => {
   const { site, port } = await clusterOfOne(t);
   site.write("state/cluster/log/00000001.log", "not the beginning of a log");
   const other = createServer().listen(port, "127.0.0.1").unref();
@@ -55,7 +55,7 @@ test("with a damaged log or a port in use it stays ready, and commands give the 
   });
 });
 
-test("a server that has only its node answers after its shared files were cut or removed", async (t) => {
+test("a server with only a node section answers after its shared files are truncated or removed", async (t) => {
   const { site, cluster } = await clusterOfOne(t);
   site.configure({ node: { cluster } });
   site.write("git/zone", zoneText(1, "www A 192.0.2.2"));

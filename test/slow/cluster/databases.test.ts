@@ -56,6 +56,7 @@ async function startVendor(t: TestContext, content: string | Uint8Array) {
   return vendor;
 }
 
+/** Creates a cluster with a geo database, and helpers that update it and check the answers. */
 async function setUp(
   t: TestContext,
   { names = VOTERS, others = [] as string[], etcd = undefined as string | undefined },
@@ -149,7 +150,7 @@ test("a geofeed is the same on voters, relays and followers", async (t) => {
 
   if (!isLong) return t.diagnostic("the other steps run with LONG=1");
   await t.test(
-    "a rollback counts for all, once, and nobody downloads that version again",
+    "a rollback applies once to all servers, and that version is not downloaded again",
     async () => {
       assert.match(await run("three", "database", "rollback", "geo"), /^0 /);
       await serve("US", all);
@@ -190,20 +191,23 @@ test("a geofeed is the same on voters, relays and followers", async (t) => {
     await serve("JP", all);
   });
 
-  await t.test("without a majority a version waits on its server", async () => {
-    await Promise.all(["two", "three"].map((name) => cluster.end(name)));
-    await cluster.until("one", ({ leader }) => leader === "");
-    await put("one", feedOf("US"));
-    await world.warns("one", /geo was changed on this server alone/);
-    await serve("US", ["one"]);
-    assert.equal(await world.countryOn("edge"), "JP");
-    for (const name of ["two", "three"]) cluster.start(name);
-    await serve("US", all);
-  });
+  await t.test(
+    "without a majority a new version waits on the server that received it",
+    async () => {
+      await Promise.all(["two", "three"].map((name) => cluster.end(name)));
+      await cluster.until("one", ({ leader }) => leader === "");
+      await put("one", feedOf("US"));
+      await world.warns("one", /geo was changed on this server alone/);
+      await serve("US", ["one"]);
+      assert.equal(await world.countryOn("edge"), "JP");
+      for (const name of ["two", "three"]) cluster.start(name);
+      await serve("US", all);
+    },
+  );
 });
 
 longTest(
-  "over etcd, and beside servers with other URLs or files",
+  "databases are shared over etcd, also beside servers with other URLs or files",
   { skip: skipEtcd },
   async (t) => {
     const [etcd, vendor] = [await startEtcd(t), await startVendor(t, databaseOf("BR"))];
@@ -236,7 +240,7 @@ longTest(
 );
 
 longTest(
-  "a follower behind release 0.3.0 asks the vendor",
+  "a follower of a 0.3.0 server downloads from the vendor itself",
   {
     skip: lacksCommit(RELEASES["0.3.0"]),
   },

@@ -96,7 +96,7 @@ async function drainBySlowClock(world: World, slow: string, names: readonly stri
   await untilAnswers(cluster, names, IAD);
 }
 
-test("drains in a cluster with its own log", async (t) => {
+test("drains work in a cluster with its own log", async (t) => {
   const names = ["ns1", "ns2", "ns3"];
   const all = [...names, "edge1"];
   const world = await openWorld(t, names, { ns3: -12 * MINUTE_MS, edge1: 12 * MINUTE_MS });
@@ -107,7 +107,9 @@ test("drains in a cluster with its own log", async (t) => {
   await world.apply();
   await untilAnswers(cluster, all, FRA);
 
-  await t.test("of two operators one is refused", () => raceForLastPop(world, all));
+  await t.test("when two operators race to drain the last POP, one is refused", () =>
+    raceForLastPop(world, all),
+  );
   await t.test("wrong clocks end no drain", () => drainBySlowClock(world, "ns3", all));
 
   await t.test("a drain survives when the cluster is set up anew", async () => {
@@ -123,14 +125,17 @@ test("drains in a cluster with its own log", async (t) => {
     await untilAnswers(cluster, all, IAD);
   });
 
-  await t.test("a server that alone has lost its log brings no ended drain back", async () => {
-    await cluster.end("ns2");
-    await succeed("ns1", "undrain fra");
-    rmSync(join(stateFolder(cluster, "ns2"), "cluster"), { recursive: true });
-    cluster.start("ns2");
-    await cluster.until("ns2", isWhole);
-    await untilAnswers(cluster, all, FRA);
-  });
+  await t.test(
+    "a single server that has lost its log does not restore an ended drain",
+    async () => {
+      await cluster.end("ns2");
+      await succeed("ns1", "undrain fra");
+      rmSync(join(stateFolder(cluster, "ns2"), "cluster"), { recursive: true });
+      cluster.start("ns2");
+      await cluster.until("ns2", isWhole);
+      await untilAnswers(cluster, all, FRA);
+    },
+  );
 
   await t.test("without a majority a follower fails over, and drains stay local", async () => {
     for (const name of ["ns2", "ns3"]) await cluster.end(name);
@@ -151,7 +156,7 @@ test("drains in a cluster with its own log", async (t) => {
   });
 });
 
-test("drains in a cluster with etcd", { skip: skipEtcd }, async (t) => {
+test("drains work in a cluster with etcd", { skip: skipEtcd }, async (t) => {
   const names = ["ns1", "ns2"];
   const { url } = await startEtcd(t);
   const world = await openWorld(t, names, { ns2: -12 * MINUTE_MS });

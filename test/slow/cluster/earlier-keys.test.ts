@@ -13,7 +13,7 @@ import { ask } from "../../support/daemon-client.ts";
 const signed = { file: "zone", dnssec: "on" };
 const ZONES = { "example.org": signed, "example.net": signed };
 
-test("empty voters make no keys while a follower has the old ones, unless told to", async (t) => {
+test("empty voters create no keys while a follower has the old ones, unless confirmed", async (t) => {
   const more = (name: string) => (name === "ns1" ? ["signing: { secretFile: ../../secret }"] : []);
   const world = await createRecordCluster(t, { names: ["ns1"], more }, ["edge"], { zones: ZONES });
   const { site, cluster, verb } = world;
@@ -39,7 +39,7 @@ test("empty voters make no keys while a follower has the old ones, unless told t
   await cluster.until("ns1", ({ trouble }) => trouble === "");
   await untilEdgeHasSignatures();
 
-  await t.test("the first revision fails with the true reasons, and makes a trouble", async () => {
+  await t.test("the first revision fails with the real reasons, and raises a trouble", async () => {
     site.write("zone", zoneText(3));
     const { code, out, err } = await apply();
     assert.equal(code, 1, out + err);

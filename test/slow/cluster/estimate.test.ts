@@ -142,7 +142,7 @@ function openWorld(t: TestContext, cluster: Cluster, pushTo: readonly string[]) 
 
 const newFolder = (): string => mkdtempSync(join(tmpdir(), "azimuth-estimate-"));
 
-test("over Raft, with a relay: one estimate, also after the loss and the return of its server", async (t) => {
+test("over Raft with a relay, servers share one estimate, also when its server fails and returns", async (t) => {
   const names = ["ns1", "ns2", "ns3"];
   const cluster = await createCluster({ folder: newFolder(), names, profile: "wan" }, [
     "relay",
@@ -186,7 +186,7 @@ test("over Raft, with a relay: one estimate, also after the loss and the return 
   assert.ok(world.moved.BE > 0.3, JSON.stringify(world.moved));
 });
 
-longTest("over etcd", { skip: skipEtcd }, async (t) => {
+longTest("servers share one estimate over etcd", { skip: skipEtcd }, async (t) => {
   const etcd = await startEtcd(t);
   const names = ["ns1", "ns2"];
   const cluster = await createCluster({ folder: newFolder(), names, etcd: etcd.url }, ["edge"]);
@@ -202,7 +202,7 @@ longTest("over etcd", { skip: skipEtcd }, async (t) => {
 });
 
 longTest(
-  "beside a server and a follower of a released version",
+  "the estimate is shared beside a server and a follower of a released version",
   {
     skip: lacksCommit(RELEASED),
   },

@@ -61,7 +61,7 @@ function configOf(agents: number): string {
   return stringify(config, { aliasDuplicateObjects: false });
 }
 
-test("a follower steers alike, passes changes on, and goes on alone", async (t) => {
+test("a follower steers like its cluster, forwards changes, and continues without it", async (t) => {
   const site = createSite(t, {});
   const draining = new Set<string>();
   let port = 0;
@@ -122,18 +122,23 @@ test("a follower steers alike, passes changes on, and goes on alone", async (t) 
   const untilReply = (wanted: RegExp, ...request: Parameters<typeof post>) =>
     until(`the reply is ${wanted}`, async () => wanted.test(await post(...request)));
 
-  await t.test("by the latencies of agents", () => untilAnswer(ALL, "11.0.0.0/24", LHR));
+  await t.test("all servers steer by the latencies of agents", () =>
+    untilAnswer(ALL, "11.0.0.0/24", LHR),
+  );
 
-  await t.test("by those that browsers report to the follower", async () => {
-    await untilAnswer(ALL, "11.1.0.0/24", FRA);
-    const latencies = [
-      { pop: "fra", ms: 120 },
-      { pop: "lhr", ms: 20 },
-    ];
-    for (const i of NETWORKS)
-      await untilReply(/^200/, `latencies?client=11.1.${i}.1`, { latencies });
-    await untilAnswer(ALL, "11.1.0.0/24", LHR);
-  });
+  await t.test(
+    "all servers steer by the latencies that browsers report to the follower",
+    async () => {
+      await untilAnswer(ALL, "11.1.0.0/24", FRA);
+      const latencies = [
+        { pop: "fra", ms: 120 },
+        { pop: "lhr", ms: 20 },
+      ];
+      for (const i of NETWORKS)
+        await untilReply(/^200/, `latencies?client=11.1.${i}.1`, { latencies });
+      await untilAnswer(ALL, "11.1.0.0/24", LHR);
+    },
+  );
 
   await t.test("the cluster checks the token of a verdict or a challenge", async () => {
     const verdict = (state: string) => ({ verdicts: [{ subject: "www/l", state }] });
@@ -148,7 +153,7 @@ test("a follower steers alike, passes changes on, and goes on alone", async (t) 
     await untilAnswer(ALL, "11.0.0.0/24", LHR);
   });
 
-  await t.test("also over gRPC", async () => {
+  await t.test("the cluster also checks the token of a request over gRPC", async () => {
     const proto = loadSync(join(import.meta.dirname, "../../../docs/reference/gen/azimuth.proto"));
     // biome-ignore lint/suspicious/noExplicitAny: made of the file at run time.
     const { Azimuth } = (loadPackageDefinition(proto) as any).azimuth.v1;
@@ -182,31 +187,37 @@ test("a follower steers alike, passes changes on, and goes on alone", async (t) 
     }
   });
 
-  await t.test("and the signature of an UPDATE, with the address of the connection", async () => {
-    const key = { name: nameFromText("k.")!, algorithm: "hmac-sha256", secret } as const;
-    const record = "new 60 A 192.0.2.9";
-    const open = updatedZone(dns("edge"), "example.org.", key);
-    await until("it is made", async () => (await open.update(record)) === Rcode.NOERROR);
-    await updatedZone(dns("ns1"), "example.org.", key).serves("new", ["192.0.2.9"]);
-    const client = { ...dns("edge"), from: "127.0.0.9" };
-    const narrow = updatedZone(client, "example.net.", key);
-    await until("it is refused", async () => (await narrow.update(record)) === Rcode.REFUSED);
-    const direct = updatedZone({ ...client, ...dns("ns1") }, "example.net.", key);
-    assert.equal(await direct.update(record), Rcode.NOERROR);
-  });
+  await t.test(
+    "the cluster checks the signature and the source address of a forwarded UPDATE",
+    async () => {
+      const key = { name: nameFromText("k.")!, algorithm: "hmac-sha256", secret } as const;
+      const record = "new 60 A 192.0.2.9";
+      const open = updatedZone(dns("edge"), "example.org.", key);
+      await until("it is made", async () => (await open.update(record)) === Rcode.NOERROR);
+      await updatedZone(dns("ns1"), "example.org.", key).serves("new", ["192.0.2.9"]);
+      const client = { ...dns("edge"), from: "127.0.0.9" };
+      const narrow = updatedZone(client, "example.net.", key);
+      await until("it is refused", async () => (await narrow.update(record)) === Rcode.REFUSED);
+      const direct = updatedZone({ ...client, ...dns("ns1") }, "example.net.", key);
+      assert.equal(await direct.update(record), Rcode.NOERROR);
+    },
+  );
 
-  await t.test("all forget a result, by an order to a follower or to a voter", async () => {
-    const order = { region: "net/browsers", pop: "lhr" };
-    await untilAnswer(ALL, "11.1.0.0/24", LHR);
-    assert.match(await post("learning/relearn", order), /^503.*only follows/s);
-    await untilReply(/^200/, "learning/relearn", order, SHARED);
-    await untilAnswer(ALL, "11.1.0.0/24", FRA);
+  await t.test(
+    "all servers forget a result, whether a follower or a voter gets the command",
+    async () => {
+      const order = { region: "net/browsers", pop: "lhr" };
+      await untilAnswer(ALL, "11.1.0.0/24", LHR);
+      assert.match(await post("learning/relearn", order), /^503.*only follows/s);
+      await untilReply(/^200/, "learning/relearn", order, SHARED);
+      await untilAnswer(ALL, "11.1.0.0/24", FRA);
 
-    const words = ["relearn", "--region", order.region, "-c", cluster.config("ns2")];
-    const { out, err } = await runVerb(site, ...words);
-    assert.match(out + err, /^Forgot 1 result.*net\/browsers +fra +120 ms +browsers/s);
-    await untilAnswer(ALL, "11.0.0.0/24", LHR);
-  });
+      const words = ["relearn", "--region", order.region, "-c", cluster.config("ns2")];
+      const { out, err } = await runVerb(site, ...words);
+      assert.match(out + err, /^Forgot 1 result.*net\/browsers +fra +120 ms +browsers/s);
+      await untilAnswer(ALL, "11.0.0.0/24", LHR);
+    },
+  );
 
   await t.test("the voter names the relay in its audit log and transitions", async () => {
     const read = async (path: string) =>
@@ -247,7 +258,7 @@ test("a follower steers alike, passes changes on, and goes on alone", async (t) 
     );
   });
 
-  await t.test("all report the same signals", () =>
+  await t.test("all servers report the same signals", () =>
     cluster
       .until("ns1", ({ members, subscribers = [] }) => {
         const all = [...members, ...subscribers].map(({ report }) => report?.digest?.signals);
@@ -256,7 +267,7 @@ test("a follower steers alike, passes changes on, and goes on alone", async (t) 
       .then(() => {}),
   );
 
-  await t.test("without a majority it sees the drain of an agent", async () => {
+  await t.test("without a majority the follower still sees the drain of an agent", async () => {
     await cluster.end("ns1");
     await cluster.until("ns2", ({ trouble }) => trouble !== "");
     draining.add("127.0.0.12");

@@ -89,6 +89,9 @@ function mountSmallDisk({ cluster, site }: World, name: string): boolean {
   return true;
 }
 
+/**
+ * Checks that followers recover from a full disk, a read-only folder and a damaged or lost store.
+ */
 async function withBadDisks(
   t: TestContext,
   world: World,
@@ -103,33 +106,41 @@ async function withBadDisks(
       subscribers.some((one) => one.name === name && reason.test(one.reasons.join())),
     );
   for (const name of ["far", "relay"]) {
-    await t.test(`a full disk of ${name}`, { skip }, async () => {
-      const ballast = join(stateFolder(cluster, name), "ballast");
-      assert.throws(() => writeFileSync(ballast, Buffer.alloc(9 << 20)), /ENOSPC/);
-      await change([name]);
-      await untilReason(name, /cannot save changes/);
-      const { address } = await change([name]);
-      assert.equal(await world.addressAt(name, "first"), "192.0.2.9");
-      rmSync(ballast);
-      await serve([name], { a: address });
-      await change([]);
-    });
+    await t.test(
+      `a full disk on ${name} is reported, and it catches up afterwards`,
+      { skip },
+      async () => {
+        const ballast = join(stateFolder(cluster, name), "ballast");
+        assert.throws(() => writeFileSync(ballast, Buffer.alloc(9 << 20)), /ENOSPC/);
+        await change([name]);
+        await untilReason(name, /cannot save changes/);
+        const { address } = await change([name]);
+        assert.equal(await world.addressAt(name, "first"), "192.0.2.9");
+        rmSync(ballast);
+        await serve([name], { a: address });
+        await change([]);
+      },
+    );
   }
 
-  await t.test("a read-only folder", { skip }, async () => {
-    await cluster.end("far", "SIGTERM");
-    execFileSync("mount", ["-o", "remount,ro", disk]);
-    cluster.start("far");
-    await change(["far"]);
-    await untilReason("far", /cannot save changes/);
-    const { address } = await change(["far"]);
-    await serve(["far"], { first: "192.0.2.9" });
-    execFileSync("mount", ["-o", "remount,rw", disk]);
-    await serve(["far"], { a: address });
-    await change([]);
-  });
+  await t.test(
+    "a follower with a read-only folder is reported, and catches up afterwards",
+    { skip },
+    async () => {
+      await cluster.end("far", "SIGTERM");
+      execFileSync("mount", ["-o", "remount,ro", disk]);
+      cluster.start("far");
+      await change(["far"]);
+      await untilReason("far", /cannot save changes/);
+      const { address } = await change(["far"]);
+      await serve(["far"], { first: "192.0.2.9" });
+      execFileSync("mount", ["-o", "remount,rw", disk]);
+      await serve(["far"], { a: address });
+      await change([]);
+    },
+  );
 
-  await t.test("a damaged store", async () => {
+  await t.test("a follower recovers from a damaged store", async () => {
     await cluster.end("far");
     rmSync(join(disk, "store.db-wal"), { force: true });
     writeFileSync(join(disk, "store.db"), randomBytes(8192));
@@ -138,7 +149,7 @@ async function withBadDisks(
     await serve(["far"], { first: "192.0.2.9" });
   });
 
-  await t.test("a store that is removed while it is in use", async () => {
+  await t.test("a store that is removed while in use is fetched again", async () => {
     rmSync(join(disk, "store.db"));
     await until("it is fetched again", () => existsSync(join(disk, "store.db")));
     await world.apply("ns1", 1000, "file A 192.0.2.8");

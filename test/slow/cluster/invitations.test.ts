@@ -12,7 +12,7 @@ import { openStoreReader } from "../../../src/state/store/reader.ts";
 import { createNewcomer } from "../../support/cluster/newcomers.ts";
 import { httpRequest, untilPasses } from "../../support/daemon.ts";
 
-test("invitations are listed, revoked singly and used once, and the audit log says who", async (t) => {
+test("invitations are listed, revoked singly and used once, and the audit log names the user", async (t) => {
   const [voter, edge] = [await createNewcomer(t, "ns1"), await createNewcomer(t, "edge")];
   await voter.run(`init --cluster ${voter.options}`);
   const user = process.env["SUDO_USER"] ?? userInfo().username;
@@ -34,7 +34,7 @@ test("invitations are listed, revoked singly and used once, and the audit log sa
     return askVoter(to, { kind: "join", name, key, secret, address: "" });
   };
 
-  await t.test("a token for one server lets in one, which may repeat its join", async () => {
+  await t.test("a single-use token admits one server, which may repeat its join", async () => {
     const { id, token } = await runJson("invite follower --once");
     const line = `join ${voter.address} ${token} ${edge.options} --start no`;
     await edge.run(line);
@@ -54,20 +54,30 @@ test("invitations are listed, revoked singly and used once, and the audit log sa
     ]);
   });
 
-  await t.test("of servers that use it at the same time, one gets in", async () => {
-    const { token } = await runJson("invite follower --once");
-    const results = await Promise.allSettled(["a", "b", "c"].map((name) => askToJoin(name, token)));
-    assert.equal(results.filter(({ status }) => status === "fulfilled").length, 1);
-  });
+  await t.test(
+    "only one of several servers that use a token concurrently is admitted",
+    async () => {
+      const { token } = await runJson("invite follower --once");
+      const results = await Promise.allSettled(
+        ["a", "b", "c"].map((name) => askToJoin(name, token)),
+      );
+      assert.equal(results.filter(({ status }) => status === "fulfilled").length, 1);
+    },
+  );
 
-  await t.test("version 0.4.0, which knows only expiresMs, takes it for expired", () => {
-    const reader = openStoreReader(voter.state);
-    const rows = reader.list(INVITATIONS_SCOPE).map(({ value }) => decodeRow(value));
-    reader.close();
+  await t.test(
+    "a single-use token looks expired to version 0.4.0, which knows only expiresMs",
+    () => {
+      const reader = openStoreReader(voter.state);
+      const rows = reader.list(INVITATIONS_SCOPE).map(({ value }) => decodeRow(value));
+      reader.close();
 
-    const isExpired = rows.filter((row) => row.singleUse).map((row) => row.expiresMs <= Date.now());
-    assert.deepEqual(isExpired, [true, true]);
-  });
+      const isExpired = rows
+        .filter((row) => row.singleUse)
+        .map((row) => row.expiresMs <= Date.now());
+      assert.deepEqual(isExpired, [true, true]);
+    },
+  );
 
   await t.test("one token is revoked by its id or by itself, and the others stay", async () => {
     const [first, second] = [await runJson("invite follower"), await runJson("invite follower")];
@@ -96,7 +106,7 @@ test("invitations are listed, revoked singly and used once, and the audit log sa
     assert.ok(!voter.read("state/audit.jsonl").includes(second.token.slice(-32, -1)));
   });
 
-  await t.test("a role after --revoke still ends all tokens", async () => {
+  await t.test("--revoke followed by a role still revokes all tokens", async () => {
     assert.equal(await voter.run("invite --revoke follower"), "Join tokens revoked: 1.");
     await hasAudit("revokeInvitations", [{ who: user, status: 200 }]);
   });

@@ -37,6 +37,7 @@ const FILES = {
   zones: { "a.example": { file: "a.zone", steer: { cdn: "all" } } },
 };
 
+/** Creates a cluster, and helpers that run a server alone before it joins. */
 async function open(t: TestContext) {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-join-"));
   const options = { folder, names: ["ns1"], profile: "wan" } as const;
@@ -110,9 +111,10 @@ test("servers join a cluster", { skip: skipTls }, async (t) => {
   await t.test("a follower lists its changes, and keeps its serial", () => follower(world));
   await t.test("dynamic records are steered by all, and go with their zone", () => dynamics(world));
   await t.test("a revision by API that breaks a resource needs force", () => revision(world));
-  await t.test("an export and its rollback take nothing from the API", () => exported(world));
+  await t.test("an export and its rollback lose no API changes", () => exported(world));
 });
 
+/** Checks that a server keeps its own records, zones and steering when it joins as a member. */
 async function member(world: World): Promise<void> {
   const { cluster, verb, zone, answer } = world;
   await world.runAlone("ns2", 500, [
@@ -161,6 +163,7 @@ async function follower(world: World): Promise<void> {
   });
 }
 
+/** Checks that all servers steer a dynamic record, and that it is deleted with its zone. */
 async function dynamics({ api, answer, verb }: World): Promise<void> {
   const before = await verb("ns1", "resource changes");
   const record = (last: number) => {

@@ -143,7 +143,7 @@ suite("setting up", { concurrency: 3 }, () => {
     await serves(one, 2);
   });
 
-  test("a bad token, name or address gives one line, and the next try works", async (t) => {
+  test("a bad token, name or address gives a one-line error, and the next try works", async (t) => {
     const [[one], [stranger]] = await Promise.all([
       createCluster(t, "ns1"),
       createCluster(t, "other"),

@@ -26,6 +26,7 @@ const [RELEASED, EARLIER] = ["e44e299", "0be1950c"];
 const skip = netnsReason() || (spawnSync("dig", ["-v"]).error !== undefined && "needs dig");
 const zoneOf = (change: number): string => zoneText(change + 1, `www A 192.0.2.${change}`);
 
+/** Creates a cluster in network namespaces, with helpers to change it while a client queries. */
 async function prepare(t: TestContext, count: number, profile: "lan" | "wan" = "wan") {
   const names = Array.from({ length: count }, (_, i) => `ns${i + 1}`);
   const site = createSite(t, {});
@@ -70,7 +71,7 @@ async function prepare(t: TestContext, count: number, profile: "lan" | "wan" = "
 }
 
 for (const count of isLong ? [3, 5] : [3]) {
-  test(`${count} servers: a minority with the leader is killed, frozen, cut off`, {
+  test(`${count} servers survive when a minority with the leader is killed, frozen or cut off`, {
     skip,
   }, async (t) => {
     const { names, star, cluster, serve, change, whileAsked } = await prepare(t, count);

@@ -75,7 +75,7 @@ test("a voter with the operator's certificates moves", { skip: skipTls }, async 
   assert.ok((await askFleet(two)).members[0].address.startsWith(`${NEW_HOST}:`));
 });
 
-test("a server with etcd names a taken port, and moves", {
+test("a server with etcd reports a port in use, and moves", {
   skip: skipTls || skipEtcd,
 }, async (t) => {
   const [one, edge] = await createServers(t, "ns1", "edge");

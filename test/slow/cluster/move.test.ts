@@ -35,6 +35,7 @@ async function makeJoinLine(voter: Newcomer, role: string, { name }: Newcomer): 
   return `join ${value.address} ${value.token} --name ${name}`;
 }
 
+/** Creates servers in network namespaces, with helpers for NAT, renumbering and record changes. */
 async function createWorld(t: TestContext) {
   const star = createStar(t, NAMES);
   const servers = await Promise.all(
@@ -85,37 +86,31 @@ test("servers change their addresses", { skip: netnsReason(), timeout: 900_000 }
   const backup = join(one.folder, "saved.tar");
   let edgeHost = star.host("edge");
 
-  await t.test(
-    "a forgotten --address is named by join and invite, and corrected by move",
-    async () => {
-      translate("ns1", "192.0.2.61");
-      const printed = await one.run(
-        "init --cluster --name ns1 --api *:8443 --host-names ns1.example.org",
-      );
-      assert.match(
-        printed,
-        /Console +https:..ns1\.example\.org:8443.*write ns1\.example\.org:5301/s,
-      );
-      await one.run("zone add example.org --nameservers ns.invalid");
-      const line = (await makeJoinLine(one, "follower", edge)).replace(
-        star.host("ns1"),
-        "192.0.2.61",
-      );
-      await edge.refuses(line, /advertises 10\..* run `azimuth move 192\.0\.2\.61:5301` on ns1/);
+  await t.test("join and invite report a forgotten --address, and move corrects it", async () => {
+    translate("ns1", "192.0.2.61");
+    const printed = await one.run(
+      "init --cluster --name ns1 --api *:8443 --host-names ns1.example.org",
+    );
+    assert.match(printed, /Console +https:..ns1\.example\.org:8443.*write ns1\.example\.org:5301/s);
+    await one.run("zone add example.org --nameservers ns.invalid");
+    const line = (await makeJoinLine(one, "follower", edge)).replace(
+      star.host("ns1"),
+      "192.0.2.61",
+    );
+    await edge.refuses(line, /advertises 10\..* run `azimuth move 192\.0\.2\.61:5301` on ns1/);
 
-      const before = one.read("azimuth.yaml");
-      const { out, err } = await one.call("invite --address 192.0.2.61");
-      assert.match(out, /join 192\.0\.2\.61:5301 /);
-      assert.match(err, /first run `azimuth move 192\.0\.2\.61:5301`/);
-      assert.equal(one.read("azimuth.yaml"), before);
+    const before = one.read("azimuth.yaml");
+    const { out, err } = await one.call("invite --address 192.0.2.61");
+    assert.match(out, /join 192\.0\.2\.61:5301 /);
+    assert.match(err, /first run `azimuth move 192\.0\.2\.61:5301`/);
+    assert.equal(one.read("azimuth.yaml"), before);
 
-      await one.run("move 192.0.2.61:5301");
-      await edge.run(`${line} --listen ${edgeHost}:53`);
-      const curl = `curl -sS --noproxy '*' --cacert ${one.state}/api.crt --connect-to ::192.0.2.61:`;
-      for (const host of ["192.0.2.61", "ns1.example.org"])
-        assert.match(runOn("edge", `${curl} https://${host}:8443/metrics`), /401/);
-    },
-  );
+    await one.run("move 192.0.2.61:5301");
+    await edge.run(`${line} --listen ${edgeHost}:53`);
+    const curl = `curl -sS --noproxy '*' --cacert ${one.state}/api.crt --connect-to ::192.0.2.61:`;
+    for (const host of ["192.0.2.61", "ns1.example.org"])
+      assert.match(runOn("edge", `${curl} https://${host}:8443/metrics`), /401/);
+  });
 
   await t.test("the only voter moves, and takes its follower along", async () => {
     translate("ns1", "192.0.2.62");
@@ -150,7 +145,7 @@ test("servers change their addresses", { skip: netnsReason(), timeout: 900_000 }
   });
 
   await t.test(
-    "a voter that has lost its address names the remedy, and follows fleet add",
+    "a voter that has lost its address reports the remedy, and follows fleet add",
     async () => {
       await three.run(await makeJoinLine(one, "voter", three));
       await three.kill();
@@ -186,7 +181,7 @@ test("servers change their addresses", { skip: netnsReason(), timeout: 900_000 }
   });
 
   await t.test(
-    "a follower that is newer than the backup is named until it joins again",
+    "a follower that is newer than the backup is reported until it joins again",
     async () => {
       runOn("hub", `nft insert rule nat in ip daddr 192.0.2.62 dnat to ${star.host("spare")}`);
       await untilPasses("it is a trouble", async () =>
@@ -203,7 +198,7 @@ test("servers change their addresses", { skip: netnsReason(), timeout: 900_000 }
 });
 
 longTest(
-  "a move to an address that nobody reaches fails, and can be corrected",
+  "a move to an unreachable address fails, and can be corrected",
   { skip: netnsReason() },
   async (t) => {
     const { star, servers, change } = await createWorld(t);

@@ -12,7 +12,7 @@ import { until } from "../../support/daemon.ts";
 const SERVERS = ["ns1", "ns2", "ns3"];
 const EDGES = ["relay", "edge"];
 
-test("a survivor that is behind, and later a backup, become a cluster again", async (t) => {
+test("a cluster is recovered from a lagging survivor, and later from a backup", async (t) => {
   const world = await createRecordCluster(t, { names: SERVERS }, EDGES);
   const { site, cluster, apply, serve, serialAt } = world;
   const run = async (name: string, ...args: string[]): Promise<string> => {

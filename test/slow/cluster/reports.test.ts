@@ -71,7 +71,7 @@ async function openFleet(t: TestContext) {
   };
 }
 
-test("reports of a cluster are true", { skip: skipTls }, async (t) => {
+test("the reports of a cluster match what its servers serve", { skip: skipTls }, async (t) => {
   const { cluster, site, verb, apply, answer, get } = await openFleet(t);
   const succeeds = async (done: ReturnType<typeof verb>): Promise<string> => {
     const { code, out, err } = await done;

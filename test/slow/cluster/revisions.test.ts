@@ -39,7 +39,7 @@ function apply({ site, verb }: World, serial: number, www: number, more = ""): P
   return verb("ns1", `apply azimuth.yaml --yes${more}`);
 }
 
-test("revisions and changes at run time", { skip: skipTls }, async (t) => {
+test("revisions work together with changes made at run time", { skip: skipTls }, async (t) => {
   const world = await openUpdateCluster(t, ["a", "quiet"]);
   const { cluster, step } = world;
   await step("files that raise their serials need no store", async () => {

@@ -25,7 +25,7 @@ const stage = (folder: string) => `${apply(folder)} --staged --stages 50`;
 const PROMOTE = "rollout promote --to 100";
 const steer = (label: string) => `steer add ${label}.example.org policy=all`;
 
-test("what the staged files do too outlasts their rollback", async (t) => {
+test("an API change that the staged files also make survives their rollback", async (t) => {
   const { run, step, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
   editConfig(".", { "pools web endpoints a": null, "pools web endpoints b weight": 5 });
   editZone("zone", { old: 0, both: 10, theirs: 11 });
@@ -118,7 +118,7 @@ test("the reply names what the staged zones will not serve, and nothing else", a
   );
 });
 
-test("a zone of the API that files add too outlasts their rollback, but not its removal", async (t) => {
+test("an API zone that the files also add survives their rollback, but not its removal", async (t) => {
   const { run, step, site, editConfig } = await createWorld(t, { isAlone: !isLong });
   for (const [label, folder] of [
     ["plain", "."],
@@ -148,7 +148,7 @@ test("a zone of the API that files add too outlasts their rollback, but not its 
   }
 });
 
-test("a promotion shows what has changed since the review, and brings no zone that servers reject", async (t) => {
+test("a promotion shows the changes since the review, and adds no zone that servers reject", async (t) => {
   const { run, step, verb, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
   const delegate = "record set example.org deep NS ns.invalid.";
   editConfig(".", { "zones example.org steer a.deep": "all", "pools web endpoints a": null });
@@ -231,7 +231,7 @@ for (const requireForce of [false, true]) {
   });
 }
 
-test("a revision that ends a catalog names its members", async (t) => {
+test("a revision that removes a catalog lists its members", async (t) => {
   const zoneDefaults = { allowTransfer: ["127.0.0.0/8"] };
   const primary = await startTestDaemon(
     createSite(t, { zoneDefaults, catalogs: { "list.test": {} }, zones: {} }),

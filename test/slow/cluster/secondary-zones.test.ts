@@ -19,6 +19,7 @@ import { startSimplePrimary } from "../../support/zones/simple-primary.ts";
 const VOTERS = ["ns1", "ns2", "ns3"];
 const ALL = [...VOTERS, "relay", "edge"];
 
+/** Starts a primary, and voters, a relay and a follower that are secondaries of its zones. */
 async function openFleet(t: TestContext, etcd?: string) {
   const members = ["one.example."];
   const primary = await startSimplePrimary(t, { times: "3600 1 86400" });
@@ -65,6 +66,7 @@ async function openFleet(t: TestContext, etcd?: string) {
   return { cluster, primary, members, verb, serves, untilAllServe, notify };
 }
 
+/** Checks that NOTIFY, serials and zone copies are shared by all servers of a cluster. */
 async function actAsOne(t: TestContext, etcd?: string): Promise<void> {
   const fleet = await openFleet(t, etcd);
   const { cluster, primary, members, verb, serves, untilAllServe, notify } = fleet;
@@ -139,8 +141,8 @@ async function actAsOne(t: TestContext, etcd?: string): Promise<void> {
   });
 }
 
-test("a cluster is one secondary", { skip: skipTls }, (t) => actAsOne(t));
+test("a cluster acts as one secondary", { skip: skipTls }, (t) => actAsOne(t));
 
-longTest("the same with etcd", { skip: skipTls || skipEtcd }, async (t) =>
+longTest("a cluster with etcd acts as one secondary", { skip: skipTls || skipEtcd }, async (t) =>
   actAsOne(t, (await startEtcd(t)).url),
 );

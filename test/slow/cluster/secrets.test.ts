@@ -98,7 +98,7 @@ function createSearch({ findSecrets }: Guarded) {
   };
 }
 
-test("no output has a secret", async (t) => {
+test("no output contains a secret", async (t) => {
   const world = await createGuarded(t);
   const { voter, servers, tokens, request, verb, checkout, environment } = world;
 
@@ -113,7 +113,7 @@ test("no output has a secret", async (t) => {
     assert.ok([...world.secrets.keys()].some((place) => place.includes("state/dnssec")));
   });
 
-  await t.test("an export into a checkout has none, and `apply` puts them back", async () => {
+  await t.test("an export into a checkout has no secrets, and `apply` restores them", async () => {
     await world.run(checkout, "export . --checkout --force", environment);
     const config = readFileSync(join(checkout.folder, "azimuth.yaml"), "utf8");
     assert.deepEqual(world.findSecrets(config), []);
@@ -139,7 +139,7 @@ test("no output has a secret", async (t) => {
     writeFile(checkout.folder, "azimuth.yaml", config);
   });
 
-  await t.test("no command prints one, on a server or from another machine", async () => {
+  await t.test("no command prints a secret, on a server or from another machine", async () => {
     const { leaks, search } = createSearch(world);
     const [next, zone] = [voter.read("next.yaml"), zoneText(2)];
     for (const { folder } of [world.follower, checkout]) {
@@ -166,7 +166,7 @@ test("no output has a secret", async (t) => {
     assert.deepEqual([...leaks], []);
   });
 
-  await t.test("no route replies with one, except those that SECURITY.md names", async () => {
+  await t.test("no route returns a secret, except those that SECURITY.md lists", async () => {
     const { leaks, search } = createSearch(world);
     // Changes come last, because they delete what the others are to show.
     const rows = everyRoute
@@ -196,7 +196,7 @@ test("no output has a secret", async (t) => {
     assert.deepEqual(world.findSecrets(config).sort(), ["inline secret", "source query"]);
   });
 
-  await t.test("no log has one", () => {
+  await t.test("no log contains a secret", () => {
     for (const server of servers) {
       const logs = globSync(["*.log", "audit*", "transitions*"], { cwd: server.state });
       assert.ok(logs.length >= 2, logs.join());

@@ -139,10 +139,12 @@ for (const [kind, skip] of Object.entries({ "their own log": false, etcd: skipEt
     async (t) => {
       const etcd = kind === "etcd" ? await startEtcd(t) : null;
       const world = await start(t, etcd);
-      await t.test("all get changes of the steering", () => changeSteering(world));
-      await t.test("all serve one catalog", () => changeCatalog(world));
+      await t.test("all servers get steering changes", () => changeSteering(world));
+      await t.test("all servers serve the same catalog", () => changeCatalog(world));
       if (etcd !== null)
-        await t.test("no serial falls by a restore of etcd", () => restoreWithFork(world, etcd));
+        await t.test("no serial decreases when etcd is restored", () =>
+          restoreWithFork(world, etcd),
+        );
     },
   );
 }

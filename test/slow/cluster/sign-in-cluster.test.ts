@@ -55,14 +55,17 @@ longTest(
     const [onVoter, onFollower] = [await signIn("ns1", "alice"), await signIn("edge", "alice")];
     const ofBob = await signIn("edge", "bob");
 
-    await t.test("it is valid where it began, and sees the whole cluster from there", async () => {
-      assert.deepEqual([await onVoter.status(), await onFollower.status()], [200, 200]);
-      assert.equal((await onVoter.get("caller", "edge")).status, 401);
-      await until("the survey counts both", async () => {
-        const { coverage } = await (await onFollower.get("troubles?scope=cluster")).json();
-        return coverage.counted === 2;
-      });
-    });
+    await t.test(
+      "a session is valid on the server where it began, and sees the whole cluster",
+      async () => {
+        assert.deepEqual([await onVoter.status(), await onFollower.status()], [200, 200]);
+        assert.equal((await onVoter.get("caller", "edge")).status, 401);
+        await until("the survey counts both", async () => {
+          const { coverage } = await (await onFollower.get("troubles?scope=cluster")).json();
+          return coverage.counted === 2;
+        });
+      },
+    );
 
     await t.test(
       "a voter ends a user's sessions on the follower too, and no later ones",
@@ -92,7 +95,7 @@ longTest(
       },
     );
 
-    await t.test("a follower that was cut off ends them when it returns", async () => {
+    await t.test("a disconnected follower ends the sessions when it reconnects", async () => {
       const missed = await signIn("edge", "alice");
       cluster.signal("edge", "SIGSTOP");
       const { code, out } = await verb("ns1", "session", "end", "alice");
@@ -102,7 +105,7 @@ longTest(
       await until("the session has ended", async () => (await missed.status()) === 401);
     });
 
-    await t.test("a follower ends only its own, and says so", async () => {
+    await t.test("a follower ends only its own sessions, and reports that", async () => {
       const { code, err } = await verb("edge", "session", "end", "bob@example.org");
       assert.match(err, /have ended on this server, but not on the others/);
       assert.deepEqual([code, await ofBob.status()], [1, 401]);

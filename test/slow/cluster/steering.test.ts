@@ -27,7 +27,7 @@ const files = (v4: string, hasSpare = true) => ({
   zones: { "example.org": { file: "zone", steer: { www: "web" } } },
 });
 
-test("steering by API in a cluster", async (t) => {
+test("steering can be changed by API in a cluster", async (t) => {
   const site = createSite(t, files("192.0.2.1"));
   site.write("zone", zoneText(1));
   const folder = mkdtempSync(join(tmpdir(), "azimuth-steering-"));
@@ -64,7 +64,7 @@ test("steering by API in a cluster", async (t) => {
     assert.equal(await answers(), "192.0.2.2");
   });
 
-  await t.test("of two changes that exclude each other one is refused", async () => {
+  await t.test("one of two conflicting changes is refused", async () => {
     const both = await Promise.all([
       verb("ns1", "pool remove spare"),
       verb("ns3", "policy add video pool=spare"),
@@ -91,19 +91,22 @@ test("steering by API in a cluster", async (t) => {
     assert.deepEqual([await answers(), await answers("mail")], ["192.0.2.4", "192.0.2.26"]);
   });
 
-  await t.test("apply names what it overrides, and a needed pool is held", async () => {
-    site.configure(files("192.0.2.5", false));
-    const refused = await verb("ns1", "apply azimuth.yaml --yes");
-    assert.equal(refused.code, 1, refused.text);
-    assert.match(refused.text, /pool spare stays as it was/);
-    assert.match(
-      await succeed("ns1", "apply azimuth.yaml --yes --force"),
-      /endpoint edge\/fra1, set/,
-    );
-    assert.deepEqual([await answers(), await answers("video")], ["192.0.2.5", "192.0.2.50"]);
-  });
+  await t.test(
+    "apply lists the changes that it overrides, and a pool that is still needed is kept",
+    async () => {
+      site.configure(files("192.0.2.5", false));
+      const refused = await verb("ns1", "apply azimuth.yaml --yes");
+      assert.equal(refused.code, 1, refused.text);
+      assert.match(refused.text, /pool spare stays as it was/);
+      assert.match(
+        await succeed("ns1", "apply azimuth.yaml --yes --force"),
+        /endpoint edge\/fra1, set/,
+      );
+      assert.deepEqual([await answers(), await answers("video")], ["192.0.2.5", "192.0.2.50"]);
+    },
+  );
 
-  await t.test("an export can be applied, and ends the changes", async () => {
+  await t.test("applying an export clears the API changes", async () => {
     await succeed("ns2", "export out");
     await succeed("ns2", "apply out/azimuth.yaml --yes");
     assert.deepEqual([await answers(), await answers("video")], ["192.0.2.5", "192.0.2.50"]);
@@ -140,42 +143,42 @@ test("steering by API in a cluster", async (t) => {
     assert.equal(await served(), all);
   });
 
-  await t.test("what the API has deleted does not return on the way back and forward", async () => {
-    const revision = async () => Number.parseInt(await succeed("ns1", "revision"), 10);
-    const served = async () => String(await Promise.all(["www.shop", "app", "img"].map(answers)));
-    const before = await revision();
-    await succeed("ns2", "export third");
-    await succeed("ns2", "apply third/azimuth.yaml --yes");
-    const exported = await revision();
-    await succeed("ns1", "zone remove shop.example.org");
-    await succeed("ns1", "record remove example.org app A");
-    await succeed("ns1", "steer remove img.example.org");
-    for (const target of [before, exported]) {
-      await succeed("ns3", `rollback ${target} --yes`);
-      assert.doesNotMatch(await served(), /192/);
-      // A change by API is made after the rows have followed the files.
-      await succeed("ns1", `endpoint set edge/fra1 weight=${target}`);
-      await succeed("ns1", `record set example.org mail A 192.0.2.${target}`);
-    }
-  });
-
   await t.test(
-    "a zone that is deleted on the way back does not return with its export",
+    "a resource deleted by API does not return after rolling back and forward",
     async () => {
-      const before = Number.parseInt(await succeed("ns1", "revision"), 10);
-      await succeed("ns1", "zone add late.example.org --file new.zone --nameservers ns.invalid");
-      await succeed("ns2", "export fourth");
-      await succeed("ns2", "apply fourth/azimuth.yaml --yes");
-      await succeed("ns1", "record set late.example.org www A 192.0.2.83");
-      await succeed("ns3", `rollback ${before} --yes`);
-      await succeed("ns1", "zone remove late.example.org");
-      await succeed("ns2", "apply fourth/azimuth.yaml --yes");
-      assert.equal(await answers("www.late"), "");
+      const revision = async () => Number.parseInt(await succeed("ns1", "revision"), 10);
+      const served = async () => String(await Promise.all(["www.shop", "app", "img"].map(answers)));
+      const before = await revision();
+      await succeed("ns2", "export third");
+      await succeed("ns2", "apply third/azimuth.yaml --yes");
+      const exported = await revision();
+      await succeed("ns1", "zone remove shop.example.org");
+      await succeed("ns1", "record remove example.org app A");
+      await succeed("ns1", "steer remove img.example.org");
+      for (const target of [before, exported]) {
+        await succeed("ns3", `rollback ${target} --yes`);
+        assert.doesNotMatch(await served(), /192/);
+        // A change by API is made after the rows have followed the files.
+        await succeed("ns1", `endpoint set edge/fra1 weight=${target}`);
+        await succeed("ns1", `record set example.org mail A 192.0.2.${target}`);
+      }
     },
   );
+
+  await t.test("a zone deleted after a rollback does not return with its export", async () => {
+    const before = Number.parseInt(await succeed("ns1", "revision"), 10);
+    await succeed("ns1", "zone add late.example.org --file new.zone --nameservers ns.invalid");
+    await succeed("ns2", "export fourth");
+    await succeed("ns2", "apply fourth/azimuth.yaml --yes");
+    await succeed("ns1", "record set late.example.org www A 192.0.2.83");
+    await succeed("ns3", `rollback ${before} --yes`);
+    await succeed("ns1", "zone remove late.example.org");
+    await succeed("ns2", "apply fourth/azimuth.yaml --yes");
+    assert.equal(await answers("www.late"), "");
+  });
 });
 
-test("a rollback past an export: its preview, a follower, and revision 0", async (t) => {
+test("a rollback past an export is previewed, reaches a follower, and can go to revision 0", async (t) => {
   const site = createSite(t, files("192.0.2.1"));
   site.write("zone", zoneText(1));
   const cluster = await createCluster({ folder: site.path("servers"), names: ["ns1"] }, ["f1"]);

@@ -160,7 +160,7 @@ async function startIssuedCluster(t: TestContext) {
   return { ns1, ns2, edge, token, invitation, apply };
 }
 
-test("a stolen follower and voter with issued certificates", { skip }, async (t) => {
+test("a stolen follower and voter with issued certificates are locked out", { skip }, async (t) => {
   const { ns1, ns2, edge, token, invitation, apply } = await startIssuedCluster(t);
   const untilAnswer = (address: string) =>
     until(`ns1 answers ${address}`, async () => {
@@ -184,7 +184,7 @@ test("a stolen follower and voter with issued certificates", { skip }, async (t)
   };
 
   await t.test(
-    "a follower without a key for UPDATE passes updates on, and opens nothing",
+    "a follower without the UPDATE key forwards updates, and grants no extra access",
     async () => {
       assert.doesNotMatch(await ns1.run("fleet"), /SECRET_FILE/);
       assert.match(await edge.run("status"), /warning SECRET_FILE_ABSENT key withheld/);
@@ -215,7 +215,7 @@ test("a stolen follower and voter with issued certificates", { skip }, async (t)
     },
   );
 
-  await t.test("their folders hold what the page lists", () => {
+  await t.test("the stolen folders contain what the manual lists", () => {
     const listHeld = (server: Newcomer) => KEYS.filter((id) => holdsText(server, SECRETS[id]));
     assert.deepEqual(listHeld(edge), ["dhcp", "inline", "partner"]);
     assert.deepEqual(listHeld(ns2), KEYS);
@@ -232,60 +232,73 @@ test("a stolen follower and voter with issued certificates", { skip }, async (t)
       assert.deepEqual([holdsText(edge, text), holdsText(ns2, text)], [false, false]);
   });
 
-  await t.test("1: they can neither change anything, nor receive, nor return", async () => {
-    const putRecord = (server: Newcomer, label: string) =>
-      callSocket(server, "PUT", `zones/example.net/records/${label}.example.net/A`, {
-        ttl: 1,
-        data: [FRA],
-      });
-    const joinWithNewKey = () => {
-      const to = { host: "127.0.0.1", port: Number(ns1.address.split(":")[1]) };
-      const secret = invitation.split(".")[2]!;
-      const question = { name: "edge17", key: publicKeyOf(makeKey()), secret, address: "" };
-      return askVoter(
-        { ...to, ca: edge.read("state/identity/ca.pem") },
-        { kind: "join", ...question },
+  await t.test(
+    "1: the stolen servers can neither make changes, receive them, nor rejoin",
+    async () => {
+      const putRecord = (server: Newcomer, label: string) =>
+        callSocket(server, "PUT", `zones/example.net/records/${label}.example.net/A`, {
+          ttl: 1,
+          data: [FRA],
+        });
+      const joinWithNewKey = () => {
+        const to = { host: "127.0.0.1", port: Number(ns1.address.split(":")[1]) };
+        const secret = invitation.split(".")[2]!;
+        const question = { name: "edge17", key: publicKeyOf(makeKey()), secret, address: "" };
+        return askVoter(
+          { ...to, ca: edge.read("state/identity/ca.pem") },
+          { kind: "join", ...question },
+        );
+      };
+
+      await pushLoad(edge, true);
+      await untilAnswer(LHR);
+      await pushLoad(ns1, false);
+      await untilAnswer(FRA);
+      await reportLatencies();
+      await untilAnswer(LHR);
+      assert.equal((await putRecord(ns2, "forged")).status, 200);
+
+      // The removal alone lets the name in again.
+      await ns1.run("fleet remove edge17");
+      await joinWithNewKey();
+
+      await runBlock(ns1, readBlocks("With issued certificates")[0]!);
+      assert.equal((await putRecord(ns2, "again")).status, 503);
+      await until("they are gone", async () => !/edge17|ns2/.test((await ns1.call("fleet")).out));
+
+      await assert.rejects(joinWithNewKey(), /was revoked/);
+      assert.equal(await sendUpdate(edge.server, "withheld"), Rcode.SERVFAIL);
+      assert.equal((await putRecord(ns1, "later")).status, 200);
+      for (const server of [ns2, edge])
+        assert.deepEqual(await server.ask("later.example.net."), []);
+    },
+  );
+
+  await t.test(
+    "2: the stolen tokens and TSIG secrets work only on the stolen servers",
+    async () => {
+      const tryKeys = async () => {
+        const rcodes: (number | null)[] = [];
+        for (const id of ["dhcp", "inline", "partner"] as const)
+          rcodes.push(await sendUpdate(ns1.server, id));
+        return new Set(rcodes);
+      };
+      assert.deepEqual(
+        [await acceptsToken(ns1), await tryKeys()],
+        [true, new Set([Rcode.NOERROR])],
       );
-    };
 
-    await pushLoad(edge, true);
-    await untilAnswer(LHR);
-    await pushLoad(ns1, false);
-    await untilAnswer(FRA);
-    await reportLatencies();
-    await untilAnswer(LHR);
-    assert.equal((await putRecord(ns2, "forged")).status, 200);
+      for (const block of readBlocks("2. Replace secrets")) await runBlock(ns1, block);
+      writeBelow(ns1.folder, "keys/inline.key", makeSecret());
+      assert.equal((await apply({ secretFile: "keys/inline.key" })).code, 0);
 
-    // The removal alone lets the name in again.
-    await ns1.run("fleet remove edge17");
-    await joinWithNewKey();
-
-    await runBlock(ns1, readBlocks("With issued certificates")[0]!);
-    assert.equal((await putRecord(ns2, "again")).status, 503);
-    await until("they are gone", async () => !/edge17|ns2/.test((await ns1.call("fleet")).out));
-
-    await assert.rejects(joinWithNewKey(), /was revoked/);
-    assert.equal(await sendUpdate(edge.server, "withheld"), Rcode.SERVFAIL);
-    assert.equal((await putRecord(ns1, "later")).status, 200);
-    for (const server of [ns2, edge]) assert.deepEqual(await server.ask("later.example.net."), []);
-  });
-
-  await t.test("2: their tokens and TSIG secrets open only themselves", async () => {
-    const tryKeys = async () => {
-      const rcodes: (number | null)[] = [];
-      for (const id of ["dhcp", "inline", "partner"] as const)
-        rcodes.push(await sendUpdate(ns1.server, id));
-      return new Set(rcodes);
-    };
-    assert.deepEqual([await acceptsToken(ns1), await tryKeys()], [true, new Set([Rcode.NOERROR])]);
-
-    for (const block of readBlocks("2. Replace secrets")) await runBlock(ns1, block);
-    writeBelow(ns1.folder, "keys/inline.key", makeSecret());
-    assert.equal((await apply({ secretFile: "keys/inline.key" })).code, 0);
-
-    assert.deepEqual([await acceptsToken(ns1), await tryKeys()], [false, new Set([Rcode.NOTAUTH])]);
-    assert.equal(await acceptsToken(edge), true);
-  });
+      assert.deepEqual(
+        [await acceptsToken(ns1), await tryKeys()],
+        [false, new Set([Rcode.NOTAUTH])],
+      );
+      assert.equal(await acceptsToken(edge), true);
+    },
+  );
 
   await t.test("3: the voter's DNSSEC key and signing secret are out of use", async () => {
     const stolenKeys = await ns2.ask("example.org.", "DNSKEY");
@@ -341,77 +354,85 @@ function editConfig(cluster: Cluster, name: string, old: RegExp, text: string): 
   );
 }
 
-longTest("a stolen follower and voter with their own certificates", { skip }, async (t) => {
-  const world = await createRecordCluster(t, { names: ["ns1", "ns2"] }, ["edge17", "ns3"]);
-  const { cluster } = world;
-  const ns1 = { folder: cluster.folder("ns1"), restart: () => restartServer(cluster, "ns1") };
-  const readPem = (name: string) => readFileSync(join(cluster.folder(name), "cert.pem"), "utf8");
-  for (const name of ["ns1", "ns3"]) writeBelow(ns1.folder, `${name}.pem`, readPem(name));
-  writeBelow(ns1.folder, "tls/servers.pem", ["ns1", "ns2", "edge17"].map(readPem).join(""));
-  editConfig(cluster, "ns1", /\.\.\/servers\.pem/, "tls/servers.pem");
-  makeSubscriber(cluster, "edge17", { follow: ["ns1"] });
-  for (const name of ["ns1", "ns2", "edge17"]) cluster.start(name);
-  await cluster.until("ns1", isWhole);
-  await world.apply("ns1", 1);
+longTest(
+  "a stolen follower and voter with the operator's certificates are locked out",
+  { skip },
+  async (t) => {
+    const world = await createRecordCluster(t, { names: ["ns1", "ns2"] }, ["edge17", "ns3"]);
+    const { cluster } = world;
+    const ns1 = { folder: cluster.folder("ns1"), restart: () => restartServer(cluster, "ns1") };
+    const readPem = (name: string) => readFileSync(join(cluster.folder(name), "cert.pem"), "utf8");
+    for (const name of ["ns1", "ns3"]) writeBelow(ns1.folder, `${name}.pem`, readPem(name));
+    writeBelow(ns1.folder, "tls/servers.pem", ["ns1", "ns2", "edge17"].map(readPem).join(""));
+    editConfig(cluster, "ns1", /\.\.\/servers\.pem/, "tls/servers.pem");
+    makeSubscriber(cluster, "edge17", { follow: ["ns1"] });
+    for (const name of ["ns1", "ns2", "edge17"]) cluster.start(name);
+    await cluster.until("ns1", isWhole);
+    await world.apply("ns1", 1);
 
-  const [remove, ...replace] = readBlocks("With your own certificates");
-  await runBlock(ns1, remove!);
-  await cluster.until("ns1", (fleet) => isWhole(fleet) && fleet.members.length === 1);
-  await cluster.end("ns2");
-  makeSubscriber(cluster, "ns2", { follow: ["ns1"] });
-  cluster.start("ns2");
-  await world.put("ns1", "before", FRA);
-  await world.serve(["ns2", "edge17"], { before: FRA });
+    const [remove, ...replace] = readBlocks("With your own certificates");
+    await runBlock(ns1, remove!);
+    await cluster.until("ns1", (fleet) => isWhole(fleet) && fleet.members.length === 1);
+    await cluster.end("ns2");
+    makeSubscriber(cluster, "ns2", { follow: ["ns1"] });
+    cluster.start("ns2");
+    await world.put("ns1", "before", FRA);
+    await world.serve(["ns2", "edge17"], { before: FRA });
 
-  for (const block of replace) await runBlock(ns1, block);
-  await until(
-    "ns1 takes a change",
-    async () => (await world.put("ns1", "after", FRA)).status === 200,
-  );
-  for (const name of ["ns2", "edge17"]) {
-    await cluster.until(name, ({ trouble }) => /lack the authority/.test(trouble));
-    assert.equal(await world.addressAt(name, "after"), "");
-  }
-});
-
-longTest("a stolen server of an etcd", { skip: skip || skipEtcd }, async (t) => {
-  const etcd = await startEtcd(t);
-  const grant = "role grant-permission azimuth --prefix=true readwrite /azimuth/";
-  const users = ["user add root:root", "user add azimuth:stolen", "role add azimuth", grant];
-  for (const line of [...users, "user grant-role azimuth azimuth", "auth enable"])
-    etcd.ctl(...line.split(" "));
-
-  const world = await createRecordCluster(t, { names: ["ns1", "ns2"], etcd: etcd.url }, []);
-  const { cluster } = world;
-  for (const name of cluster.names) {
-    writeBelow(cluster.folder(name), "keys/etcd-password", "stolen");
-    editConfig(
-      cluster,
-      name,
-      /etcd: \{/,
-      "etcd: { user: azimuth, passwordFile: keys/etcd-password,",
+    for (const block of replace) await runBlock(ns1, block);
+    await until(
+      "ns1 takes a change",
+      async () => (await world.put("ns1", "after", FRA)).status === 200,
     );
-    cluster.start(name);
-  }
-  await cluster.until("ns1", ({ trouble, members }) => trouble === "" && members.length === 2);
-  await world.apply("ns1", 1);
+    for (const name of ["ns2", "edge17"]) {
+      await cluster.until(name, ({ trouble }) => /lack the authority/.test(trouble));
+      assert.equal(await world.addressAt(name, "after"), "");
+    }
+  },
+);
 
-  const passwordFile = join(cluster.folder("ns2"), "keys/etcd-password");
-  const client = createEtcdClient({ ...etcd.config, user: "azimuth", passwordFile });
-  t.after(client.close);
-  await client.get("/azimuth/state");
-  assert.equal((await world.put("ns2", "before", FRA)).status, 200);
+longTest(
+  "a stolen server of a cluster with etcd is locked out",
+  { skip: skip || skipEtcd },
+  async (t) => {
+    const etcd = await startEtcd(t);
+    const grant = "role grant-permission azimuth --prefix=true readwrite /azimuth/";
+    const users = ["user add root:root", "user add azimuth:stolen", "role add azimuth", grant];
+    for (const line of [...users, "user grant-role azimuth azimuth", "auth enable"])
+      etcd.ctl(...line.split(" "));
 
-  const ns1: Machine = {
-    folder: cluster.folder("ns1"),
-    env: { ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: etcd.url, ETCDCTL_USER: "root:root" },
-    restart: (unit) =>
-      unit === "etcd" ? etcd.kill().then(() => etcd.start()) : restartServer(cluster, "ns1"),
-  };
-  for (const block of readBlocks("With etcd")) await runBlock(ns1, block);
+    const world = await createRecordCluster(t, { names: ["ns1", "ns2"], etcd: etcd.url }, []);
+    const { cluster } = world;
+    for (const name of cluster.names) {
+      writeBelow(cluster.folder(name), "keys/etcd-password", "stolen");
+      editConfig(
+        cluster,
+        name,
+        /etcd: \{/,
+        "etcd: { user: azimuth, passwordFile: keys/etcd-password,",
+      );
+      cluster.start(name);
+    }
+    await cluster.until("ns1", ({ trouble, members }) => trouble === "" && members.length === 2);
+    await world.apply("ns1", 1);
 
-  await assert.rejects(client.get("/azimuth/state"), /refuses user azimuth/);
-  assert.equal((await world.put("ns2", "forged", FRA)).status, 503);
-  assert.equal((await world.put("ns1", "after", FRA)).status, 200);
-  assert.equal(await world.addressAt("ns2", "after"), "");
-});
+    const passwordFile = join(cluster.folder("ns2"), "keys/etcd-password");
+    const client = createEtcdClient({ ...etcd.config, user: "azimuth", passwordFile });
+    t.after(client.close);
+    await client.get("/azimuth/state");
+    assert.equal((await world.put("ns2", "before", FRA)).status, 200);
+
+    const ns1: Machine = {
+      folder: cluster.folder("ns1"),
+      env: { ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: etcd.url, ETCDCTL_USER: "root:root" },
+      restart: (unit) =>
+        unit === "etcd" ? etcd.kill().then(() => etcd.start()) : restartServer(cluster, "ns1"),
+    };
+    for (const block of readBlocks("With etcd")) await runBlock(ns1, block);
+
+    await assert.rejects(client.get("/azimuth/state"), /refuses user azimuth/);
+    assert.equal((await world.put("ns2", "forged", FRA)).status, 503);
+    assert.equal((await world.put("ns1", "after", FRA)).status, 200);
+    assert.equal(await world.addressAt("ns2", "after"), "");
+  },
+);

@@ -27,6 +27,7 @@ const filesOf = (serial: number) => ({
   zone: zoneText(serial),
 });
 
+/** Creates a cluster, with helpers that write records and check that all servers serve them. */
 async function prepare(t: TestContext) {
   const site = createSite(t, {});
   const folder = site.path("servers");
@@ -164,7 +165,7 @@ test("a cluster of 0.3.0 is upgraded server by server, and loses no write", {
   await allServe();
 });
 
-test("a server with a full disk refuses changes, is named, and catches up", async (t) => {
+test("a server with a full disk refuses changes, is reported, and catches up", async (t) => {
   const { site, cluster, stateOf, write, written, allServe } = await prepare(t);
   const disk = stateOf("ns3");
   mkdirSync(disk);

@@ -70,6 +70,9 @@ async function ratesAt({ get }: World, name: string, scope: string): Promise<num
   ];
 }
 
+/**
+ * Checks that `scope=cluster` sums the rates and troubles of all servers, and lists missing ones.
+ */
 async function countsAll(t: TestContext, etcd?: string): Promise<void> {
   const world = await open(t, etcd);
   const { cluster, get, lacks, verb } = world;
@@ -120,13 +123,17 @@ test("every server counts the others, and names those that are missing", { skip:
   countsAll(t),
 );
 
-longTest("the same with etcd", { skip: skipTls || skipEtcd }, async (t) =>
-  countsAll(t, (await startEtcd(t)).url),
+longTest(
+  "with etcd, every server counts the others, and names those that are missing",
+  { skip: skipTls || skipEtcd },
+  async (t) => countsAll(t, (await startEtcd(t)).url),
 );
 
 for (const hasEtcd of isLong ? [false, true] : [false]) {
   const skip = skipTls || lacksCommit(RELEASES["0.3.0"]) || (hasEtcd && skipEtcd);
-  test(`servers of 0.3.0 are named, with ${hasEtcd ? "etcd" : "Raft"}`, { skip }, async (t) => {
+  test(`servers of 0.3.0 are reported as missing from the totals, with ${hasEtcd ? "etcd" : "Raft"}`, {
+    skip,
+  }, async (t) => {
     const etcd = hasEtcd ? (await startEtcd(t)).url : undefined;
     const { lacks, verb, serve } = await open(t, etcd, ["ns3", "relay"]);
     const earlier = /earlier version/;

@@ -31,6 +31,7 @@ async function open(t: TestContext, names: string[], others: string[], etcd?: st
   };
 }
 
+/** Checks that tokens are accepted and revoked on all servers, including absent ones. */
 async function holdsEverywhere(t: TestContext, etcd?: string): Promise<void> {
   const names = ["ns1", "ns2", "ns3"];
   const all = [...names, "edge"];
@@ -72,12 +73,16 @@ async function holdsEverywhere(t: TestContext, etcd?: string): Promise<void> {
   await until("both are back", async () => (await revoke("second", all)).length === 0);
 }
 
-test("a token holds on all servers, and a revocation names the absent", { skip: skipTls }, (t) =>
-  holdsEverywhere(t),
+test(
+  "a token is valid on all servers, and a revocation lists the absent servers",
+  { skip: skipTls },
+  (t) => holdsEverywhere(t),
 );
 
-longTest("the same with etcd", { skip: skipTls || skipEtcd }, async (t) =>
-  holdsEverywhere(t, (await startEtcd(t)).url),
+longTest(
+  "with etcd, a token is valid on all servers, and a revocation lists the absent servers",
+  { skip: skipTls || skipEtcd },
+  async (t) => holdsEverywhere(t, (await startEtcd(t)).url),
 );
 
 test("a joining server brings its tokens, and no revoked one", { skip: skipTls }, async (t) => {

@@ -40,7 +40,7 @@ test("a pool follows a service in Consul", { skip: skipWithout("consul") }, asyn
     { token },
   );
 
-  await t.test("instances come, get ill and go", async () => {
+  await t.test("instances are added, become unhealthy and are removed", async () => {
     await answers("lan", [1]);
     await answers("wan", [101, 109]);
     await timed("a new instance", () => register(2), "lan", [1, 2]);
@@ -84,7 +84,7 @@ test("a pool follows a service in Consul", { skip: skipWithout("consul") }, asyn
     await elsewhere.fails(/status 500 \(No path to datacenter\)/);
   });
 
-  await t.test("a token that lacks a right, or is unknown, removes nobody", async () => {
+  await t.test("an unknown token, or one that lacks a right, removes no endpoint", async () => {
     for (const [name, rules] of [
       ["nodes", READ_NODES],
       ["service", READ_SERVICE],
@@ -110,7 +110,7 @@ test("a pool follows a service in Consul", { skip: skipWithout("consul") }, asyn
     await timed("an instance after a restart", () => register(5), "lan", [1, 4, 5]);
   });
 
-  await t.test("and after a start with a lower index", async () => {
+  await t.test("the watch resumes after Consul restarts with a lower index", async () => {
     await consul.kill();
     consul.wipe();
     await consul.start();

@@ -60,6 +60,7 @@ const KINDS: Record<string, [number, (deployment: Deployment) => Promise<void>]>
   renamed: [12, ({ replace }) => replace(...range(1, 12))],
 };
 
+/** Starts a server with a source, a pool and a policy for each kind of deployment. */
 async function startServer(
   t: TestContext,
   sourceOf: (service: string) => object,
@@ -113,6 +114,7 @@ async function picksOf({ v4 }: TestDaemon, kind: string): Promise<readonly strin
   return replies.toSorted((a, b) => a.id - b.id).map(({ answers }) => rdataOf(answers).join());
 }
 
+/** Runs each kind of deployment, and checks where the clients are sent meanwhile. */
 async function deployAll(
   t: TestContext,
   sourceOf: (service: string) => object,

@@ -73,7 +73,7 @@ function isSteeringKnown({ path, configFile }: Site): boolean {
   return findSteering(createPublisher(memory).image, states) !== null;
 }
 
-test("a single server follows a source, holds a collapse, and restarts without it", async (t) => {
+test("a single server follows a source, holds back a collapsed list, and restarts without the source", async (t) => {
   const site = createSite(t, { node, ...SECTIONS });
   site.write("example.org.zone", zoneText(1));
   const command = async (...args: string[]) => {
@@ -245,7 +245,7 @@ async function sourceOn(cluster: Cluster, name: string, method = "GET"): Promise
   return [JSON.parse(text)].flat()[0];
 }
 
-test("a cluster serves one list through a stand-in, a new leader and the loss of its majority", async (t) => {
+test("a cluster serves one list through a stand-in lookup, a leader change and a lost majority", async (t) => {
   const { cluster, all, list, allServe } = await startCluster(t);
   // After a slow start the first list comes from a stand-in.
   const leader = await until("the leader looks up", async () => {

@@ -84,6 +84,7 @@ async function startMachines(t: TestContext, port: number, pems: ReadonlyMap<str
   return failing;
 }
 
+/** Builds a configuration whose endpoints come from host names, targets and SRV records. */
 function sections(resolverPort: number, port: number) {
   const policy = { order: "weight", slowStartSecs: 0 };
   return {

@@ -95,6 +95,7 @@ async function startBalancer(t: TestContext, port: number) {
   return { url: `https://127.0.0.1:${(server.address() as AddressInfo).port}`, pauseFor };
 }
 
+/** Starts two Kubernetes API servers on etcd, and a server that discovers endpoints from both. */
 async function startWorld(t: TestContext) {
   const etcd = await startEtcd(t);
   const eu = await startKubernetes(t, etcd.url, "eu");
@@ -157,17 +158,20 @@ test("pools follow Services in two clusters", { skip }, async (t) => {
       kubernetesLookup({ kubeconfig: site.path("eu.yaml"), timeoutMs: 300_000, ...more }),
     );
 
-  await t.test("a missing right is named, and the source begins when it is granted", async () => {
-    await answers("pods", [1]);
-    await says(
-      "us",
-      /dns needs permission to list endpointslices.discovery.k8s.io in the namespace edge/,
-    );
-    await allow(us, "dns", ["endpointslices"]);
-    await answers("pods", [1, 51]);
-  });
+  await t.test(
+    "a missing permission is reported, and the source starts when it is granted",
+    async () => {
+      await answers("pods", [1]);
+      await says(
+        "us",
+        /dns needs permission to list endpointslices.discovery.k8s.io in the namespace edge/,
+      );
+      await allow(us, "dns", ["endpointslices"]);
+      await answers("pods", [1, 51]);
+    },
+  );
 
-  await t.test("Pods come, end and go, in both families", async () => {
+  await t.test("Pods are added, terminated and removed, for IPv4 and IPv6", async () => {
     await timed("a new Pod", () => put(eu, "s1", { a: 1, b: 2 }), "pods", [1, 2, 51]);
     await put(eu, "v6", { a: { addresses: ["2001:db8::1"] } }, { addressType: "IPv6" });
     await answers("pods", ["2001:db8::1"], "AAAA");
@@ -213,7 +217,7 @@ test("pools follow Services in two clusters", { skip }, async (t) => {
   });
 
   await t.test(
-    "a version that compaction has expired leads to a list, without a failure",
+    "a resource version expired by compaction causes a new list, not a failure",
     async (t) => {
       const seen = follow(t, { role: "loadBalancers", service: "lb" });
       await seen.has("lb.192.0.2.80");
@@ -242,7 +246,7 @@ test("pools follow Services in two clusters", { skip }, async (t) => {
     await timed("a Pod after a restart", () => put(eu, "s1", { a: 1, c: 3 }), "pods", [1, 3, 51]);
   });
 
-  await t.test("a refused token removes nobody, and a new one is read", async () => {
+  await t.test("a refused token removes no endpoint, and a new token is read", async () => {
     await balancer.pauseFor(async () => site.replace("token", "wrong"));
     await says("eu", /does not accept the credentials \(401\)/);
     await put(eu, "s1", { a: 1, d: 4 });
@@ -252,7 +256,7 @@ test("pools follow Services in two clusters", { skip }, async (t) => {
   });
 
   await t.test("Nodes and balancers follow the Pods behind them", (t) => tryRoles(t, us));
-  await t.test("pages, a credential plugin, and a server of another authority", (t) =>
+  await t.test("paged lists, a credential plugin and a server of another CA are handled", (t) =>
     tryMany(t, us, eu),
   );
   await t.test("the roles of the Helm chart are enough", { skip: noHelm }, (t) => tryChart(t, eu));
@@ -282,6 +286,7 @@ async function defineGateways({ api }: Kubernetes): Promise<void> {
   await until("Gateways are defined", () => api("POST", path, gateway).then(() => true));
 }
 
+/** Checks that the roles for Nodes, load balancers, Ingresses and Gateways follow their Pods. */
 async function tryRoles(t: TestContext, cluster: Kubernetes): Promise<void> {
   const { api } = cluster;
   const balance = async (path: string, name: string, spec: object, ip: string) => {

@@ -19,6 +19,7 @@ import { targets } from "../../support/steering/discovery.ts";
 const KEY = "host a.";
 const WANTED = new Map<string, Lookup>([[KEY, { kind: "host", name: "a." }]]);
 
+/** Creates a looker on a real store, with a mock host and a disk that can be made full. */
 function open(t: TestContext) {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-looker-"));
   const [reader, writer] = [openStoreReader(folder), openStoreWriter(folder, false)];
@@ -91,7 +92,7 @@ test("a long list is written in parts, and a stream of changes in few small batc
   assert.equal(reader.range("lookups", "").length, 10_001);
 });
 
-test("with a full disk the own results are served, until the rows have them", async (t) => {
+test("with a full disk the server uses its own results until they can be stored", async (t) => {
   const { world, looker, report, stored } = open(t);
   report(targets(2));
   await until("they are stored", () => stored()?.size === 2);
@@ -105,7 +106,7 @@ test("with a full disk the own results are served, until the rows have them", as
   assert.equal(stored()!.size, 3);
 });
 
-test("rows that nobody wants are removed, but not at once", async (t) => {
+test("unused rows are removed after a delay", async (t) => {
   const { world, looker, report, stored, reader } = open(t);
   report(targets(2));
   await until("they are stored", () => stored()?.size === 2);

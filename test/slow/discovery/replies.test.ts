@@ -64,7 +64,7 @@ function followKubernetes(t: TestContext, server: string, more = {}) {
 for (const [name, [reply, reason, ofWatch = reason]] of Object.entries(CASES)) {
   const times = reason === SLOW ? { timeoutMs: 300, intervalMs: 300 } : {};
   for (const kind of ["url", "consul", "a list of Kubernetes", "a watch of Kubernetes"]) {
-    test(`${name} from ${kind}`, async (t) => {
+    test(`a failure is reported for ${name} from ${kind}`, async (t) => {
       const isWatch = kind.includes("watch");
       const url = await serve(t, ({ searchParams }, response) => {
         if (isWatch && !searchParams.has("watch")) response.end(EMPTY_LIST);
@@ -90,14 +90,14 @@ test("a version that expires again and again is a failure", async (t) => {
   await followKubernetes(t, url).fails(/each watch of endpointslices ends at once/);
 });
 
-test("pages without an end are a failure", async (t) => {
+test("endless paging is reported as a failure", async (t) => {
   const url = await serve(t, (_url, response) =>
     response.end(EMPTY_LIST.replace('"1"', '"1","continue":"on"')),
   );
   await followKubernetes(t, url).fails(/the list of endpointslices is too long/);
 });
 
-test("files that are too long, too deep, or expand without end", async (t) => {
+test("files that are too long, too deep, or expand without end are refused", async (t) => {
   const file = newFolder(t);
   const targets = Array.from(
     { length: 65_536 },
@@ -121,7 +121,7 @@ test("files that are too long, too deep, or expand without end", async (t) => {
   }
 });
 
-test("a URL with its own authority and a client certificate", { skip: skipTls }, async (t) => {
+test("a URL source can use its own CA and a client certificate", { skip: skipTls }, async (t) => {
   const file = newFolder(t);
   const authority = newAuthority(file(""));
   const [own, client] = [authority.issue("server"), authority.issue("client")];

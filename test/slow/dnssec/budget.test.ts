@@ -23,7 +23,7 @@ function sections(address: string, answers: number, variantsMax = 100) {
   };
 }
 
-test("the API, a reload and check refuse what files and API need together", async (t) => {
+test("the API, a reload and check refuse steering when files and API together exceed the budget", async (t) => {
   const address = `127.0.0.1:${await freePort()}`;
   const site = createSite(t, sections(address, 1));
   site.write("zone", zoneText(1));

@@ -169,23 +169,28 @@ test("followers, a relay and a server without the secret serve a signed zone", a
     },
   );
 
-  await t.test("so does a change of a pool, and a new zone", async () => {
-    const endpoint = "/api/v1/resources/endpoints/web/c";
-    const added = await api("plain", endpoint, "PUT", { value: { pop: "fra", v6: "2001:db8::1" } });
-    assert.ok(added.status < 300, added.text);
-    for (const name of all.filter((one) => !new RegExp(`${one}|followers`).test(added.text)))
-      assert.equal((await world.ask(name, "www", "AAAA")).answers[0]?.data, "2001:db8::1", name);
-    assert.ok((await api("plain", `${endpoint}?force=true`, "DELETE")).status < 300);
-    const made = await world.verb("plain", "zone", "add", "example.net", "--dnssec", "on");
-    assert.equal(made.code, 0, made.out + made.err);
-    const own = await until("the edge has it", async () => {
-      const found = await keysOf(world.at("edge"), "example.net");
-      return found.length > 0 && found;
-    });
-    assert.equal(validate(await askSigned(world.at("edge"), "example.net", "SOA"), own), null);
-    const removed = await world.verb("plain", "zone", "remove", "example.net");
-    assert.equal(removed.code, 0, removed.out + removed.err);
-  });
+  await t.test(
+    "a pool change or a new zone also returns only when all servers serve it",
+    async () => {
+      const endpoint = "/api/v1/resources/endpoints/web/c";
+      const added = await api("plain", endpoint, "PUT", {
+        value: { pop: "fra", v6: "2001:db8::1" },
+      });
+      assert.ok(added.status < 300, added.text);
+      for (const name of all.filter((one) => !new RegExp(`${one}|followers`).test(added.text)))
+        assert.equal((await world.ask(name, "www", "AAAA")).answers[0]?.data, "2001:db8::1", name);
+      assert.ok((await api("plain", `${endpoint}?force=true`, "DELETE")).status < 300);
+      const made = await world.verb("plain", "zone", "add", "example.net", "--dnssec", "on");
+      assert.equal(made.code, 0, made.out + made.err);
+      const own = await until("the edge has it", async () => {
+        const found = await keysOf(world.at("edge"), "example.net");
+        return found.length > 0 && found;
+      });
+      assert.equal(validate(await askSigned(world.at("edge"), "example.net", "SOA"), own), null);
+      const removed = await world.verb("plain", "zone", "remove", "example.net");
+      assert.equal(removed.code, 0, removed.out + removed.err);
+    },
+  );
 
   await t.test("a revision is in force everywhere when `apply` returns", async () => {
     site.configure(sections(3));
@@ -195,7 +200,7 @@ test("followers, a relay and a server without the secret serve a signed zone", a
     await untilSound();
   });
 
-  await t.test("a rollout in stages", async () => {
+  await t.test("both revisions of a staged rollout validate on servers without keys", async () => {
     site.configure(sections(4));
     await run("apply", "azimuth.yaml", "--yes", "--staged", "--stages", "50", "--force");
     for (const name of keyless) {
@@ -236,17 +241,20 @@ test("followers, a relay and a server without the secret serve a signed zone", a
     await expect(["edge"], "www", "192.0.2.1,192.0.2.4");
   });
 
-  await t.test("it gets zone and steering of a revision that it has missed", async () => {
-    await cluster.end("edge", "SIGTERM");
-    for (const name of all.slice(0, -1)) cluster.start(name);
-    await cluster.until("signer1", ({ trouble }) => trouble === "");
-    site.configure(sections(5));
-    await world.apply("signer1", 200, "b A 192.0.2.12");
-    cluster.start("edge");
-    await untilSound();
-    await expect(all, "www", "192.0.2.1,192.0.2.5");
-    await expect(all, "b", "192.0.2.12");
-  });
+  await t.test(
+    "a follower gets the zone and the steering of a revision that it missed",
+    async () => {
+      await cluster.end("edge", "SIGTERM");
+      for (const name of all.slice(0, -1)) cluster.start(name);
+      await cluster.until("signer1", ({ trouble }) => trouble === "");
+      site.configure(sections(5));
+      await world.apply("signer1", 200, "b A 192.0.2.12");
+      cluster.start("edge");
+      await untilSound();
+      await expect(all, "www", "192.0.2.1,192.0.2.5");
+      await expect(all, "b", "192.0.2.12");
+    },
+  );
 
   await t.test(
     "a follower that leaves its cluster keeps the signed zone, and makes no key",
@@ -375,7 +383,7 @@ test("a revision over the budget is not made, and a refused one can be replaced"
 });
 
 longTest(
-  "a relay of a version without signing is named, and its follower turns to the cluster",
+  "a relay too old for signing is reported, and its follower connects to the cluster",
   {
     skip: lacksCommit(BEFORE_SIGNING),
   },
@@ -409,7 +417,7 @@ longTest(
   },
 );
 
-test("a cluster without any secret says so, and serves its other zones", async (t) => {
+test("a cluster without any secret reports that, and serves its other zones", async (t) => {
   const world = await createWorld(t, ["plain"], []);
   const { zones, ...rest } = sections(2);
   world.site.configure({ ...rest, zones: { ...zones, "example.net": { file: "zone" } } });

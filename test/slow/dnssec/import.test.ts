@@ -88,7 +88,7 @@ test("retired and standby keys stay published, and sign nothing", { skip }, asyn
   );
 });
 
-test("a single key is one with any flags, and a ZSK that signs the keys too is none", {
+test("a single key becomes a CSK whatever its flags, but a ZSK that also signs the keys does not", {
   skip,
 }, async (t) => {
   const { key, sign, privateOf } = signerOf(t);
@@ -104,7 +104,7 @@ test("a single key is one with any flags, and a ZSK that signs the keys too is n
   ]);
 });
 
-test("with two KSKs, CDS names those of the former CDS, else those of the DS", {
+test("with two KSKs, the CDS lists the keys of the former CDS, or else those of the DS", {
   skip,
 }, async (t) => {
   const { key, sign, privateOf, ds } = signerOf(t);
@@ -118,7 +118,7 @@ test("with two KSKs, CDS names those of the former CDS, else those of the DS", {
   assert.deepEqual(await named(`@ CDS ${ds(keys[1]!)}`), [false, true, false]);
 });
 
-test("what would break the zone, or begin a rollover, is refused with its cause", {
+test("an import that would break the zone or start a rollover is refused with its cause", {
   skip,
 }, async (t) => {
   const { key, sign, privateOf, ds } = signerOf(t);
@@ -143,7 +143,7 @@ test("what would break the zone, or begin a rollover, is refused with its cause"
   await refuses(/^records: line 1 is not valid[^=]*$/, { records: [privateOf(other)] });
 });
 
-test("the serial passes that of the former signer, whatever that of the source is", () => {
+test("the serial exceeds that of the former signer, whatever the source's serial is", () => {
   const serials = [0, 1, 1_800_000_000, 2_026_122_601, 2 ** 31, 2 ** 32 - 1];
   for (const former of serials) {
     for (const source of serials) {

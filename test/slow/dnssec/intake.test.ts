@@ -35,7 +35,7 @@ async function createPair(t: TestContext) {
   return { ...loops, signer, edge, same, other: loops.signer };
 }
 
-test("a server without keys has the table of its signer through edits, faults, renewals and the way back", async (t) => {
+test("a keyless server matches its signer's table through edits, faults, renewals and rollback", async (t) => {
   const { signer, edge, same, until } = await createPair(t);
   assert.equal(edge.header()!.signed, true);
   assert.equal(edge.loop.filesRead.zones.get(APEX), undefined);
@@ -116,7 +116,7 @@ test("the revision after one that the signer has refused does not inherit its tr
   assert.equal(edge.intake!.trouble(), "");
 });
 
-test("a signer that lacks a key is left for one that renews the zone", async (t) => {
+test("a server switches from a signer that lacks a key to one that renews the zone", async (t) => {
   const { signer, edge, until, other } = await createPair(t);
   const lost = fault("DNSSEC_KEY_MISSING", { file: "", line: 0, column: 0 }, "it is gone");
   await signer.change({ kind: "blocked", fault: lost });
@@ -143,7 +143,7 @@ test("a zone that is signed for a later revision waits for it", async (t) => {
   await same();
 });
 
-test("a signer that is behind, and a page that is played again, take nothing back", async (t) => {
+test("a lagging signer or a replayed page does not roll a zone back", async (t) => {
   const { signer, edge, same, until, other } = await createPair(t);
   const late = other(signOrder(KEY));
   await late.configure();
@@ -221,7 +221,7 @@ test("a zone counts as unsigned only when a signer has the revision and offers n
   assert.deepEqual(marks(), [true, false]);
 });
 
-test("a connection that ends once is no trouble, although its signer has no news", async (t) => {
+test("a single lost connection raises no trouble, even if the signer has no updates", async (t) => {
   const { signer, edge, tick } = await createPair(t);
   await tick();
   let answers = 0;
@@ -243,7 +243,7 @@ test("a server that gets the secret compiles and signs, and one that loses it re
   assert.equal(edge.record().phase, "loaded");
 });
 
-test("a zone that changes faster than its pieces come arrives all the same, and an edit sends few of them", async (t) => {
+test("a zone that changes faster than it transfers still arrives, and an edit sends few pieces", async (t) => {
   const loops = createLoops(t);
   const signer = loops.signer(signOrder(null));
   // A shard is larger than an answer.
@@ -279,7 +279,7 @@ test("a zone that changes faster than its pieces come arrives all the same, and 
   assert.equal(signer.loop.publisher.holds.size, 0);
 });
 
-test("thousands of zones take few questions, and another signer sends none of them again", async (t) => {
+test("thousands of zones need few requests, and a new signer resends none of them", async (t) => {
   const loops = createLoops(t);
   const rows = Array.from(
     { length: 2000 },
@@ -304,7 +304,7 @@ test("thousands of zones take few questions, and another signer sends none of th
   assert.equal(edge.received, 0);
 });
 
-test("a zone whose file stays takes changes while others of a revision are signed", async (t) => {
+test("a zone with an unchanged file accepts changes while others of a revision are being signed", async (t) => {
   const loops = createLoops(t);
   const signer = loops.signer(signOrder(null));
   const edge = loops.receiver(signer.answer);
@@ -325,7 +325,7 @@ test("a zone whose file stays takes changes while others of a revision are signe
   assert.equal(edge.loop.received.lagOf(APEX, 0), null);
 });
 
-test("the fault of a late zone takes the first cause, and keeps it", async (t) => {
+test("the fault of a late zone records its first cause and keeps it", async (t) => {
   const loops = createLoops(t);
   const edge = loops.receiver(loops.signer(signOrder(KEY)).answer);
   const detail = () => edge.record().faults[0]?.detail ?? "";

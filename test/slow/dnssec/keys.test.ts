@@ -70,7 +70,7 @@ for (const algorithm of [5, 7, 8, 10, 13, 14, 15, 16]) {
   });
 }
 
-test("a full or read-only disk refuses a key, and takes it after its repair", async (t) => {
+test("saving a key fails on a full or read-only disk, and succeeds after the repair", async (t) => {
   const disk = mkdtempSync(join(tmpdir(), "azimuth-keys-"));
   t.after(() => {
     spawnSync("umount", ["--lazy", disk]);

@@ -119,7 +119,7 @@ async function takeOver(site: Site, former: number, move: () => Promise<number>)
   assert.match(status.phase, /^(?:secure|awaiting-ds)$/);
 }
 
-test("from BIND with RSA, before the first start", { skip }, async (t) => {
+test("RSA keys are taken over from BIND before the first start", { skip }, async (t) => {
   const site = createSite(t, {});
   site.write("bind/zone", ZONE);
   const keys = "ksk lifetime unlimited algorithm rsasha256; zsk lifetime P60D algorithm rsasha256;";
@@ -139,7 +139,9 @@ test("from BIND with RSA, before the first start", { skip }, async (t) => {
   });
 });
 
-test("from Knot with NSEC3, into a server that waits for the keys", { skip }, async (t) => {
+test("an NSEC3 zone is taken over from Knot by a server that waits for the keys", {
+  skip,
+}, async (t) => {
   const site = createSite(t, {});
   site.write("knot/zone", ZONE);
   const parent = await startParent(t, ["old"]);
@@ -174,7 +176,7 @@ test("from Knot with NSEC3, into a server that waits for the keys", { skip }, as
   });
 });
 
-test("from PowerDNS with a standby key, before the zone is added", {
+test("keys, including a standby key, are taken over from PowerDNS before the zone is added", {
   skip: skip || skipPowerDns(),
 }, async (t) => {
   const site = createSite(t, { zones: {} });
@@ -274,7 +276,7 @@ test("retired keys do not sign again, and deleted ones do not return", { skip },
   assert.deepEqual([keys.map(({ flags }) => flags).sort(), signers], [[256, 257], [tag]]);
 });
 
-test("one signer of a cluster takes the keys, and no server answers before", {
+test("one signer of a cluster imports the keys, and no server answers before that", {
   skip,
 }, async (t) => {
   const names = ["ns1", "ns2"];

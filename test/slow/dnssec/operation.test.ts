@@ -105,7 +105,7 @@ test("zones of all kinds are signed, and so are their changes", { skip }, async 
   let server = await startTestDaemon(site);
   const verified = (zone: string) => verifiedZone(site, server.v4, zone);
 
-  await t.test("from a file, from a primary and by API", async () => {
+  await t.test("zones from a file, from a primary and from the API are signed", async () => {
     const words = ["api.test", "--nameservers", "ns.invalid", "--dnssec"];
     const refused = await runVerb(site, "zone", "add", ...words, "owm");
     assert.match(refused.err, /settings.dnssec: .*did you mean own/);
@@ -147,7 +147,7 @@ test("zones of all kinds are signed, and so are their changes", { skip }, async 
     for (const zone of ["file.test", "api.test"]) await verified(zone);
   });
 
-  await t.test("lists come in parts, and respect rights", async () => {
+  await t.test("lists are paged and respect rights", async () => {
     const part = await server.api("/api/v1/dnssec?limit=2&cursor=api.test.");
     const zonesIn = ({ body }: Pick<typeof part, "body">) =>
       body.map(({ zone }: { zone: string }) => zone);
@@ -161,7 +161,7 @@ test("zones of all kinds are signed, and so are their changes", { skip }, async 
     assert.equal((await limited("POST", "/api/v1/dnssec/clock")).status, 403);
   });
 
-  await t.test("gRPC has the same document", async () => {
+  await t.test("gRPC returns the same document", async () => {
     const proto = fileURLToPath(
       new URL("../../../docs/reference/gen/azimuth.proto", import.meta.url),
     );
@@ -236,11 +236,17 @@ test("the commands lead from the first key to the DS, and to a rollover", { skip
     assert.doesNotMatch((await dnssec("status", "slow.test")).out, /IN DS/);
   });
 
-  await t.test("a zone whose parent has a foreign DS gets no key, and says so", async () => {
-    await warns(site, /matches none of their keys: 1, such as taken.test. .*DS/);
-    await until("it is served", async () => (await ask(server.v4, "ns1.taken.test")).length === 1);
-    assert.equal((await dnssec("status")).code, 1);
-  });
+  await t.test(
+    "a zone whose parent has a foreign DS gets no key, and the reason is reported",
+    async () => {
+      await warns(site, /matches none of their keys: 1, such as taken.test. .*DS/);
+      await until(
+        "it is served",
+        async () => (await ask(server.v4, "ns1.taken.test")).length === 1,
+      );
+      assert.equal((await dnssec("status")).code, 1);
+    },
+  );
 
   await t.test("the DS is that which BIND computes, and makes the zone secure", async () => {
     await reaches("awaiting-ds");
@@ -319,7 +325,7 @@ async function startSigned(t: TestContext, more: Sections = {}, prepare?: (site:
   return Object.assign(own, { serves, edit });
 }
 
-test("a zone stays signed whatever it loses", { skip }, async (t) => {
+test("a zone stays signed when its option, its key or its store is lost", { skip }, async (t) => {
   const own = await startSigned(t);
   const { site, parent, serves, edit } = own;
   const { keys } = await statusOf(site);
@@ -331,7 +337,7 @@ test("a zone stays signed whatever it loses", { skip }, async (t) => {
     own.server = await startTestDaemon(site);
   };
 
-  await t.test("its line", async () => {
+  await t.test("the zone stays signed when its dnssec option is removed", async () => {
     site.configure(sectionsOf(parent, { zones: { "file.test": { file: "zone" } } }));
     await warns(site, /without the option dnssec: 1, .*dnssec: off/);
     await restart();
@@ -341,21 +347,27 @@ test("a zone stays signed whatever it loses", { skip }, async (t) => {
     await isSigned(site);
   });
 
-  await t.test("its key, which is noticed without a change and is not replaced", async () => {
-    rmSync(file!);
-    await warns(site, /is missing\. Restore \S+\.pem .* expire at 20\d\d-/);
-    assert.equal((await runVerb(site, "check")).code, 0);
-    assert.equal((await edit("192.0.2.3")).status, 422);
-    await restart(() => writeFileSync(file!, pem.subarray(0, 150)));
-    await warns(site, /is damaged: .*Restore/);
-    await serves("192.0.2.2");
-    assert.equal((await own.server.metrics()).get('azimuth_dnssec_zones{condition="failing"}'), 1);
-    writeFileSync(file!, pem);
-    await serves("192.0.2.3");
-    assert.deepEqual((await isSigned(site)).keys, keys);
-  });
+  await t.test(
+    "a lost key is noticed without a change to the zone, and is not replaced",
+    async () => {
+      rmSync(file!);
+      await warns(site, /is missing\. Restore \S+\.pem .* expire at 20\d\d-/);
+      assert.equal((await runVerb(site, "check")).code, 0);
+      assert.equal((await edit("192.0.2.3")).status, 422);
+      await restart(() => writeFileSync(file!, pem.subarray(0, 150)));
+      await warns(site, /is damaged: .*Restore/);
+      await serves("192.0.2.2");
+      assert.equal(
+        (await own.server.metrics()).get('azimuth_dnssec_zones{condition="failing"}'),
+        1,
+      );
+      writeFileSync(file!, pem);
+      await serves("192.0.2.3");
+      assert.deepEqual((await isSigned(site)).keys, keys);
+    },
+  );
 
-  await t.test("its store and all its keys", async () => {
+  await t.test("the zone stays signed when the store and all keys are lost", async () => {
     await restart(() => {
       for (const path of globSync(site.path("state/{store.db*,dnssec}")))
         rmSync(path, { recursive: true });
@@ -501,7 +513,7 @@ test("signing does not follow a clock that jumps", { skip: noClock }, async (t) 
     await isSigned(site);
   });
 
-  await t.test("they hold by both clocks when one is set back", async () => {
+  await t.test("signatures are valid by both clocks when the clock is set back", async () => {
     setClock(-30);
     await warns(site, /the clock is 30 days behind.*confirm clock/);
     await until("they begin earlier", () => isValidAt(-30, 0));
@@ -510,7 +522,7 @@ test("signing does not follow a clock that jumps", { skip: noClock }, async (t) 
   });
 
   await t.test(
-    "they hold by both clocks if the jump may be a pause, until it is confirmed",
+    "signatures are valid by both clocks after a jump that may be a pause, until it is confirmed",
     async () => {
       setClock(20);
       await until("they are prolonged", () => isValidAt(0, 20));
@@ -533,7 +545,7 @@ test("signing does not follow a clock that jumps", { skip: noClock }, async (t) 
     await until("they hold by both clocks", () => isValidAt(0, 40));
   });
 
-  await t.test("waits of keys that began in the future begin again", async () => {
+  await t.test("key timers that started in the future are restarted", async () => {
     const store = openStoreReader(site.path("state"));
     t.after(store.close);
     const isAhead = () => writtenAt(readKeyRow(store, "file.test.").state) > Date.now() / 1000 + 60;

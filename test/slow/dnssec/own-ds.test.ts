@@ -32,7 +32,7 @@ const withZones = (...labels: readonly string[]) => ({
   },
 });
 
-test("a DS that Azimuth added goes with its zone, and others stay", { skip }, async (t) => {
+test("a DS that Azimuth added is removed with its zone, and others stay", { skip }, async (t) => {
   const site = createSite(t, withZones("stopped", "edited"));
   const here = [...AUTOMATIC, "manual3", "stopped", "edited", "moved"].map(
     (label) => `${label} NS ns1`,
@@ -83,7 +83,7 @@ test("a DS that Azimuth added goes with its zone, and others stay", { skip }, as
   const server = await startTestDaemon(site);
   address = server.v4;
 
-  await t.test("the upgrade names the zones", async () => {
+  await t.test("the upgrade lists the affected zones", async () => {
     const [{ names }] = await until(
       "they are known",
       async () => (await server.api("/api/v1/upgrade")).body.differences ?? null,
@@ -95,14 +95,17 @@ test("a DS that Azimuth added goes with its zone, and others stay", { skip }, as
     );
   });
 
-  await t.test("a zone leaves the files, also while the server is stopped", async () => {
-    await untilDsCount(0, "stopped");
-    assert.equal((await askDs("edited")).length, 1);
-    site.configure(withZones());
-    await untilDsCount(0, "edited");
-  });
+  await t.test(
+    "the DS is removed when its zone leaves the files, even while the server is stopped",
+    async () => {
+      await untilDsCount(0, "stopped");
+      assert.equal((await askDs("edited")).length, 1);
+      site.configure(withZones());
+      await untilDsCount(0, "edited");
+    },
+  );
 
-  await t.test("zones are removed by command", async () => {
+  await t.test("the DS is removed when its zone is removed by command", async () => {
     for (const label of ["auto5", "moved"]) await addZone(label);
     await addWithDs("manual5");
     await untilDsCount(1, "auto5", "moved");
@@ -133,7 +136,7 @@ test("a DS that Azimuth added goes with its zone, and others stay", { skip }, as
   });
 
   await t.test(
-    "0.4.0 goes on with this state, which has the DS records that had to stay",
+    "0.4.0 can run on this state, and serves the DS records that had to stay",
     async () => {
       await server.stop();
       address = await startRelease("0.4.0");

@@ -55,53 +55,57 @@ async function shapeAt(port: number): Promise<string> {
   return `${keys.map((key) => key.split(" ", 3).join(" ").replace(" 3 ", "/")).sort()}`;
 }
 
-test("validators stay secure through each kind of rollover, and to off", options, async (t) => {
-  const sections = (policy: object, dnssec = "child") => ({
-    ...STEERING,
-    signing: { parent: QUICK, child: { ...QUICK, ...policy } },
-    zones: { test: PARENT, [APEX]: childZone(dnssec) },
-  });
-  const site = createSite(t, sections({}));
-  site.write("parent", quickZone("child NS ns1"));
-  site.write("zone", quickZone());
-  const { api, v4 } = await startTestDaemon(site);
-  const { port } = v4;
-  const settings = { zones: { test: [port], [APEX]: [port] }, anchor: await anchorAt(port) };
-  const validators = [];
-  for (const kind of VALIDATORS) {
-    validators.push(await startValidator(kind, site.folder, settings));
-    site.atEnd(validators.at(-1)!.stop);
-  }
-  const zone = keysApi(api, APEX);
-  const clients = keepValidating(site, validators, APEX);
-  // The parent is on the same server, so the DS follows by itself.
-  await zone.reach("secure");
-  await clients.untilAll("secure");
-  clients.expect("on", "secure", "insecure");
-
-  const through = async (phase: string, shape: string): Promise<void> => {
-    const before = await ask(at(port), `${APEX}.`, "DNSKEY");
-    await zone.reach(phase);
+test(
+  "validators stay secure through each kind of rollover, and when signing is turned off",
+  options,
+  async (t) => {
+    const sections = (policy: object, dnssec = "child") => ({
+      ...STEERING,
+      signing: { parent: QUICK, child: { ...QUICK, ...policy } },
+      zones: { test: PARENT, [APEX]: childZone(dnssec) },
+    });
+    const site = createSite(t, sections({}));
+    site.write("parent", quickZone("child NS ns1"));
+    site.write("zone", quickZone());
+    const { api, v4 } = await startTestDaemon(site);
+    const { port } = v4;
+    const settings = { zones: { test: [port], [APEX]: [port] }, anchor: await anchorAt(port) };
+    const validators = [];
+    for (const kind of VALIDATORS) {
+      validators.push(await startValidator(kind, site.folder, settings));
+      site.atEnd(validators.at(-1)!.stop);
+    }
+    const zone = keysApi(api, APEX);
+    const clients = keepValidating(site, validators, APEX);
+    // The parent is on the same server, so the DS follows by itself.
     await zone.reach("secure");
-    await until(`the keys are ${shape}`, async () => (await shapeAt(port)) === shape);
-    assert.notDeepEqual(await ask(at(port), `${APEX}.`, "DNSKEY"), before);
-    clients.expect(`${phase} to ${shape}`, "secure");
-  };
-  await zone.roll("ksk");
-  await through("ksk-ds", "257/13");
-  site.configure(sections({ zskDays: 30 }));
-  await through("zsk-active", "256/13,257/13");
-  await zone.roll("zsk");
-  await through("zsk-active", "256/13,257/13");
-  site.configure(sections({ algorithm: "rsasha256", denial: "nsec3" }));
-  await through("algorithm-withdrawn", "257/8");
+    await clients.untilAll("secure");
+    clients.expect("on", "secure", "insecure");
 
-  site.configure(sections({}, "off"));
-  await zone.reach("off");
-  await clients.untilAll("insecure");
-  assert.equal(await shapeAt(port), "");
-  clients.expect("off", "secure", "insecure");
-});
+    const through = async (phase: string, shape: string): Promise<void> => {
+      const before = await ask(at(port), `${APEX}.`, "DNSKEY");
+      await zone.reach(phase);
+      await zone.reach("secure");
+      await until(`the keys are ${shape}`, async () => (await shapeAt(port)) === shape);
+      assert.notDeepEqual(await ask(at(port), `${APEX}.`, "DNSKEY"), before);
+      clients.expect(`${phase} to ${shape}`, "secure");
+    };
+    await zone.roll("ksk");
+    await through("ksk-ds", "257/13");
+    site.configure(sections({ zskDays: 30 }));
+    await through("zsk-active", "256/13,257/13");
+    await zone.roll("zsk");
+    await through("zsk-active", "256/13,257/13");
+    site.configure(sections({ algorithm: "rsasha256", denial: "nsec3" }));
+    await through("algorithm-withdrawn", "257/8");
+
+    site.configure(sections({}, "off"));
+    await zone.reach("off");
+    await clients.untilAll("insecure");
+    assert.equal(await shapeAt(port), "");
+    clients.expect("off", "secure", "insecure");
+  },
+);
 
 longTest(
   "a cluster rolls its keys while leaders die and a follower is away",

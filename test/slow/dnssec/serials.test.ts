@@ -43,7 +43,7 @@ async function start(t: TestContext) {
   return { site, server };
 }
 
-test("changes by API count on from the serial of the source", async (t) => {
+test("API changes increment the serial of the source", async (t) => {
   const { server } = await start(t);
   const { etag } = (await server.api(ZONE)).headers;
   const set = { ttl: 60, data: ["192.0.2.9"] };
@@ -54,7 +54,7 @@ test("changes by API count on from the serial of the source", async (t) => {
   assert.equal((await server.api(`${ZONE}/records`)).headers.etag, '"3"');
 });
 
-test("a serial that has left its schedule does not fall at a start without the table", async (t) => {
+test("a serial that has left its schedule does not decrease on a start without the table", async (t) => {
   const { site, server } = await start(t);
   const first = await servedSerial(server);
   site.configure(sections());

@@ -89,15 +89,15 @@ for (const algorithms of [[13], [15, 8, 14]]) {
   });
 }
 
-test("any history of a small zone gives the zone that is signed from nothing", () => {
+test("any history of a small zone gives the same result as signing from scratch", () => {
   for (let seed = 2; seed < rounds(22, 500); seed += 1) checkHistory(seed, 40, 2);
 });
 
-test("so does that of a zone with several shards and segments, whose number changes", () => {
+test("any history of a zone with changing shards and segments equals signing from scratch", () => {
   for (let seed = 0; seed < rounds(2, 50); seed += 1) checkHistory(seed, 40, 1016);
 });
 
-test("so does that of a zone with slices", () => {
+test("any history of a zone with slices gives the same result as signing from scratch", () => {
   for (let seed = 0; seed < rounds(2, 20); seed += 1) checkHistory(seed, 12, 4200);
 });
 

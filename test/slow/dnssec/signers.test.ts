@@ -116,14 +116,17 @@ test("signers share their keys over Raft", async (t) => {
   await changeFiles(cluster, "ns1", 0, { "azimuth.yaml": world.shared, zone: zoneText(1) });
   await until("the zone is signed", async () => (await signature("ns1")) !== "");
 
-  await t.test("a signer that was away gets them from a server without the secret", async () => {
-    await until("it has a copy", () => files("plain", "cluster/keys/*/*").length > 0);
-    await cluster.end("ns1", "SIGTERM");
-    cluster.start("ns2");
-    await until("it signs", async () => (await signature("ns2")) !== "");
-    assert.deepEqual(keysOf("ns2"), keysOf("ns1"));
-    cluster.start("ns1");
-  });
+  await t.test(
+    "a signer that was away gets the keys from a server without the secret",
+    async () => {
+      await until("it has a copy", () => files("plain", "cluster/keys/*/*").length > 0);
+      await cluster.end("ns1", "SIGTERM");
+      cluster.start("ns2");
+      await until("it signs", async () => (await signature("ns2")) !== "");
+      assert.deepEqual(keysOf("ns2"), keysOf("ns1"));
+      cluster.start("ns1");
+    },
+  );
 
   await t.test("two signers give the same signatures, and have one digest", async () => {
     await signAlike(world, "ns1", "ns2");
@@ -131,7 +134,7 @@ test("signers share their keys over Raft", async (t) => {
   });
 
   await t.test(
-    "a follower has no key in any form, and a server without the secret no open one",
+    "a follower has no key in any form, and a server without the secret has no plaintext key",
     async () => {
       await until("it has the zone", async () =>
         (await get("edge", "/api/v1/dnssec")).includes("dnskey"),
@@ -190,7 +193,7 @@ test("signers share their keys over etcd", { skip: skipEtcd }, async (t) => {
   await until("the zone is signed", async () => (await signature("ns1")) !== "");
   let old: string[] = [];
 
-  await t.test("a signer with another secret says so, and makes no key", async () => {
+  await t.test("a signer with a different secret reports that, and creates no key", async () => {
     const secret = randomBytes(32).toString("base64");
     setSecret("ns2", secret);
     cluster.start("ns2");
@@ -221,7 +224,7 @@ test("signers share their keys over etcd", { skip: skipEtcd }, async (t) => {
     });
   });
 
-  await t.test("an empty etcd gets them again", async () => {
+  await t.test("an empty etcd gets the keys again", async () => {
     const before = copies();
     await etcd.kill();
     for (const folder of globSync(join(etcd.folder, "**/member")))
@@ -249,7 +252,7 @@ test("a single server keeps its keys", async (t) => {
   };
 
   await t.test(
-    "if a file is damaged and the store is lost, until the file is repaired",
+    "the keys survive a damaged file and a lost store, once the file is repaired",
     async () => {
       await cluster.end("ns2", "SIGTERM");
       const [file] = files("ns2", "dnssec/*/*.pem");
@@ -266,7 +269,7 @@ test("a single server keeps its keys", async (t) => {
     },
   );
 
-  await t.test("if it joins a cluster, whose signer gets them", async () => {
+  await t.test("a server that joins a cluster passes its keys to the signer", async () => {
     cluster.start("ns1");
     await cluster.until("ns1", isWhole);
     site.write("other.yaml", stringify({ zones: { "example.net": { file: "zone" } } }));

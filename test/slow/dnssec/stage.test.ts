@@ -60,7 +60,7 @@ test("a job that ends after the steering has changed is not served as it is", as
   assert.deepEqual([...seen], [policyVersion(core.desired, "web")]);
 });
 
-test("a version that cannot be signed does not keep new steering from the zone in force", async (t) => {
+test("a version that cannot be signed does not block new steering for the zone in force", async (t) => {
   const { server, core, signing } = await startSigner(t);
   await server.edit(zoneText(2, "@ NSEC example.org. SOA NS"));
   assert.equal(signing.faultOf(APEX)?.key, "DNSSEC_SOURCE_SIGNED");
@@ -122,7 +122,7 @@ test("a zone that waits for the pool is not planned again after each job", async
   assert.ok(asked < 6 * apexes.length, `${asked} looks`);
 });
 
-test("changes at random moments never serve steering without its signatures, and end", async (t) => {
+test("changes at random moments never serve steering without its signatures, and all finish", async (t) => {
   const { server, core, signing, until } = await startSigner(t);
   const { loop } = server;
   let seed = Number(process.env["SEED"] ?? 1);

@@ -57,7 +57,7 @@ test("no key is made while the parent has the DS of another one", async (t) => {
   assert.deepEqual([refusal.status, keyFiles(site).length], [422, 1]);
 });
 
-test("many zones get keys although their parent is silent, which is asked little", async (t) => {
+test("many zones get keys although their parent is silent, and it gets few queries", async (t) => {
   const silent = createSocket("udp4").bind(0, "127.0.0.1");
   t.after(() => silent.close());
   await once(silent, "listening");
@@ -97,7 +97,7 @@ test("a step waits for secondaries and other providers", async (t) => {
   await zone.reach("awaiting-ds");
 });
 
-test("a secondary that takes the step lets it go on", async (t) => {
+test("a step continues once the secondary has transferred it", async (t) => {
   const port = await freePort();
   const sections = { remotes: { second: remoteAt(port) } };
   const site = childSite(t, {}, { notify: ["second"], allowTransfer: ["127.0.0.1"] }, sections);
@@ -177,7 +177,7 @@ test("a zone that is deleted and added again keeps its key; after off it gets a 
   assert.ok(signed < unsigned && unsigned < (await serial()));
 });
 
-test("a zone whose key is lost for good gets a new one only by way of off", async (t) => {
+test("a zone whose key is lost for good gets a new one only after signing is turned off", async (t) => {
   const site = childSite(t, {});
   const set = (dnssec: string): void =>
     site.configure({ signing: { quick: FAST }, zones: { [APEX]: { file: "zone", dnssec } } });

@@ -35,7 +35,9 @@ const renews = async (own: SigningServer, apex: string) => {
   await own.secure(apex);
 };
 
-test("a restore keeps the keys that the parent has by now, and the serial", { skip }, async (t) => {
+test("a restore keeps the serial and the keys for which the parent now has a DS", {
+  skip,
+}, async (t) => {
   const parent = await startParent(t, ["a"]);
   const policy = { parentCheckSecs: 1, marginSecs: 0, dnskeyTtlSecs: 1, parents: [parent.address] };
   const signing = { own: policy };
@@ -254,7 +256,7 @@ longTest("the control thread may die while it makes keys and signs", async (t) =
   assert.ok((await own.serial(A)) > serial);
 });
 
-test("failover goes on while a lost key refuses a new pool, also after a restart", async (t) => {
+test("failover continues while a new pool is refused for a lost key, also after a restart", async (t) => {
   const port = await freePort();
   const machines = ["127.0.0.2", "127.0.0.3"].map((host) =>
     createServer((socket) => socket.destroy()).listen(port, host),

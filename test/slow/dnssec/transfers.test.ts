@@ -59,6 +59,7 @@ const endpoint = (n: number, more: object = {}) => ({
   ...more,
 });
 
+/** Starts a server with a signed, steered zone, and helpers that verify a secondary's copy. */
 async function createStory(t: TestContext, kind: "nsd" | "knot", denial: string) {
   const [own, other] = [await freePort(), await freePort()];
   const sections = (endpoints: object, signing: object = {}) => ({
@@ -158,7 +159,7 @@ for (const [kind, denial] of [
 }
 
 test(
-  "the serial of a changed pool does not fall at a start without the table",
+  "the serial of a changed pool does not decrease on a start without the table",
   options,
   async (t) => {
     const story = await createStory(t, "nsd", "nsec");

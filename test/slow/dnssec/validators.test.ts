@@ -23,6 +23,7 @@ const ZONE = zoneText(
 );
 const TTL = { ttlSecs: 1, ttlDegradedSecs: 1, negativeTtlSecs: 1, slowStartSecs: 0 };
 
+/** Builds a configuration with a signed zone and several kinds of steered names. */
 function sections(denial: string, probePort: number, extra = "192.0.2.100") {
   const at = (v4: string, more = {}) => ({ pop: "fra", v4, ...more });
   const many = Array.from({ length: 20 }, (_, i) => [`m${i}`, at(`192.0.2.${i + 1}`)]);

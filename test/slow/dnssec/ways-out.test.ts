@@ -22,7 +22,10 @@ const WRONG_DIGEST = "AB".repeat(32);
 const becomes = (own: SigningServer, apex: string, condition: string) =>
   until(`${apex} is ${condition}`, async () => (await own.status(apex)).condition === condition);
 
-test("each state of keys has a way out", { skip: noSigner, concurrency: true }, async (t) => {
+test("an operator can recover from each key state", {
+  skip: noSigner,
+  concurrency: true,
+}, async (t) => {
   const labels = ["typo", "back", "moved", "early", "undone"];
   const zones = Object.fromEntries(
     [...labels, "away"].map((one) => [`${one}.test`, { file: one, dnssec: "own" }]),
@@ -98,26 +101,32 @@ test("each state of keys has a way out", { skip: noSigner, concurrency: true }, 
       assert.deepEqual([await dsOf("moved.test"), await own.serial("moved.test")], [ds, 900_000]);
     }),
 
-    t.test("one that is handed over earlier keeps its signatures until then", async () => {
-      await own.reaches("early.test", "secure");
-      await own.run("dnssec forget early.test --force");
-      await becomes(own, "early.test", "failing");
-      await own.secure("early.test");
-      signElsewhere("early");
-      await own.serves("early.test", "www.early.test", "192.0.2.9");
-    }),
+    t.test(
+      "a zone that is handed over early keeps its signatures until that version arrives",
+      async () => {
+        await own.reaches("early.test", "secure");
+        await own.run("dnssec forget early.test --force");
+        await becomes(own, "early.test", "failing");
+        await own.secure("early.test");
+        signElsewhere("early");
+        await own.serves("early.test", "www.early.test", "192.0.2.9");
+      },
+    ),
 
-    t.test("without its DS such a zone begins again, and a former DS is replaced", async () => {
-      await own.reaches("undone.test", "secure");
-      const former = await dsOf("undone.test");
-      await own.run("dnssec forget undone.test --force");
-      await server.api("/api/v1/zones/test/records/undone.test/DS", "DELETE");
-      await own.run("dnssec confirm no-ds undone.test");
-      await own.reaches("undone.test", "secure");
-      const right = await dsOf("undone.test");
-      await setDs("undone.test", former, 5);
-      await until("it is repaired", async () => `${await dsOf("undone.test")}` === `${right}`);
-    }),
+    t.test(
+      "a forgotten zone without a DS is signed anew, and a former DS is replaced",
+      async () => {
+        await own.reaches("undone.test", "secure");
+        const former = await dsOf("undone.test");
+        await own.run("dnssec forget undone.test --force");
+        await server.api("/api/v1/zones/test/records/undone.test/DS", "DELETE");
+        await own.run("dnssec confirm no-ds undone.test");
+        await own.reaches("undone.test", "secure");
+        const right = await dsOf("undone.test");
+        await setDs("undone.test", former, 5);
+        await until("it is repaired", async () => `${await dsOf("undone.test")}` === `${right}`);
+      },
+    ),
 
     t.test("a removed zone whose keys are forgotten comes back without them", async () => {
       await addSigned("gone.test");
@@ -128,7 +137,7 @@ test("each state of keys has a way out", { skip: noSigner, concurrency: true }, 
       assert.deepEqual(await own.keys("gone.test"), []);
     }),
 
-    t.test("off ends for a zone without data", async () => {
+    t.test("unsigning completes for a zone without data", async () => {
       await addSigned("empty.test");
       await server.api("/api/v1/zones/empty.test", "DELETE");
       const settings = { primaries: ["other"], dnssec: "off" };
@@ -143,7 +152,7 @@ test("each state of keys has a way out", { skip: noSigner, concurrency: true }, 
   await own.verified("test");
 });
 
-test("keys that a backup lacks are named, and the parent is asked right after its restore", async (t) => {
+test("keys missing from a backup are reported, and the parent is queried right after the restore", async (t) => {
   const parent = await startParent(t, ["a"]);
   const rare = {
     parents: [parent.address],

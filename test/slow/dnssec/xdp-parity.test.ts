@@ -84,7 +84,7 @@ const CHAINS: readonly (Chain | null)[] = [{}, {}, {}, { ttl: 7200 }, { nsec3: t
 const TYPES = ["A", "A", "AAAA", "MX", "TXT", "SRV", "HTTPS", "NS", "CNAME", "DNSKEY"];
 const LABELS = ["a", "B", "w", "q", "*", "0", "zz", "\\001", "\\002", "\\255", "l".repeat(40)];
 
-test("random zones that are signed elsewhere", { skip }, (t) => {
+test("XDP agrees with the other kernels on random presigned zones", { skip }, (t) => {
   const random = createPrng(SEED);
   const zones = Array.from({ length: 40 }, (_, i) => randomFamily(random, i, 30)).flat();
   const texts = zones.map(({ apex, text }) => {
@@ -109,7 +109,9 @@ test("random zones that are signed elsewhere", { skip }, (t) => {
 const HEAD = "$TTL 300\n@ SOA ns hostmaster 1 7200 1800 259200 120\n@ NS ns\nns A 192.0.2.53\n";
 const DO = { edns: { payload: 1232, dnssecOk: true } };
 
-test("what stays at XDP, and what is passed on", { skip }, async (t) => {
+test("XDP answers the signed queries that it supports, and passes on the rest", {
+  skip,
+}, async (t) => {
   const hosts = Array.from({ length: 2000 }, (_, i) => `a-long-host-${i * 2} A 192.0.2.1`);
   const long = "l".repeat(60);
   const text = `${HEAD}www A 192.0.2.1
@@ -168,7 +170,9 @@ ${long}b CNAME ${long}a
 const APEX = "example.org.";
 const PASSED_SIGNED = Object.keys(counters).indexOf("xdpPassedSigned");
 
-test("steered names of every picker, behind aliases and wildcards", { skip }, (t) => {
+test("XDP agrees on steered names of every picker, also behind aliases and wildcards", {
+  skip,
+}, (t) => {
   const random = createPrng(SEED + 1);
   let rich: ParityWorld;
   const { xdp, ask } = open(t, (memory) => {
@@ -210,14 +214,14 @@ const SIGNINGS: readonly (Signing | null)[] = [
   null,
 ];
 
-test("random policies: shared addresses, two keys, and types that are down", {
+test("XDP agrees on random policies with shared addresses, two keys, and types that are down", {
   skip,
 }, async (t) => {
   const random = createPrng(SEED + 2);
   // Round 11 has a plan with a POP's group beside that of the whole pool.
   for (let round = 0; round < rounds(12, 24); round += 1) {
     const signing = SIGNINGS[round % SIGNINGS.length]!;
-    await t.test(`${round}: ${signing?.denial ?? "unsigned"}`, (its) => {
+    await t.test(`XDP agrees in round ${round}: ${signing?.denial ?? "unsigned"}`, (its) => {
       const { xdp, world, ask } = open(its, (memory) => steeredWorld(random, memory, signing));
       for (let i = 0; i < 1500; i += 1) {
         if (i % 50 === 49) shakePlans(random, world);
@@ -233,7 +237,7 @@ test("random policies: shared addresses, two keys, and types that are down", {
   }
 });
 
-test("bundles of every picker, in groups that are compared and drawn from", { skip }, (t) => {
+test("XDP agrees on the bundles of every picker, in small and large groups", { skip }, (t) => {
   const random = createPrng(SEED + 3);
   const pops = ["fra", "iad"].map((id) => ({ id }));
   const pools = [GROUP_SCAN_MAX, 2 * GROUP_SCAN_MAX + 6].map((length) => ({

@@ -16,7 +16,7 @@ import { askOctets, hex, type World } from "../../support/world.ts";
 const { addon, reason } = nativeForTests();
 const QUESTIONS = 10_000;
 
-test("XDP answers 98 % of them, also while machines fail", {
+test("XDP answers 98 % of a CDN's queries, also while machines fail", {
   skip: xdpReason(addon, reason),
 }, (t) => {
   let world: World;

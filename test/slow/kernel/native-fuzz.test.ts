@@ -34,7 +34,7 @@ function drive(folder: string, program: string, target: string, runs: number) {
   return spawnSync(join(folder, program), args, { encoding: "utf8" });
 }
 
-test("the corpora are there and small", () => {
+test("the fuzz corpora exist and are small", () => {
   const files = Object.keys(targets).flatMap((target) =>
     readdirSync(corpus(target)).map((file) => statSync(join(corpus(target), file)).size),
   );
@@ -43,7 +43,7 @@ test("the corpora are there and small", () => {
   assert.ok(octets < 1_000_000, `${octets} octets`);
 });
 
-test("the kept corpora under the sanitizers", { skip }, () => {
+test("the fuzz corpora pass under the sanitizers", { skip }, () => {
   const folder = buildTargets(...Object.keys(targets).map((target) => `fuzz_${target}`));
   for (const [target, runs] of Object.entries(targets)) {
     const run = drive(folder, `fuzz_${target}`, target, runs);
@@ -56,7 +56,7 @@ test("the kept corpora under the sanitizers", { skip }, () => {
   }
 });
 
-longTest("a check that is left out is found", { skip }, () => {
+longTest("the fuzzers detect a deliberately omitted check", { skip }, () => {
   const planted = {
     planted_options: "parse",
     planted_image_zone: "image",
@@ -71,7 +71,7 @@ longTest("a check that is left out is found", { skip }, () => {
   }
 });
 
-longTest("a bounded run with libFuzzer", { skip }, (t) => {
+longTest("a time-limited libFuzzer run finds no failure", { skip }, (t) => {
   const script = join(ROOT, "scripts/fuzz-native.ts");
   const run = spawnSync(process.execPath, [script, "--seconds", SECONDS], { encoding: "utf8" });
   assert.equal(run.status, 0, `${run.stdout}${run.stderr}`);
@@ -104,7 +104,7 @@ const CALLED = new RegExp(
   ].join("|")})$`,
 );
 
-longTest("the library parts call neither the heap nor what throws", { skip }, () => {
+longTest("the library code calls no function that allocates or throws", { skip }, () => {
   const folder = buildTargets("azimuth_plain");
   const run = spawnSync("nm", ["--undefined-only", join(folder, "libazimuth_plain.a")], {
     encoding: "utf8",

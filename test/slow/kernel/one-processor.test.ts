@@ -70,7 +70,7 @@ async function checkPriorities(pid: number): Promise<void> {
   assert.equal(niceness.get("V8Worker") ?? niceness.get("node-V8Worker"), lowered(NICE_COMPILE));
 }
 
-test("failover, Raft and an upgrade on a saturated processor", { skip }, async (t) => {
+test("failover, Raft and an upgrade work on a saturated processor", { skip }, async (t) => {
   const site = createSite(t, {});
   const web = await startWeb(t);
   const names = ["ns1", "ns2"];

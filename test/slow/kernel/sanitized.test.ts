@@ -40,7 +40,7 @@ function runSanitized(...args: readonly string[]) {
   return spawnSync(process.execPath, args, { env, encoding: "utf8" });
 }
 
-test("parity under the sanitizers", { skip }, () => {
+test("the parity tests pass under the sanitizers", { skip }, () => {
   const file = join(ROOT, "test/parity/stream.test.ts");
   const run = runSanitized(file, "--questions", String(QUESTIONS), "--seed", "11");
   assert.equal(run.status, 0, `${run.stdout}${run.stderr}`);
@@ -49,7 +49,7 @@ test("parity under the sanitizers", { skip }, () => {
 });
 
 /** Its other tests change images at random, as the fuzzer of images does. */
-const OPENER_TESTS = isLong ? [] : ["--test-skip-pattern=, changed$"];
+const OPENER_TESTS = isLong ? [] : ["--test-skip-pattern=agree on mutat"];
 
 for (const [story, file, ...options] of [
   ["the vectors", "test/parity/vectors.test.ts"],
@@ -61,7 +61,7 @@ for (const [story, file, ...options] of [
   ["ICMP sockets", "test/slow/steering/probes-icmp.test.ts"],
   ["the pump for streams", "test/slow/kernel/streams.test.ts"],
 ] as const) {
-  test(`${story} under the sanitizers`, { skip }, () => {
+  test(`${story} passes under the sanitizers`, { skip }, () => {
     const run = runSanitized(...options, join(ROOT, file));
     assert.equal(run.status, 0, `${run.stdout}${run.stderr}`);
     assert.match(run.stdout, /pass [1-9]/);
@@ -81,7 +81,7 @@ const programs: Readonly<Record<string, readonly string[]>> = {
   triage_test: [],
 };
 
-test("the native tests under the sanitizers", {
+test("the native tests pass under the sanitizers", {
   skip: skip || (missingTool() ?? false),
 }, async (t) => {
   const folder = buildTargets(...Object.keys(programs));

@@ -56,7 +56,10 @@ async function start(t: TestContext, dataPlane: DataPlane, limits: Partial<TcpLi
 
 for (const dataPlane of [NATIVE, SCRIPT]) {
   const skip = skipTls || (dataPlane === NATIVE && nativeForTests().reason);
-  test(`pump ${dataPlane.pump}`, { skip, concurrency: 3 }, async (all) => {
+  test(`accepted requests are answered before a connection closes, with pump ${dataPlane.pump}`, {
+    skip,
+    concurrency: 3,
+  }, async (all) => {
     const tests: Promise<void>[] = [];
     const it = (name: string, run: (t: TestContext) => Promise<void>) =>
       tests.push(all.test(name, run));
@@ -82,14 +85,14 @@ for (const dataPlane of [NATIVE, SCRIPT]) {
       await answerAndEnd(clients);
     });
 
-    it("the idle time waits for a slow answer", async (t) => {
+    it("the idle timeout waits for a slow answer", async (t) => {
       const { askSlowly, answerAndEnd } = await start(t, dataPlane, { idleMs: 4000 });
       const clients = await askSlowly();
       await pause(5000);
       await answerAndEnd(clients);
     });
 
-    it("at its age a connection takes no more requests, and answers the others", async (t) => {
+    it("at its maximum age a connection accepts no more requests, and answers the pending ones", async (t) => {
       const server = await start(t, dataPlane, { totalMs: 5000 });
       const clients = await server.askSlowly();
       await until("all are too old", () => server.thread.counted(COUNTER_TCP_TIMED_OUT) === 4);
@@ -108,7 +111,7 @@ for (const dataPlane of [NATIVE, SCRIPT]) {
       await until("all have it", () => clients.every((one) => one.received().includes(ANSWER)));
     });
 
-    it("a client that has used up its time gets the answers under way", async (t) => {
+    it("a client that has used up its time still gets its pending answers", async (t) => {
       const { thread, askSlowly, answerAndEnd } = await start(t, dataPlane);
       const rate = { streamMicrosPerSecond: 50_000, streamMicrosAtOnce: 2_500_000 };
       thread.limit({ streamMode: 2, ...rate, keys: [3, 5] });

@@ -137,7 +137,7 @@ for (const native of isLong ? ["", "off"] : [""]) {
       await exited;
     });
 
-    it("a stop waits for a forwarded query; its denial holds for the MINIMUM", async (t) => {
+    it("a stop waits for a forwarded query, whose negative answer has the SOA MINIMUM as TTL", async (t) => {
       const rdata = Uint8Array.of(...Array(21).fill(0), 30);
       const soa = { owner: nameFromText("corp.")!, type: Type.SOA, class: Class.IN, ttl: 86_400 };
       const denial = { rcode: Rcode.NXDOMAIN, authorities: [{ ...soa, rdata }] };

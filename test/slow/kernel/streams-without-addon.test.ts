@@ -11,7 +11,7 @@ const files = globSync("test/{rfc,unit}/**/*.test.ts", { cwd: ROOT }).filter((fi
   readFileSync(join(ROOT, file), "utf8").includes("startStreamThread("),
 );
 
-test("there are such tests", () => assert.ok(files.length >= 7));
+test("the stream tests to run without the addon are found", () => assert.ok(files.length >= 7));
 
 for (const file of files) {
   test(file, () => {

@@ -253,7 +253,7 @@ test("HTTP/2: large answers wait for the window of the client", { skip }, async 
   );
 });
 
-test("the time limit closes and counts alike, in each role", { skip }, async (t) => {
+test("both pumps close and count alike at the time limit, in each role", { skip }, async (t) => {
   const twins = await startTwins(t);
   const proxied = Buffer.concat([Buffer.from("PROXY TCP4 127.0.0.1 192.0.2.9 1 53\r\n"), WWW]);
   const limits = { streamMode: 2, streamMicrosPerSecond: 50_000, streamMicrosAtOnce: 2_500_000 };
@@ -287,7 +287,7 @@ const FLOOD = Buffer.concat(MANY.map(big));
 
 for (const dataPlane of [NATIVE, SCRIPT]) {
   for (const role of ["tcp", "tls"] as const) {
-    test(`${role}, pump ${dataPlane.pump}: clients that do not keep up`, { skip }, async (t) => {
+    test(`${role}, pump ${dataPlane.pump}: slow clients are handled`, { skip }, async (t) => {
       const thread = await startWithAllRoles(t, dataPlane, { connectionsPerClientMax: 1 });
       const queries = () =>
         thread.counted(role === "tcp" ? COUNTER_QUERIES_TCP : COUNTER_QUERIES_TLS);
@@ -297,22 +297,25 @@ for (const dataPlane of [NATIVE, SCRIPT]) {
         socket.pause().write(FLOOD);
         return { socket, raw };
       };
-      await t.test("one that half-closes and reads late gets every answer, in order", async () => {
-        const { socket } = await flood(thread, "127.0.0.2");
-        socket.end();
-        await until("the server has begun", () => queries() > 0);
-        await pause(200);
-        assert.ok(queries() < MANY.length, "it waits for the client");
-        const all = Buffer.concat(await socket.toArray());
-        const size = 2 + all.readUInt16BE();
-        assert.equal(all.length, size * MANY.length);
-        assert.deepEqual(
-          MANY.map((i) => all.readUInt16BE(i * size + 2)),
-          MANY,
-        );
-      });
       await t.test(
-        "one that resets gives its place back, with answers waiting or without",
+        "a client that half-closes and reads late gets every answer, in order",
+        async () => {
+          const { socket } = await flood(thread, "127.0.0.2");
+          socket.end();
+          await until("the server has begun", () => queries() > 0);
+          await pause(200);
+          assert.ok(queries() < MANY.length, "it waits for the client");
+          const all = Buffer.concat(await socket.toArray());
+          const size = 2 + all.readUInt16BE();
+          assert.equal(all.length, size * MANY.length);
+          assert.deepEqual(
+            MANY.map((i) => all.readUInt16BE(i * size + 2)),
+            MANY,
+          );
+        },
+      );
+      await t.test(
+        "a client that resets frees its slot, with or without pending answers",
         async () => {
           for (const stream of [WWW, FLOOD, WWW.subarray(0, 5), WWW]) {
             const raw = await until("there is a place", async () => {
@@ -327,7 +330,7 @@ for (const dataPlane of [NATIVE, SCRIPT]) {
           }
         },
       );
-      await t.test("one that never reads is cut off", async (own) => {
+      await t.test("a client that never reads is disconnected", async (own) => {
         const strict = await startWithAllRoles(own, dataPlane, { idleMs: 2000 });
         const { raw } = await flood(strict, "127.0.0.4");
         await until("it is counted", () => strict.counted(COUNTER_TCP_STALLED) === 1);
@@ -412,7 +415,7 @@ test("the pump takes samples in each role", { skip }, async (t) => {
   }
 });
 
-test("a connection that leaves the pump has been idle as long as before", { skip }, async (t) => {
+test("a connection keeps its idle time when it leaves the pump", { skip }, async (t) => {
   const thread = await startWithAllRoles(t, NATIVE, { connectionsMax: 2 });
   const idlest = collect(dial(thread, "tcp").socket);
   await until("it is accepted", () => thread.counted(COUNTER_TCP_ACCEPTED) === 1);
@@ -458,7 +461,7 @@ test("a thread that is ended during handovers leaves no descriptor", { skip }, a
   await until("all are closed", () => countSockets() <= before);
 });
 
-test("this Node.js lends its libraries, so the pump has the listeners of all roles", {
+test("this Node.js exports its libraries, so the pump owns the listeners of all roles", {
   skip,
 }, async (t) => {
   await startWithAllRoles(t, NATIVE);

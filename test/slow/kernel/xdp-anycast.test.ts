@@ -90,7 +90,7 @@ test("XDP answers on anycast addresses, by the routes of the machine", { skip },
     assert.equal(await countAtXdp(address, 25), 25);
   };
 
-  await t.test("a route back on another card is counted, and is a trouble", async () => {
+  await t.test("a return route on another card is counted and raises a trouble", async () => {
     assert.equal(await countAtXdp("198.51.100.53", 120), 0);
     assert.equal((await get("status")).xdp.passed.route, 120);
     await until("it is a trouble", async () =>
@@ -98,22 +98,25 @@ test("XDP answers on anycast addresses, by the routes of the machine", { skip },
     );
   });
 
-  await t.test("on lo and by a local route, with a table of their own", async () => {
-    onServer("rule add from 198.51.100.0/24 lookup 7");
-    onServer(`route add default via ${net.client.v4} table 7`);
-    onServer(`route add default via ${net.client.v6}`);
-    for (const address of ["198.51.100.53", "198.51.100.200", "2001:db8:a::53"])
-      await expectXdp(address);
-    assert.equal(await countAtXdp(net.server.v4, 5), 0);
+  await t.test(
+    "XDP answers on addresses of lo and of a local route, with their own routing table",
+    async () => {
+      onServer("rule add from 198.51.100.0/24 lookup 7");
+      onServer(`route add default via ${net.client.v4} table 7`);
+      onServer(`route add default via ${net.client.v6}`);
+      for (const address of ["198.51.100.53", "198.51.100.200", "2001:db8:a::53"])
+        await expectXdp(address);
+      assert.equal(await countAtXdp(net.server.v4, 5), 0);
 
-    await until("the trouble has ended", async () => !/xdp-unused/.test(await troubles()));
-    const { stdout } = await run(process.execPath, [LAUNCHER, "status", "-c", site.configFile], {
-      env: launcherEnv(),
-    });
-    assert.match(stdout, /xdp +answers [1-9][\d.]+ % of recent UDP queries/);
-  });
+      await until("the trouble has ended", async () => !/xdp-unused/.test(await troubles()));
+      const { stdout } = await run(process.execPath, [LAUNCHER, "status", "-c", site.configFile], {
+        env: launcherEnv(),
+      });
+      assert.match(stdout, /xdp +answers [1-9][\d.]+ % of recent UDP queries/);
+    },
+  );
 
-  await t.test("on an address that comes later", async () => {
+  await t.test("XDP answers on an address that is added later", async () => {
     const { answers } = (await get("status")).xdp;
     onServer("address add 198.51.100.54 dev lo");
     await until("XDP answers there", async () => {

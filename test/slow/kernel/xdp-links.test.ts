@@ -66,6 +66,7 @@ function connectClient(t: TestContext, program: XdpProgram): string {
   return client;
 }
 
+/** Checks how a server attaches, keeps and releases the XDP link of an interface. */
 async function followInterface(t: TestContext): Promise<void> {
   const other = loadOtherProgram();
   const client = connectClient(t, other);
@@ -83,20 +84,23 @@ async function followInterface(t: TestContext): Promise<void> {
   const readRefusal = async (place: number): Promise<string | null | undefined> =>
     (await api("/api/v1/status")).body.xdp?.interfaces[place].refusal;
 
-  await t.test("it is not taken while another program is away, but on a reload", async () => {
-    assert.match(await until("it is refused", () => readRefusal(0)), /^another XDP program/);
-    closeSync(otherLink);
+  await t.test(
+    "an interface freed by another XDP program is attached only on a reload",
+    async () => {
+      assert.match(await until("it is refused", () => readRefusal(0)), /^another XDP program/);
+      closeSync(otherLink);
 
-    // The server has looked at all interfaces again when it has attached to this one.
-    ip("link set card mtu 1400");
-    ip("link add later up type veth peer name later-far");
-    await until("the new interface has the program", async () => (await readRefusal(1)) === null);
-    assert.equal(readCard().program, undefined);
+      // The server has looked at all interfaces again when it has attached to this one.
+      ip("link set card mtu 1400");
+      ip("link add later up type veth peer name later-far");
+      await until("the new interface has the program", async () => (await readRefusal(1)) === null);
+      assert.equal(readCard().program, undefined);
 
-    daemon.reload();
-    await until("the first interface has it", async () => (await readRefusal(0)) === null);
-    assert.notEqual(readCard().program, undefined);
-  });
+      daemon.reload();
+      await until("the first interface has it", async () => (await readRefusal(0)) === null);
+      assert.notEqual(readCard().program, undefined);
+    },
+  );
 
   await t.test(
     "the sockets answer for a dead thread, and the next one keeps the link",
@@ -134,18 +138,21 @@ async function followInterface(t: TestContext): Promise<void> {
     assert.deepEqual(listLinks(), links);
   });
 
-  await t.test("the link of a deleted interface is closed, and all are at a stop", async () => {
-    ip("link delete later");
-    await until("one link is left", () => listLinks().length === 1);
+  await t.test(
+    "the link of a deleted interface is closed, and a stop closes all links",
+    async () => {
+      ip("link delete later");
+      await until("one link is left", () => listLinks().length === 1);
 
-    await stop();
-    assert.deepEqual([listLinks(), readCard().program], [[], undefined]);
-  });
+      await stop();
+      assert.deepEqual([listLinks(), readCard().program], [[], undefined]);
+    },
+  );
 }
 
 const skip = xdpReason(addon, reason) || (!isAlone && netnsReason());
 
-test("a server and the interface of its XDP program", { skip }, async (t) => {
+test("a server manages the XDP link of its interface", { skip }, async (t) => {
   if (isAlone) return followInterface(t);
   const { code, text } = await runAlone(t, import.meta.filename, []);
   assert.equal(code, 0, text);

@@ -111,7 +111,7 @@ if (isAlone) {
   ip(6, ["address add 2001:db8::1/64 dev eth0 nodad"]);
 
   for (const family of [4, 6]) {
-    test(`IPv${family}`, () => {
+    test(`IPv${family} next hops match those of ip route get`, () => {
       let routed = 0;
       const property = fc.property(drawCommands(FAMILIES[family]), (commands) => {
         ip(family, ["route flush table all proto 99"]);

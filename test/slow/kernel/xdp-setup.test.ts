@@ -112,7 +112,7 @@ test("init --xdp stops at the firewall, and reports what XDP answers", { skip },
   assert.doesNotMatch(net.ip(net.server, "link", "show", card), /xdp/);
 });
 
-test("xdp on names what is in the way, and works after each remedy", { skip }, async (t) => {
+test("xdp on reports each obstacle, and works after each remedy", { skip }, async (t) => {
   const net = createNet(t);
   const { run, shell, readXdp } = createMachine(t, net);
   const card = net.server.interfaceName;
@@ -213,7 +213,9 @@ const FIREWALLS: Readonly<Record<string, readonly [script: string, ...named: str
 };
 
 for (const [name, [script, ...named]] of Object.entries(FIREWALLS)) {
-  test(`firewall: ${name}`, { skip }, async (t) => {
+  test(`init --xdp lists the firewall rules that XDP would bypass: ${name}`, {
+    skip,
+  }, async (t) => {
     const net = createNet(t);
     const { run, shell } = createMachine(t, net);
     shell(script.replaceAll("CARD", net.server.interfaceName));
@@ -231,7 +233,9 @@ for (const [name, [script, ...named]] of Object.entries(FIREWALLS)) {
   });
 }
 
-test("the card is the one below the address, or that of the default route", { skip }, async (t) => {
+test("the chosen card is the one with the address, or that of the default route", {
+  skip,
+}, async (t) => {
   const net = createNet(t);
   const { site, run, shell, readXdp } = createMachine(t, net);
   shell(`ip link add second up type veth peer name far; ip link add link second name upper up type macvlan

@@ -17,7 +17,7 @@ import { addressLines } from "../../support/memory/large-inputs.ts";
 
 const PROTO = join(import.meta.dirname, "../../../docs/reference/gen/azimuth.proto");
 
-test("large gRPC messages give their turn back, whether they are taken or refused", async (t) => {
+test("large gRPC messages release their turn, whether they are accepted or refused", async (t) => {
   const node = { log: { level: "info" }, apiAccess: { loopbackRole: "operate" } };
   const site = createSite(t, { node, zones: {} });
   const server = await startProcess(site);

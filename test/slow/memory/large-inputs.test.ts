@@ -63,14 +63,19 @@ async function withServer(t: TestContext, work: (server: LimitedServer) => Promi
   assert.equal(changed.status, 200, changed.text);
 }
 
-test("the largest input of each way in is served, or refused with its need", { skip }, (t) =>
-  withServer(t, async (server) => {
-    for (const way of Object.entries({ ...WAYS, ...WAYS_OF_STEERING }))
-      await send(t, server, way, 1);
-  }),
+test(
+  "the largest input of each kind is served, or refused with the memory that it needs",
+  { skip },
+  (t) =>
+    withServer(t, async (server) => {
+      for (const way of Object.entries({ ...WAYS, ...WAYS_OF_STEERING }))
+        await send(t, server, way, 1);
+    }),
 );
 
-test("inputs of drawn sizes, one by one and then all at once", { skip }, async (t) => {
+test("the server survives inputs of random sizes, one by one and then all at once", {
+  skip,
+}, async (t) => {
   for (let round = 0; round < rounds(1, 3); round += 1) {
     await withServer(t, async (server) => {
       const alone = Object.entries(isLong ? { ...WAYS, ...WAYS_OF_STEERING } : WAYS_OF_STEERING);
@@ -94,10 +99,10 @@ test("four new zones that do not fit together wait for each other", { skip }, (t
   }),
 );
 
-test("a small server with 256 MiB", { skip }, async (t) => {
+test("a server with 256 MiB stays usable", { skip }, async (t) => {
   const server = await startLimitedServer(t, 256);
 
-  await t.test("changes records and steering, with a dry run", async () => {
+  await t.test("it changes records and steering, with a dry run", async () => {
     const record = { ttl: 5, data: ["192.0.2.9"] };
     const changed = await server.api("PUT", "/zones/example.org/records/a.example.org/A", record);
     assert.equal(changed.status, 200, changed.text);
@@ -108,12 +113,12 @@ test("a small server with 256 MiB", { skip }, async (t) => {
     }
   });
 
-  await t.test("refuses a zone file that is too large with its finding", async () => {
+  await t.test("it refuses an oversized zone file with a finding", async () => {
     const { refusal } = await WAYS["a zone file with $GENERATE"]!(server, "large.example", 1);
     assert.match(refusal!, /MEMORY_SHORT/);
   });
 
-  await t.test("checks the rights of a token before it expands $GENERATE", async () => {
+  await t.test("it checks the rights of a token before it expands $GENERATE", async () => {
     const send = requesterOf({ daemon: { api: [server.process.url] } }, "acme");
     const body = { text: generateTexts("g$", 40_000) };
     for (const zone of ["example.org", "other.example"]) {
@@ -122,7 +127,7 @@ test("a small server with 256 MiB", { skip }, async (t) => {
     }
   });
 
-  await t.test("takes a refused input when its limit is raised", async () => {
+  await t.test("it accepts a refused input once its limit is raised", async () => {
     const newZone = WAYS["a new zone"]!;
     assert.match((await newZone(server, "large.example", 1)).refusal!, /^413 .*"memory-short"/s);
 

@@ -37,11 +37,11 @@ function makePolicies(first: number, count: number): object[] {
   ]);
 }
 
-test("a server with 384 MiB", { skip }, async (t) => {
+test("a server with 384 MiB limits inputs that would keep using memory", { skip }, async (t) => {
   const server = await startLimitedServer(t, 384);
   const refresh = (zone: string) => server.api("POST", `/zones/${zone}/refresh`);
 
-  await t.test("fetches a whole zone whose differences do not fit", async () => {
+  await t.test("it fetches the whole zone when the differences do not fit", async () => {
     const lines = addressLines(50_000);
     const primary = await addSecondary(server, "large.example", zoneText(1, lines));
     await until(
@@ -56,7 +56,7 @@ test("a server with 384 MiB", { skip }, async (t) => {
     );
   });
 
-  await t.test("takes no members of a catalog that has too many", async () => {
+  await t.test("it accepts no members from a catalog that has too many", async () => {
     const members = Array.from({ length: 100_000 }, (_, i) => `m${i}.zones PTR m${i}.example.`);
     const text = zoneText(1, 'version TXT "2"', members.join("\n"));
     await addSecondary(server, "catalog.example", text, { catalog: true });
@@ -69,17 +69,20 @@ test("a server with 384 MiB", { skip }, async (t) => {
     assert.equal((await server.api("GET", "/zones/m1.example")).status, 404);
   });
 
-  await t.test("refuses policies before their plans fill it, and can still drain", async () => {
-    let reply = { status: 200, text: "" };
-    for (let first = 0; reply.status === 200; first += 100) {
-      assert.ok(first < 10_000, "no batch was refused");
-      reply = await server.api("POST", "/resources", { changes: makePolicies(first, 100) });
-    }
-    assert.match(reply.text, /it needs .*MiB of memory/);
+  await t.test(
+    "it refuses policies before their plans fill its memory, and can still drain",
+    async () => {
+      let reply = { status: 200, text: "" };
+      for (let first = 0; reply.status === 200; first += 100) {
+        assert.ok(first < 10_000, "no batch was refused");
+        reply = await server.api("POST", "/resources", { changes: makePolicies(first, 100) });
+      }
+      assert.match(reply.text, /it needs .*MiB of memory/);
 
-    const drained = runAzimuth(server.site, ["drain", "iad", "-c", server.site.configFile]);
-    assert.equal(await drained.ended, 0, drained.stderr());
-  });
+      const drained = runAzimuth(server.site, ["drain", "iad", "-c", server.site.configFile]);
+      assert.equal(await drained.ended, 0, drained.stderr());
+    },
+  );
 
   assertUnharmed(server.process.stderr(), server.cgroup);
 });

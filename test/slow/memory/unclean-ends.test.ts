@@ -29,7 +29,9 @@ async function killDuring(server: LimitedServer, kind: string, subject: string):
 const awaitTrouble = (server: LimitedServer, kind: string) =>
   until(`there is the trouble ${kind}`, () => server.findTrouble(kind));
 
-test("unclean ends", { skip }, async (t) => {
+test("a server detects an unclean shutdown, and sets aside the work that caused it", {
+  skip,
+}, async (t) => {
   const server = await startLimitedServer(t, 1024);
   const { site, sections } = server;
   const isSlowServed = () => server.isServed("g5-1.slow.example.");
@@ -40,7 +42,7 @@ test("unclean ends", { skip }, async (t) => {
     for (const _ of ["first", "second"]) await killDuring(server, "the build of", apex);
   };
 
-  await t.test("a stop is no unclean end, and a kill is one", async () => {
+  await t.test("a kill counts as an unclean shutdown, and a stop does not", async () => {
     await server.restart("SIGTERM");
     assert.doesNotMatch(server.process.stderr(), /did not stop cleanly/);
 
@@ -49,7 +51,7 @@ test("unclean ends", { skip }, async (t) => {
     assert.equal(await server.findTrouble("set-aside"), null);
   });
 
-  await t.test("a build that ran at two kills is named and set aside", async () => {
+  await t.test("a build that was running during two kills is reported and set aside", async () => {
     await setBuildAside("slow.example.");
 
     assert.deepEqual(await awaitTrouble(server, "set-aside"), ["the build of slow.example."]);
@@ -61,17 +63,20 @@ test("unclean ends", { skip }, async (t) => {
     assert.equal(await isSlowServed(), false);
   });
 
-  await t.test("it stays so after a restart, and other changes are served", async () => {
-    await server.restart("SIGTERM");
-    await awaitTrouble(server, "set-aside");
+  await t.test(
+    "the build stays set aside after a restart, and other changes are served",
+    async () => {
+      await server.restart("SIGTERM");
+      await awaitTrouble(server, "set-aside");
 
-    const record = { ttl: 5, data: ["192.0.2.9"] };
-    const changed = await server.api("PUT", "/zones/example.org/records/a.example.org/A", record);
-    assert.equal(changed.status, 200, changed.text);
-    assert.equal(await isSlowServed(), false);
-  });
+      const record = { ttl: 5, data: ["192.0.2.9"] };
+      const changed = await server.api("PUT", "/zones/example.org/records/a.example.org/A", record);
+      assert.equal(changed.status, 200, changed.text);
+      assert.equal(await isSlowServed(), false);
+    },
+  );
 
-  await t.test("a reload tries it again", async () => {
+  await t.test("a reload retries the build", async () => {
     const reloaded = await server.reload();
     assert.equal(reloaded.status, 200, reloaded.text);
     assert.equal(await isSlowServed(), true);

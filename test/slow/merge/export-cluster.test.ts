@@ -37,7 +37,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
   });
 
   longTest(
-    "a change that was copied by hand outlasts the rollback, and the review says so",
+    "a change that was copied by hand survives the rollback, and the review reports that",
     async (t) => {
       const { run, step, editConfig } = await createWorld(t);
       await step(["endpoint remove web/b", `endpoint set web/a v4=${ip(3)}`], { www: "3" });
@@ -71,7 +71,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     },
   );
 
-  longTest("they outlast a rollout that is withdrawn, and one that is promoted", async (t) => {
+  longTest("changes after an export survive a withdrawn rollout and a promoted one", async (t) => {
     const { step } = await changeAroundExport(t);
     const staged = `${apply("out")} --staged --stages 50`;
     await step([staged, "rollout abort"]);
@@ -79,7 +79,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step([rollback(1)]);
   });
 
-  test("edits of an export count", async (t) => {
+  test("edits of exported files take effect", async (t) => {
     const { run, serve, editZone, editConfig } = await changeAroundExport(t);
     editZone("out/zone", { same: 50, hand: 51, spare: 0, changed: 52, deleted: 53 });
     editZone(`out/${SHOP}`, { a: 54, c: 0 });
@@ -93,14 +93,22 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     assert.match(said, /warning: spare\.example\.org\.: the zone is no longer served/);
     assert.match(said, /cdn\.example\.org\.?: all clients get no/);
     assert.match(said, /c\.shop\.example\.org\.: no records are left/);
-    await t.test("before the apply", () => serve({ same: "50", hand: "51", www: "4" }));
-    await t.test("if they remove a record", () => serve({ spare: "", "c.shop": "" }));
-    await t.test("if they remove a name or a zone", () => serve({ cdn: "", "a.spare": "" }));
-    await t.test("if the API has changed that endpoint since", () => serve({ img: "55" }));
-    await t.test("if the API has changed that record since", () =>
+    await t.test("edits made before the apply are served", () =>
+      serve({ same: "50", hand: "51", www: "4" }),
+    );
+    await t.test("an edit that removes a record takes effect", () =>
+      serve({ spare: "", "c.shop": "" }),
+    );
+    await t.test("an edit that removes a name or a zone takes effect", () =>
+      serve({ cdn: "", "a.spare": "" }),
+    );
+    await t.test("an edit takes effect if the API has changed that endpoint since", () =>
+      serve({ img: "55" }),
+    );
+    await t.test("an edit takes effect if the API has changed that record since", () =>
       serve({ changed: "52", deleted: "53", "a.shop": "54" }),
     );
-    await t.test("after the apply", async () => {
+    await t.test("edits made after the apply are served", async () => {
       editZone("out/zone", { changed: 60, deleted: 61, old: 62, file: 63, same: 0 });
       editZone(`out/${SHOP}`, { a: 64, b: 65 });
       editConfig("out", { "pools img endpoints a v4": ip(66), "pools web endpoints a v4": ip(67) });
@@ -141,7 +149,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step([rollback(1), rollback(2)]);
   });
 
-  test("changes between an export and its edit outlast the way back and forward", async (t) => {
+  test("changes between an export and its edit survive rolling back and forward", async (t) => {
     const { run, step, site, editZone, editConfig } = await createWorld(t, { isAlone: !isLong });
     await run(set("ttl", 10), set("both", 10), set("old", 10), ...addSteered("img", 20));
     await run("export twin", `endpoint add web/c pop=ams v4=${ip(5)}`, "export out");
@@ -207,7 +215,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     await step([rollback(2)], { "a.shop": "" });
   });
 
-  test("files that have lost their export line cost no later setting", async (t) => {
+  test("files that have lost their export line do not discard a later setting", async (t) => {
     const { run, site } = await createWorld(t, { isAlone: !isLong });
     const allow = (last: number) => `zone set shop.example.org --allow-transfer ${ip(last)}`;
     await run(addZone("shop"), allow(1), "export out", apply("out"), allow(2), "export bare");
@@ -219,7 +227,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     }
   });
 
-  test("a change during a withdrawn rollout is named when the same files come again", async (t) => {
+  test("a change during a withdrawn rollout is reported when the same files are applied again", async (t) => {
     const { run, editConfig } = await createWorld(t, { isAlone: !isLong });
     await run("export out");
     editConfig("out", { "pools web endpoints a v4": ip(7) });
@@ -228,7 +236,7 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     assert.match(review, /endpoint web\/a, set by API/);
   });
 
-  longTest("edits of a second export bring back what the API has ended", async (t) => {
+  longTest("edits of a second export restore items that the API has removed", async (t) => {
     const { run, serve, site, editZone, editConfig } = await changeAroundExport(t);
     await run(apply("out"), "export again");
     editZone("again/zone", { deleted: 11, changed: 10 });
@@ -245,9 +253,11 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
       "zones gone.example.org": { file: "gone" },
     });
     await run(apply("again"));
-    await t.test("records", () => serve({ deleted: "11", changed: "10", "b.shop": "31" }));
-    await t.test("resources", () => serve({ www: "3", video: "21" }));
-    await t.test("a zone", () => serve({ "a.gone": "40" }));
+    await t.test("records are restored", () =>
+      serve({ deleted: "11", changed: "10", "b.shop": "31" }),
+    );
+    await t.test("resources are restored", () => serve({ www: "3", video: "21" }));
+    await t.test("a zone is restored", () => serve({ "a.gone": "40" }));
   });
 
   longTest("a deleted pool stays deleted between exports with other endpoints", async (t) => {
@@ -261,18 +271,21 @@ suite("exports in a cluster", { concurrency: 4 }, () => {
     }
   });
 
-  longTest("the review names a chain of ALIAS records whose last target ends", async (t) => {
-    const { run, step, editZone } = await createWorld(t);
-    await run(addZone("shop"), "record set example.org near ALIAS old.example.org.");
-    await run("record set shop.example.org mid ALIAS near.example.org.");
-    await step(["record set example.org far ALIAS mid.shop.example.org."], { far: "9" });
-    await run("export out");
-    editZone("out/zone", { old: 0 });
-    for (const line of [remove("old"), apply("out")]) {
-      const text = await run(`${line} --dry-run`);
-      for (const name of ["near", "mid.shop", "far"])
-        assert.match(text, new RegExp(`${name}\\.example\\.org\\.?: all clients get no address`));
-    }
-    await step([apply("out")], { near: "", "mid.shop": "", far: "" });
-  });
+  longTest(
+    "the review reports a chain of ALIAS records whose last target is removed",
+    async (t) => {
+      const { run, step, editZone } = await createWorld(t);
+      await run(addZone("shop"), "record set example.org near ALIAS old.example.org.");
+      await run("record set shop.example.org mid ALIAS near.example.org.");
+      await step(["record set example.org far ALIAS mid.shop.example.org."], { far: "9" });
+      await run("export out");
+      editZone("out/zone", { old: 0 });
+      for (const line of [remove("old"), apply("out")]) {
+        const text = await run(`${line} --dry-run`);
+        for (const name of ["near", "mid.shop", "far"])
+          assert.match(text, new RegExp(`${name}\\.example\\.org\\.?: all clients get no address`));
+      }
+      await step([apply("out")], { near: "", "mid.shop": "", far: "" });
+    },
+  );
 });

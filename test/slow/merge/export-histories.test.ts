@@ -84,7 +84,7 @@ async function stateOf(server) {
 }
 
 for (const seed of SEEDS) {
-  test(`a random history of changes, exports and rollbacks: ${seed}`, async (t) => {
+  test(`exports and rollbacks in a random history change no answer: ${seed}`, async (t) => {
     const site = createSite(t, {});
     site.write("azimuth.yaml", readFileSync(site.configFile, "utf8") + SECTIONS);
     site.write("org.zone", zoneText(1, "r 60 A 192.0.2.2"));
@@ -132,7 +132,7 @@ for (const seed of SEEDS) {
   });
 }
 
-test("the export of another server takes nothing from this one", async (t) => {
+test("the export of another server removes nothing from this one", async (t) => {
   const [ours, theirs] = [createSite(t, {}), createSite(t, {})];
   const servers = [];
   for (const [site, labels] of [
@@ -155,7 +155,7 @@ test("the export of another server takes nothing from this one", async (t) => {
     assert.deepEqual(await ask(servers[0].v4, name), ["192.0.2.9"]);
 });
 
-test("the configuration of another server's export ends no zone and no endpoint", async (t) => {
+test("the configuration of another server's export removes no zone and no endpoint", async (t) => {
   const site = createSite(t, {});
   const text = readFileSync(site.configFile, "utf8") + SECTIONS;
   site.write("azimuth.yaml", text);

@@ -48,6 +48,7 @@ async function openCluster(t: TestContext, etcd?: string) {
   };
 }
 
+/** Checks which changes to exported zones are allowed while some servers run 0.3.0. */
 async function mixVersions(t: TestContext, etcd?: string): Promise<void> {
   const { cluster, site, run, restart, refuses, patch, serve } = await openCluster(t, etcd);
   const review = (line: string) => run(`${line} --dry-run`);
@@ -63,13 +64,16 @@ async function mixVersions(t: TestContext, etcd?: string): Promise<void> {
     for (const line of [REMOVE, addZone("gone")]) await refuses(line, "a, edge");
     assert.match((await patch({ settings: { strict: true } })).text, /upgrade a, edge/);
   });
-  await t.test("its records and attributes, and other zones, can be changed", async () => {
-    await untilPasses("changes are taken", () => run(set("www", 10, shop)));
-    await serve(ALL, { "www.shop": ip(10) });
-    const reply = await patch({ attributes: { account: "sales" } });
-    assert.equal(reply.status, 200, reply.text);
-    for (const line of [addZone("other"), "zone remove other.example.org"]) await run(line);
-  });
+  await t.test(
+    "the records and attributes of an exported zone, and other zones, can be changed",
+    async () => {
+      await untilPasses("changes are taken", () => run(set("www", 10, shop)));
+      await serve(ALL, { "www.shop": ip(10) });
+      const reply = await patch({ attributes: { account: "sales" } });
+      assert.equal(reply.status, 200, reply.text);
+      for (const line of [addZone("other"), "zone remove other.example.org"]) await run(line);
+    },
+  );
   await t.test("only the reviews of rollbacks and new exports warn", async () => {
     await run("export again");
     assert.match(await review(apply("again")), WARNING);
@@ -94,8 +98,12 @@ async function mixVersions(t: TestContext, etcd?: string): Promise<void> {
   });
 }
 
-test("a cluster with servers of 0.3.0", { skip }, (t) => mixVersions(t));
+test("changes to exported zones are limited while a cluster has servers of 0.3.0", { skip }, (t) =>
+  mixVersions(t),
+);
 
-longTest("the same with etcd", { skip: skip || skipEtcd }, async (t) =>
-  mixVersions(t, (await startEtcd(t)).url),
+longTest(
+  "changes to exported zones are limited while a cluster with etcd has servers of 0.3.0",
+  { skip: skip || skipEtcd },
+  async (t) => mixVersions(t, (await startEtcd(t)).url),
 );

@@ -174,9 +174,14 @@ async function rollBackAfterUpgrade(
 }
 
 suite("changes by API outlast the rollback of an export", { skip }, () => {
-  test("that 0.3.0 has applied", (t) => rollBackAfterUpgrade(t, ["a", "b"]));
-  longTest("that 0.3.0 has written and applied", (t) => rollBackAfterUpgrade(t, NAMES));
-  longTest("that was edited before the upgrade", (t) => rollBackAfterUpgrade(t, NAMES, true));
+  test("an export that 0.3.0 has applied can be rolled back", (t) =>
+    rollBackAfterUpgrade(t, ["a", "b"]));
+  longTest("an export that 0.3.0 has written and applied can be rolled back", (t) =>
+    rollBackAfterUpgrade(t, NAMES),
+  );
+  longTest("an export that was edited before the upgrade can be rolled back", (t) =>
+    rollBackAfterUpgrade(t, NAMES, true),
+  );
 });
 
 longTest(
@@ -316,8 +321,11 @@ async function downgradeInBetween(t: TestContext, etcd?: string): Promise<void> 
 }
 
 suite("a rollback warns if 0.3.0 has run in between, and only then", { skip }, () => {
-  test("with Raft", (t) => downgradeInBetween(t));
-  longTest("with etcd", { skip: skipEtcd }, async (t) =>
-    downgradeInBetween(t, (await startEtcd(t)).url),
+  test("with Raft, a rollback warns of changes that a downgrade to 0.3.0 may have dropped", (t) =>
+    downgradeInBetween(t));
+  longTest(
+    "with etcd, a rollback warns of changes that a downgrade to 0.3.0 may have dropped",
+    { skip: skipEtcd },
+    async (t) => downgradeInBetween(t, (await startEtcd(t)).url),
   );
 });

@@ -25,6 +25,7 @@ const COMMIT = "git add --all && git commit --quiet --message edit";
 
 const skip = netnsReason() || (findDaemon("dig") === null && "needs dig");
 
+/** Starts a server, and a CI machine with a git repository, a token and the certificate. */
 async function createWorld(t: TestContext) {
   const star = createStar(t, ["ns1", "ci"]);
   const server = await createNewcomer(t, "ns1", star.inside("ns1", []));
@@ -82,18 +83,21 @@ test("the workflow of the manual runs on another machine", { skip }, async (t) =
   const { server, home, onServer, inCi, read, append, replace, dig, exportAgain } =
     await createWorld(t);
 
-  await t.test("the export has nothing of the server, and is the same a second time", async () => {
-    await inCi(EXPORT);
-    assert.equal(await inCi("git ls-files"), `azimuth.yaml\n${ZONE}\n`);
-    assert.doesNotMatch(read("azimuth.yaml"), /^node:|identity|state/m);
+  await t.test(
+    "the export has no server-specific parts, and is the same a second time",
+    async () => {
+      await inCi(EXPORT);
+      assert.equal(await inCi("git ls-files"), `azimuth.yaml\n${ZONE}\n`);
+      assert.doesNotMatch(read("azimuth.yaml"), /^node:|identity|state/m);
 
-    // A token is a change of the store that no export has.
-    home.write(
-      "shop.token",
-      await onServer("azimuth token add shop --role operate --zones example.org 2>/dev/null"),
-    );
-    assert.equal(await exportAgain(), "");
-  });
+      // A token is a change of the store that no export has.
+      home.write(
+        "shop.token",
+        await onServer("azimuth token add shop --role operate --zones example.org 2>/dev/null"),
+      );
+      assert.equal(await exportAgain(), "");
+    },
+  );
 
   await t.test("the token of one zone cannot export", async () => {
     const refusal = await inCi("azimuth export ../other --token-file ../shop.token", 1);

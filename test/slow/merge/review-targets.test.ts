@@ -103,7 +103,7 @@ async function run(site, words: string): Promise<string> {
 
 const FIRST = { www: BOTH, own: { t: "four", "*.w": BOTH }, pub: { t: "both", "*.w": "four" } };
 
-test("edited files", async (t) => {
+test("the review of edited files lists exactly the address families that are lost", async (t) => {
   const site = createSite(t, {});
   const write = (world) => site.configure({ node: { watch: false }, ...writeZones(site, world) });
   write(FIRST);
@@ -115,14 +115,17 @@ test("edited files", async (t) => {
     });
   }
 
-  await t.test("the zone of the old target goes in the same reload", async () => {
-    write({ ...FIRST, www: { CNAME: "t.pub.example." } });
-    await run(site, "reload");
-    const all = writeZones(site, { ...FIRST, www: FOUR });
-    delete all.zones["pub.example"];
-    site.configure({ node: { watch: false }, ...all });
-    assert.ok(await compare(server.v4, "removed", () => run(site, "reload")));
-  });
+  await t.test(
+    "a loss is reported when the old target's zone is removed in the same reload",
+    async () => {
+      write({ ...FIRST, www: { CNAME: "t.pub.example." } });
+      await run(site, "reload");
+      const all = writeZones(site, { ...FIRST, www: FOUR });
+      delete all.zones["pub.example"];
+      site.configure({ node: { watch: false }, ...all });
+      assert.ok(await compare(server.v4, "removed", () => run(site, "reload")));
+    },
+  );
 
   await t.test("a merge with the API loads no later edit", async () => {
     await run(site, "record set own.example api TXT x");
@@ -134,7 +137,7 @@ test("edited files", async (t) => {
   });
 });
 
-test("revisions", async (t) => {
+test("the review of a revision lists exactly the address families that are lost", async (t) => {
   const site = createSite(t, {});
   const cluster = await createCluster({ folder: site.path("servers"), names: ["ns1"] });
   site.atEnd(cluster.endAll);
@@ -149,7 +152,7 @@ test("revisions", async (t) => {
   for (const world of worlds(30)) await compare(at, world, () => apply(world));
 });
 
-test("the API, with requireForce", async (t) => {
+test("with requireForce, the API reviews changes of targets", async (t) => {
   const site = createSite(t, {});
   const apiAccess = { tokens: tokensOf({ own: [{ zones: ["own.example"] }] }) };
   site.configure({
@@ -167,7 +170,7 @@ test("the API, with requireForce", async (t) => {
     })),
   });
 
-  await t.test("only who may read the target learns of its policy", async () => {
+  await t.test("only a caller that may read the target learns of its policy", async () => {
     const [dry, body] = [`${path}?dryRun=true`, bodyOf({ CNAME: "split.pub.example." })];
     const replies = [
       await server.api(dry, "POST", body),
@@ -206,7 +209,7 @@ test("the API, with requireForce", async (t) => {
       assert.doesNotMatch(await run(site, `steer add ${name}.own.example policy=both`), /warning/);
   });
 
-  await t.test("it refuses the losses, and nothing else", async () => {
+  await t.test("the API refuses exactly the changes that lose addresses", async () => {
     for (const { www } of worlds(150)) {
       if (typeof www === "string") {
         const words = `steer add ${NAME} policy=${www} --replace --force`;

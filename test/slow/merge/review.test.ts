@@ -234,7 +234,7 @@ function open(t) {
 const names = (text: string, finding: string, way: string) =>
   assert.ok(text.includes(finding), `${way} does not say "${finding}", but: ${text}`);
 
-test("one server: commands, UPDATE, the API of PowerDNS, edited files and restore", async (t) => {
+test("on one server, commands, UPDATE, the PowerDNS API, file edits and restore get equal findings", async (t) => {
   const { site, write, run } = open(t);
   const at = { host: "127.0.0.1", port: await freePort() };
   const node = {
@@ -297,7 +297,7 @@ test("one server: commands, UPDATE, the API of PowerDNS, edited files and restor
   ]);
 });
 
-test("a cluster: apply, rollout, REST, rollback, joining, and the way back from the first revision", async (t) => {
+test("in a cluster, apply, rollout, REST, rollback and joining get equal findings", async (t) => {
   const { site, write, run } = open(t);
   const folder = site.path("servers");
   const { address } = await startAliasResolver(t, {});
@@ -388,7 +388,7 @@ test("a cluster: apply, rollout, REST, rollback, joining, and the way back from 
   await on("apply azimuth.yaml --yes --force", 0, "ns2");
 });
 
-test("signing: a rollback that ends it, and new zones that validators would reject", async (t) => {
+test("the review reports a rollback that ends signing, and new zones that validators would reject", async (t) => {
   const { site, run } = open(t);
   const more = () => ["requireForce: true", "signing: { secretFile: ../secret }"];
   const cluster = await createCluster({ folder: site.path("servers"), names: ["ns1"], more });

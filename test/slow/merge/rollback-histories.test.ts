@@ -126,7 +126,7 @@ const configIn = (site, folder) =>
   parseDocument(readFileSync(site.path(`${folder}/azimuth.yaml`), "utf8"));
 
 for (const seed of SEEDS) {
-  test(`rollbacks between edited exports, seed ${seed}`, async (t) => {
+  test(`rollbacks between edited exports revert only the file edits, seed ${seed}`, async (t) => {
     const prng = createPrng(seed);
     const pick = (list) => list[nextRandom(prng) % list.length];
     const { site, run, read, revision } = await startWorld(t);

@@ -80,7 +80,7 @@ const PLACES = {
   maps: { world: { default: "EU" } },
 };
 
-test("0.2.0 and back", { skip }, async (t) => {
+test("an upgrade from 0.2.0 and a rollback lose nothing, or are refused", { skip }, async (t) => {
   const { port } = await startWeb(t);
   const endpoint = (v4: string) => ({ pop: "fra", v4, probeAddress: "127.0.0.1" });
   const sections = {
@@ -179,7 +179,7 @@ test("0.2.0 and back", { skip }, async (t) => {
   assert.ok(Number((await ask(at, "a.test", "SOA"))[0]!.split(" ")[2]) >= 12);
 });
 
-test("0.3.0 and back", { skip }, async (t) => {
+test("an upgrade from 0.3.0 and a rollback lose nothing, or are refused", { skip }, async (t) => {
   const web = await startWeb(t);
   const resolver = await startAliasResolver(t, { "edge.cdn.test.": ["127.0.0.1"] });
   const site = createSite(t, {

@@ -44,7 +44,7 @@ function killAtEnd(t: TestContext, state: string): () => void {
   return () => void pids.add(Number.parseInt(readFileSync(join(state, "azimuth.pid"), "utf8"), 10));
 }
 
-test("a live upgrade under updates loses none", { skip: lacksCommit(RELEASE) }, async (t) => {
+test("a live upgrade loses no concurrent update", { skip: lacksCommit(RELEASE) }, async (t) => {
   const port = await freePort();
   const site = dynamicSite(t, ["a"], { listen: [`127.0.0.1:${port}`] });
   site.write("a.zone", FILE);
@@ -89,7 +89,7 @@ for (const [kind, spoil, repair] of [
   ["read-only", "mount -o remount,ro state", "mount -o remount,rw state"],
   ["full", "(cat /dev/zero >state/ballast; true)", "rm state/ballast"],
 ] as const) {
-  test(`on a ${kind} disk a journal is served, and taken later`, {
+  test(`on a ${kind} disk a journal is served, and moved into the store later`, {
     skip: cannotMount,
   }, async (t) => {
     const site = dynamicSite(t, ["a"], { log: { level: "info" } });
@@ -122,7 +122,7 @@ for (const [kind, spoil, repair] of [
 }
 
 longTest(
-  "a cluster with different journals",
+  "a cluster whose servers have different journals is upgraded",
   { skip: skipTls || lacksCommit(RELEASE) },
   async (t) => {
     const { cluster, site, zone, api, verb, step } = await openUpdateCluster(t, ["a", "b"]);

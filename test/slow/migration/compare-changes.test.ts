@@ -156,7 +156,9 @@ async function runCompare(port: number, { site, v4 }: Azimuth, ...more: string[]
 }
 
 for (const server of OLD_SERVERS) {
-  test(`changes to the steering of ${server.name}`, { skip: server.skip }, async (t) => {
+  test(`compare finds changes to the steering of ${server.name}`, {
+    skip: server.skip,
+  }, async (t) => {
     const changes = CHANGES.filter((change) => change.server === server);
     const names = [...UNCHANGED, ...changes];
     const [oldSite, port] = [createSite(t, {}), await freePort()];
@@ -216,7 +218,7 @@ const BLIND = [
 for (const [name, daemon, change, reason] of BLIND) {
   // Without views, BIND looks the same from here.
   const skip = (name === "BIND" && skipUnlessLong) || (!findDaemon(daemon) && `no ${name} here`);
-  test(`${name} passes, but is not called equal`, { skip }, async (t) => {
+  test(`${name} passes, but is not reported as equal`, { skip }, async (t) => {
     const [oldSite, port] = [createSite(t, {}), await freePort()];
     const zone = { apex: "example.org.", text: zoneText(1, `www A ${FIRST}`), owners: [] };
     oldSite.write("example.org.zone", zone.text);

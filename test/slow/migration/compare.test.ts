@@ -43,6 +43,7 @@ const USUAL = {
   office: "",
 };
 
+/** Starts a server with several kinds of steering, which `changes` can vary for a comparison. */
 async function start(t: TestContext, changes: Partial<typeof USUAL> = {}) {
   const { records, european, weight, first, serial, allowTransfer, client, more, office } = {
     ...USUAL,
@@ -143,7 +144,7 @@ test("compare", async (t) => {
     return { code, err, report, found: [...new Set(found)].sort() };
   };
 
-  await t.test("a server that draws its answers is equivalent to itself", async () => {
+  await t.test("a server with random answers is equivalent to itself", async () => {
     const { code, err, report, found } = await compare(old, old);
     assert.deepEqual([code, found], [0, []]);
     assert.deepEqual(report.zones.compared, ["example.org."]);
@@ -220,7 +221,7 @@ test("compare", async (t) => {
   });
 
   await t.test(
-    "a swapped or pinned country is found behind shares, and the order of hints is none",
+    "a swapped or pinned country is found behind shares, and the order of hints is ignored",
     async (t) => {
       const hints = (list: string) => [...RECORDS, `svc HTTPS 1 . ipv4hint=${list}`];
       const from = await start(t, {
@@ -252,7 +253,7 @@ test("compare", async (t) => {
     assert.deepEqual([code, subnets], [1, ["13.77.201.0/24"]]);
   });
 
-  await t.test("spot checks are not called equal, and pass", async (t) => {
+  await t.test("spot checks pass, but are not reported as equal", async (t) => {
     assert.deepEqual(await judgeOne([old, old], "mail", { thoroughMax: 0 }), ["places 100"]);
     assert.deepEqual(await judgeOne([old, old], "mail", { thoroughMax: 1 }), []);
 
@@ -272,7 +273,7 @@ test("compare", async (t) => {
     assert.equal(limits[0], "Nothing was compared in 1 zone (example.org.).");
   });
 
-  await t.test("what cannot be seen is not called equal", async (t) => {
+  await t.test("steering that cannot be observed is not reported as equal", async (t) => {
     const blind = await start(t, { client: "resolver", allowTransfer: [] });
     const { code, report, found } = await compare(blind, blind);
     assert.deepEqual([code, found], [2, ["subnets geo.example.org. A"]]);

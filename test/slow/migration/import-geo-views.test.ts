@@ -64,6 +64,9 @@ async function startBind(site: Site, statements: string) {
   return child;
 }
 
+/**
+ * Starts BIND with geographic views and its import, and compares their answers for many clients.
+ */
 async function compareWithServer(t: TestContext): Promise<void> {
   const site = createSite(t, { zones: {} });
   writeDatabase(site);
@@ -184,11 +187,11 @@ async function compareContradiction(t: TestContext): Promise<void> {
 
 if (isAlone) {
   test("geographic views answer as in BIND", compareWithServer);
-  test("drawn lists choose the view that BIND chooses", compareDrawnLists);
+  test("random match lists choose the same view as BIND", compareDrawnLists);
   test("a list that BIND does not decide by its first match is reported", compareContradiction);
 } else {
   const skip = netnsReason() || (findDaemon("named") === null && "no BIND here");
-  test("the views of a real BIND", { skip }, async (t) => {
+  test("imported views match those of a real BIND", { skip }, async (t) => {
     const { code, text } = await runAlone(t, import.meta.filename, SOURCES);
     assert.equal(code, 0, text);
   });

@@ -116,7 +116,9 @@ sets.example.org:
 
 const hasGeoip = findDaemon("knotd") !== null && globSync("/usr/lib/*/knot/*/geoip.so").length > 0;
 
-test("Knot with mod-geoip", { skip: !hasGeoip && "no Knot with mod-geoip here" }, async (t) => {
+test("Knot with mod-geoip and its import are equivalent", {
+  skip: !hasGeoip && "no Knot with mod-geoip here",
+}, async (t) => {
   const site = createSite(t, { zones: {} });
   const port = await freePort();
   site.write("knot/city.mmdb", DATABASE);
@@ -222,12 +224,12 @@ plugins => { ${GDNSD_PLUGINS} }`,
   for (const serial of await Promise.all(serials)) assert.match(String(serial), / 740264769 /);
   await assertEquivalent(site, v4, port);
 
-  await t.test("with one backend stopped", async () => {
+  await t.test("they stay equivalent with one backend stopped", async () => {
     backends[0]!.close();
     await bothGive("pair", "127.0.0.3");
     await assertEquivalent(site, v4, port);
   });
-  await t.test("with two", async () => {
+  await t.test("they stay equivalent with two backends stopped", async () => {
     backends[1]!.close();
     await bothGive("chain", "192.0.2.9");
     await assertEquivalent(site, v4, port);

@@ -112,7 +112,9 @@ const clients: Readonly<Record<string, (world: World) => Promise<string>>> = {
   },
 };
 
-test("certificates by the PowerDNS API", { skip: needs("pebble") || skipTls }, async (t) => {
+test("ACME clients get certificates through the PowerDNS API", {
+  skip: needs("pebble") || skipTls,
+}, async (t) => {
   const site = createSite(t, {});
   const { api, server } = await startCluster(t);
   const dns = `${server.host}:${server.port}`;

@@ -156,15 +156,18 @@ test("PowerDNS and its import are equivalent, whatever fails", { skip }, async (
     assert.equal(code, 0, out + err);
   };
 
-  await t.test("with all backends up", compare);
-  await t.test("its API gives the same steering, although it has no keys", async () => {
-    site.write("key", "key\n");
-    const byApi = await runVerb(site, "import", "powerdns", url, "--key-file=key", "--zones=api");
-    assert.match(byApi.err, /no TSIG keys are imported.*Zones: 2 exact, 0 not exact, 0 lost/s);
-    const steered = (zones: Record<string, { steer: object }>) =>
-      Object.values(zones).flatMap(({ steer }) => Object.keys(steer));
-    assert.deepEqual(steered(parse(byApi.out).zones).sort(), steered(sections.zones).sort());
-  });
+  await t.test("they are equivalent with all backends up", compare);
+  await t.test(
+    "an import from the PowerDNS API gives the same steering, although it has no keys",
+    async () => {
+      site.write("key", "key\n");
+      const byApi = await runVerb(site, "import", "powerdns", url, "--key-file=key", "--zones=api");
+      assert.match(byApi.err, /no TSIG keys are imported.*Zones: 2 exact, 0 not exact, 0 lost/s);
+      const steered = (zones: Record<string, { steer: object }>) =>
+        Object.values(zones).flatMap(({ steer }) => Object.keys(steer));
+      assert.deepEqual(steered(parse(byApi.out).zones).sort(), steered(sections.zones).sort());
+    },
+  );
   await t.test("an import into a server reports its scripts and geoip zones as lost", async (t) => {
     const empty = createSite(t, { zones: {} });
     await startTestDaemon(empty);
@@ -180,6 +183,6 @@ test("PowerDNS and its import are equivalent, whatever fails", { skip }, async (
   });
   for (const stopped of [[EU, US], ...(isLong ? [[EU2, SPARE]] : [])]) {
     for (const address of stopped) backends.get(address)!.close().closeAllConnections();
-    await t.test(`without ${stopped.join(" and ")} too`, compare);
+    await t.test(`they stay equivalent with ${stopped.join(" and ")} stopped too`, compare);
   }
 });

@@ -95,7 +95,7 @@ test("records with subnets share a map", async (t) => {
   const server = await startQuiet(site);
   const count = process.env["LONG"] ? 2000 : 80;
 
-  await t.test(`${count} records with a subnet each`, async () => {
+  await t.test(`${count} records with a subnet each share few maps`, async () => {
     await send(server.url, numberedRecords(count));
     assert.equal((await listMaps(server.url)).length, count === 80 ? 1 : 3);
     await assertNumbered(server.v4, count);
@@ -152,25 +152,28 @@ test("records with subnets share a map", async (t) => {
     assert.equal(await answer(server.v4, "r0", "8.0.0.128/25"), OWN);
   });
 
-  await t.test("a restart answers the same, and the maps go with their last records", async () => {
-    await server.stop();
-    const again = await startQuiet(site);
-    assert.equal(await answer(again.v4, "wide", "8.200.0.0/24"), OWN);
-    assert.equal(await answer(again.v4, "r0", "9.0.0.0/24"), EUROPE);
+  await t.test(
+    "answers are the same after a restart, and maps are deleted with their last records",
+    async () => {
+      await server.stop();
+      const again = await startQuiet(site);
+      assert.equal(await answer(again.v4, "wide", "8.200.0.0/24"), OWN);
+      assert.equal(await answer(again.v4, "r0", "9.0.0.0/24"), EUROPE);
 
-    const names = [...numberedRecords(count).map(({ name }) => name)];
-    await untilPasses("it takes changes", () =>
-      send(
+      const names = [...numberedRecords(count).map(({ name }) => name)];
+      await untilPasses("it takes changes", () =>
+        send(
+          again.url,
+          names.map((name) => remove(name, "LUA")),
+        ),
+      );
+      await send(
         again.url,
-        names.map((name) => remove(name, "LUA")),
-      ),
-    );
-    await send(
-      again.url,
-      ["wide", "in", "office"].map((name) => remove(`${name}.example.org.`, "LUA")),
-    );
-    assert.deepEqual(await listMaps(again.url), []);
-  });
+        ["wide", "in", "office"].map((name) => remove(`${name}.example.org.`, "LUA")),
+      );
+      assert.deepEqual(await listMaps(again.url), []);
+    },
+  );
 });
 
 /** `start` has the first three octets of a /24. */
@@ -208,7 +211,7 @@ async function startRelease(site: Site) {
   return { v4: udp[0] as BoundAddress, url: api[0] as string, stop };
 }
 
-test("rows go from 0.5.0 to this release and back", {
+test("stored rows survive an upgrade from 0.5.0 and a downgrade", {
   skip: lacksCommit(RELEASE_0_5),
 }, async (t) => {
   const site = createZoneSite(t);

@@ -53,7 +53,7 @@ test("the same requests give the same statuses and records", { skip }, async (t)
   }
 });
 
-test("an import serves what PowerDNS serves, and names the rest", { skip }, async (t) => {
+test("an import serves what PowerDNS serves, and reports the rest", { skip }, async (t) => {
   const site = createSite(t, {});
   const theirs = await startPowerDns(site, {
     "dnssec-key-cache-ttl": "0",
@@ -126,9 +126,12 @@ test("an import serves what PowerDNS serves, and names the rest", { skip }, asyn
   );
   const kindOf = async (name: string) => (await ours(`GET /zones/${name}`)).body.kind;
   assert.deepEqual([await kindOf("out.test."), await kindOf("in.test.")], ["Producer", "Consumer"]);
-  await t.test("an import into a server leaves the clients in control", (t) => copyInto(t, theirs));
+  await t.test("zones imported into a server can still be managed by PowerDNS clients", (t) =>
+    copyInto(t, theirs),
+  );
 });
 
+/** Imports a running PowerDNS into a server, and checks the copy and repeated imports. */
 async function copyInto(t: TestContext, theirs: Awaited<ReturnType<typeof startPowerDns>>) {
   const site = createSite(t, { zones: {}, signing: { "from-powerdns": { imported: true } } });
   const ZONE = "/zones/a.test.";

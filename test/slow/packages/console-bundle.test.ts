@@ -31,7 +31,7 @@ function runNode(cwd: string, ...args: readonly string[]): string {
 
 const readBundle = (folder: string): string => readFileSync(join(folder, BUNDLE), "utf8");
 
-test("an install builds the same bundle anywhere, also where Node reads no types", async (t) => {
+test("an install builds the same bundle anywhere, also on a Node without type stripping", async (t) => {
   const folder = copyCheckout(t);
   const prepare = () => runNode(folder, "--no-experimental-strip-types", "scripts/prepare.mjs");
   symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));

@@ -27,7 +27,9 @@ before(async () => {
 });
 after(() => rmSync(folder, { recursive: true, force: true }));
 
-test("the man page has every command and option, and groff has no complaint", { skip }, () => {
+test("the man page has every command and option, and passes groff without warnings", {
+  skip,
+}, () => {
   const env = {
     ...process.env,
     MANPATH: join(unpacked, "usr/share/man"),
@@ -62,7 +64,7 @@ test("the package has completions, alert rules and the dashboard", { skip }, () 
     assert.equal(readPacked(`usr/share/azimuth/${name}`), readSource(`deploy/${name}`));
 });
 
-test("the copyright file covers Azimuth, others and Node.js", { skip }, () => {
+test("the copyright file covers Azimuth, third-party code and Node.js", { skip }, () => {
   const copyright = readPacked("usr/share/doc/azimuth/copyright");
   assert.ok(copyright.startsWith(readSource("LICENSE")));
   assert.ok(copyright.includes(readSource(NOTICES)));

@@ -210,9 +210,13 @@ longTest("a single server keeps its keys in a cluster with given Secrets", { ski
   await assert.rejects(chart.api("GET", "secrets/azimuth-voter"), /404/);
 });
 
-longTest("servers that sign apart are warned of, and can become a cluster", { skip }, async (t) => {
-  const chart = await open(t);
-  const keys = await becomeCluster(chart, 2);
-  assert.notEqual(keys[0], keys[1]);
-  await settle(chart, keys);
-});
+longTest(
+  "servers that sign independently get a warning, and can become a cluster",
+  { skip },
+  async (t) => {
+    const chart = await open(t);
+    const keys = await becomeCluster(chart, 2);
+    assert.notEqual(keys[0], keys[1]);
+    await settle(chart, keys);
+  },
+);

@@ -91,7 +91,7 @@ test("the server accepts the configurations of the guide", { skip: noHelm }, asy
   }
 });
 
-test("servers follow the rate of queries", { skip: noHelm }, () => {
+test("the autoscaler scales the servers by query rate", { skip: noHelm }, () => {
   const found = resources(block("queriesPerReplica"));
   const { spec } = found.find(({ kind }) => kind === "HorizontalPodAutoscaler")!;
   assert.deepEqual(spec.metrics[0].pods, {
@@ -149,7 +149,9 @@ test("the Service has the ports of DNS over TLS and HTTPS", { skip: noHelm }, ()
   ]);
 });
 
-test("values without the section cluster, as --reuse-values gives them", { skip: noHelm }, () => {
+test("the chart renders with missing cluster values, as --reuse-values gives them", {
+  skip: noHelm,
+}, () => {
   assert.deepEqual(resources({ cluster: null }), resources({}));
   const found = resources({ cluster: { enabled: true, followers: null, secretName: null } });
   assert.equal(found.findLast(({ kind }) => kind === "StatefulSet")!.spec.replicas, 2);
@@ -158,7 +160,9 @@ test("values without the section cluster, as --reuse-values gives them", { skip:
 const podsOf = (found: readonly Resource[], wanted: string) =>
   found.filter(({ kind }) => kind === wanted).map(({ spec }) => spec.template.spec);
 
-test("values without the keys that came after 0.5.0 give the same", { skip: noHelm }, () => {
+test("values without the keys added after 0.5.0 render the same resources", {
+  skip: noHelm,
+}, () => {
   const service = { ipFamilyPolicy: null, ipFamilies: null };
   const earlier = { hostNetwork: null, userId: null, agent: null, restore: null, service };
   assert.deepEqual(resources(earlier), resources({}));
@@ -181,12 +185,16 @@ test("an install does not wait for a Secret that is made afterwards", { skip: no
   assert.deepEqual(podsOf(resources({ secretName: "later" }), "Job"), []);
 });
 
-test("zones that fill Helm's Secret get no third copy", { skip: noHelm }, () => {
+test("zones that fill Helm's Secret are not copied a third time for a Job", {
+  skip: noHelm,
+}, () => {
   const zoneFiles = { "example.org": "www A 192.0.2.1\n".repeat(32_000) };
   assert.deepEqual(podsOf(resources({ zoneFiles }), "Job"), []);
 });
 
-test("a service mesh leaves the check alone, and Argo CD repeats the Job", { skip: noHelm }, () => {
+test("the check Job gets no mesh sidecar, and Argo CD replaces the apply Job", {
+  skip: noHelm,
+}, () => {
   const found = resources({ cluster, podAnnotations: { "linkerd.io/inject": "enabled" } });
   const jobOf = (part: string) =>
     found.find(({ kind, metadata }) => kind === "Job" && metadata.name.includes(part))!;
@@ -199,13 +207,15 @@ test("a service mesh leaves the check alone, and Argo CD repeats the Job", { ski
   assert.equal(metadata.annotations["argocd.argoproj.io/sync-options"], "Force=true,Replace=true");
 });
 
-test("a parent chart may switch it on, and two families need no policy", { skip: noHelm }, () => {
+test("a parent chart may set enabled, and two IP families imply RequireDualStack", {
+  skip: noHelm,
+}, () => {
   const found = resources({ enabled: true, service: { ipFamilies: ["IPv6", "IPv4"] } });
   const { ipFamilyPolicy } = found.find(({ kind }) => kind === "Service")!.spec;
   assert.equal(ipFamilyPolicy, "RequireDualStack");
 });
 
-test("Jobs request little, and keep the limits of the servers", { skip: noHelm }, () => {
+test("Jobs request few resources, and keep the limits of the servers", { skip: noHelm }, () => {
   const limits = { cpu: "4", memory: "2Gi" };
   const jobs = podsOf(resources({ cluster, resources: { limits } }), "Job");
   const wanted = { requests: { cpu: "100m", memory: "128Mi" }, limits };
@@ -215,7 +225,9 @@ test("Jobs request little, and keep the limits of the servers", { skip: noHelm }
   );
 });
 
-test("only followers move to their nodes, and only XDP makes them root", { skip: noHelm }, () => {
+test("only followers use the host network, and they run as root only for XDP", {
+  skip: noHelm,
+}, () => {
   const values = { ...block("hostNetwork"), cluster, userId: 2000 };
   values.config.node.listen = ["192.0.2.53:53"];
   values.config.node.tls = { listen: ["192.0.2.53:853", "[2001:db8::53]:853"] };
@@ -311,7 +323,7 @@ test("a new zone does not change the pods", { skip: noHelm }, () => {
   assert.deepEqual(pods({ "example.org": "a", "example.net": "b" }), pods({}));
 });
 
-test("configText keeps its order and its words", { skip: noHelm }, () => {
+test("configText keeps its key order and its literal values", { skip: noHelm }, () => {
   const configText =
     "zones:\n  cat.example: { catalog: { groups: { vip: {}, basic: {} } } }\npops: { osl: { country: NO } }\n";
   const { data } = resources({ configText }).find(({ kind }) => kind === "ConfigMap")!;
@@ -341,7 +353,7 @@ function project(site: Site, turn: number, files: Readonly<Record<string, string
   rmSync(at(`..${turn - 1}`), { recursive: true, force: true });
 }
 
-test("a server follows the volume of the zones, also if its configuration comes first", async (t) => {
+test("a server picks up the zones volume, also if its configuration is updated first", async (t) => {
   const site = createSite(t, { zoneFolders: ["zones"] });
   const zone = (serial: number): string => zoneText(serial, `www A 192.0.2.${serial}`);
   project(site, 1, { "a.example.zone": zone(1) });

@@ -56,7 +56,7 @@ interface Server {
   readonly load: typeof commandLine;
 }
 
-test(`this program does what ${RELEASE} does`, { skip: lacksCommit(COMMIT) }, async (t) => {
+test(`this program behaves like ${RELEASE}`, { skip: lacksCommit(COMMIT) }, async (t) => {
   const resolver = await startAliasResolver(t, { "edge.cdn.test.": ["127.0.0.1"] });
   const shared = createSite(t, {});
   shared.write("world.mmdb", WORLD_MAP);
@@ -120,6 +120,7 @@ function* listDifferences(before: unknown, after: unknown, path: string): Genera
   } else yield `${path} was ${JSON.stringify(before)}, and is ${JSON.stringify(after)}`;
 }
 
+/** Runs one line of a script (a query, an API request or a command) and returns its result. */
 async function runLine(server: Server, line: string): Promise<unknown> {
   const { site, address, load } = server;
   const [verb = "", ...words] = line.split(" ");

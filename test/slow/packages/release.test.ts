@@ -76,7 +76,7 @@ test("a binary that needs a newer C library is found", { skip: missingTool() ?? 
   assert.equal(listDebianLibraries([join(folder, "new")]), "libc6 (>= 2.30), libstdc++6 (>= 8)");
 });
 
-test("the bill of materials has what is shipped, and no tools", () => {
+test("the bill of materials lists the shipped packages, and no development tools", () => {
   const { metadata, components } = makeBillOfMaterials();
   const names = new Set(components.map(({ name }) => name));
 

@@ -122,7 +122,7 @@ async function assertSigning(site: Site, ...servers: readonly TestDaemon[]): Pro
   }
 }
 
-test("a single server of release 0.4.0 opens whole, and its export takes nothing back", async (t) => {
+test("a single server of 0.4.0 starts with all its state, and reloading its export reverts nothing", async (t) => {
   const site = copySample(t, join(SAMPLE, "single"));
   writeTestKey(site);
   const server = await startSample(site);
@@ -137,7 +137,7 @@ test("a single server of release 0.4.0 opens whole, and its export takes nothing
   await assertSigning(site, server);
 });
 
-test("a follower of release 0.4.0 opens whole, alone and with its voter", async (t) => {
+test("a follower of 0.4.0 starts with all its state, alone and with its voter", async (t) => {
   await until("the port of the voter is free", () => reservePort(VOTER_PORT));
   const edge = copySample(t, join(SAMPLE, "follower"));
   edge.write("state/identity/server.key", deriveKey("edge1").pem);

@@ -17,7 +17,7 @@ const assertAnswers = (address, rows: readonly (readonly string[])[]) =>
       assert.deepEqual(await ask(address, name, type, client), [answer], `${name} ${client}`);
   });
 
-test("what 0.5.0 has learned and stored is served on", async (t) => {
+test("the learned and stored data of 0.5.0 is still served", async (t) => {
   const site = copySample(t, join(SAMPLE, "single"));
   // Latencies last a day.
   const latencies = readFileSync(site.path("state/latencies.json"), "utf8");
@@ -35,7 +35,7 @@ test("what 0.5.0 has learned and stored is served on", async (t) => {
   assert.equal((await runVerb(site, "learning")).out.match(/ fra +lhr /g)?.length, 2);
 });
 
-test("the shared plans and the drain of 0.5.0 are served beside an error in the configuration", async (t) => {
+test("the shared plans and the drain of 0.5.0 are served despite an error in the configuration", async (t) => {
   const site = copySample(t, join(SAMPLE, "many"));
   const text = readFileSync(site.configFile, "utf8");
   site.write("azimuth.yaml", text.replace("pop: fra", "pop: nowhere"));

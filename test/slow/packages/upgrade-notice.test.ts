@@ -92,7 +92,7 @@ const readNotice = (site: Site, config = site.configFile) =>
     return text.includes("since the upgrade") && text;
   });
 
-test("azimuth upgrade prints the names, and the troubles keep them for a week", {
+test("azimuth upgrade prints the affected names, and the troubles list them for a week", {
   skip,
 }, async (t) => {
   const { site } = await prepareSite(t);
@@ -162,7 +162,7 @@ test("a restart logs the changes of the releases since the one that ran last", {
   }
 });
 
-test("a service of 0.4.0 learns of its command probes, latencies, records and unit", {
+test("an upgraded 0.4.0 service gets notices about its command probes, latencies, records and unit", {
   skip: skip || (process.getuid!() !== 0 && "needs root"),
 }, async (t) => {
   const site = createSite(t, {});
@@ -223,7 +223,9 @@ test("a service of 0.4.0 learns of its command probes, latencies, records and un
   assertNotices(restarted.stderr());
 });
 
-test("a voter and a follower name what they have from their cluster", { skip }, async (t) => {
+test("a voter and a follower report upgrade notices for the configuration from their cluster", {
+  skip,
+}, async (t) => {
   const { site, sections, node } = await prepareSite(t);
   const more = () => [`resolvers: ${JSON.stringify(node.resolvers)}`];
   const cluster = await createCluster({ folder: site.path("cluster"), names: ["ns1"], more }, [

@@ -20,7 +20,7 @@ const amidQueries = (command: string): string =>
   trap "kill $!" EXIT; ${command}`;
 const GRANTED = "systemctl show --value --property=AmbientCapabilities azimuth";
 
-test("the service gets XDP by init, loses it by off, and gets it again by on", {
+test("init enables XDP for the service, `xdp off` disables it, and `xdp on` enables it again", {
   skip,
 }, async (t) => {
   const [root, deb] = await Promise.all([buildRoot(), buildDebianPackage()]);

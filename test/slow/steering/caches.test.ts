@@ -56,7 +56,7 @@ function drawGermanNetworks(site, count) {
   return [...networks];
 }
 
-test("behind caching resolvers", { skip: noValidators }, async (t) => {
+test("steering works behind caching resolvers", { skip: noValidators }, async (t) => {
   const site = createSite(t, SECTIONS);
   site.write("zone", zoneText(1));
   const germans = drawGermanNetworks(site, 2000);
@@ -76,27 +76,30 @@ test("behind caching resolvers", { skip: noValidators }, async (t) => {
   };
   const [unbound, recursor] = [await start("unbound"), await start("pdns_recursor")];
 
-  await t.test("what `steer add` writes keeps the cache hits, and uses all machines", async () => {
-    const machines = ["192.0.2.1@fra", "192.0.2.2@fra"];
-    const added = await runVerb(site, "steer", "add", "added.plain.test", ...machines, "--yes");
-    assert.equal(added.code, 0, added.err);
+  await t.test(
+    "a policy from `steer add` keeps the cache hit rate, and uses all machines",
+    async () => {
+      const machines = ["192.0.2.1@fra", "192.0.2.2@fra"];
+      const added = await runVerb(site, "steer", "add", "added.plain.test", ...machines, "--yes");
+      assert.equal(added.code, 0, added.err);
 
-    const countAnswers = async () => (await metrics()).get("azimuth_steered_total");
-    for (const { kind, ask } of [unbound, recursor]) {
-      const hits = {};
-      for (const name of ["single", "sticky", "both", "added"]) {
-        const [before, addresses] = [await countAnswers(), new Set()];
-        for (const network of germans)
-          for (const value of (await ask(`${name}.plain.test`, "A", network)).values)
-            addresses.add(value);
-        hits[name] = 1 - ((await countAnswers()) - before) / germans.length;
-        assert.equal(addresses.size, name === "single" ? 1 : 2, name);
+      const countAnswers = async () => (await metrics()).get("azimuth_steered_total");
+      for (const { kind, ask } of [unbound, recursor]) {
+        const hits = {};
+        for (const name of ["single", "sticky", "both", "added"]) {
+          const [before, addresses] = [await countAnswers(), new Set()];
+          for (const network of germans)
+            for (const value of (await ask(`${name}.plain.test`, "A", network)).values)
+              addresses.add(value);
+          hits[name] = 1 - ((await countAnswers()) - before) / germans.length;
+          assert.equal(addresses.size, name === "single" ? 1 : 2, name);
+        }
+        t.diagnostic(`${kind}: ${JSON.stringify(hits)}`);
+        assert.ok(hits.single > 0.2 && hits.sticky < 0.01, JSON.stringify(hits));
+        assert.ok(Math.min(hits.both, hits.added) > 0.9 * hits.single, JSON.stringify(hits));
       }
-      t.diagnostic(`${kind}: ${JSON.stringify(hits)}`);
-      assert.ok(hits.single > 0.2 && hits.sticky < 0.01, JSON.stringify(hits));
-      assert.ok(Math.min(hits.both, hits.added) > 0.9 * hits.single, JSON.stringify(hits));
-    }
-  });
+    },
+  );
 
   await t.test("Unbound denies AAAA only to the clients of the branch without IPv6", async () => {
     for (const name of ZONES.map((zone) => `shared.${zone}`)) {
@@ -110,46 +113,52 @@ test("behind caching resolvers", { skip: noValidators }, async (t) => {
     }
   });
 
-  await t.test("check and the preview name what the Recursor would share", async () => {
-    const { out, err } = await runVerb(site, "check");
-    assert.match(
-      out + err,
-      /policy shared: the clients of pool europe get an empty answer for AAAA/,
-    );
-    assert.match(out + err, /policy fenced: .*PowerDNS Recursor.*types: \[A\]/);
+  await t.test(
+    "check and the preview warn of empty answers that PowerDNS Recursor would share",
+    async () => {
+      const { out, err } = await runVerb(site, "check");
+      assert.match(
+        out + err,
+        /policy shared: the clients of pool europe get an empty answer for AAAA/,
+      );
+      assert.match(out + err, /policy fenced: .*PowerDNS Recursor.*types: \[A\]/);
 
-    const refused = await runVerb(site, "force", "down", "europe");
-    assert.match(
-      refused.err,
-      /the clients of EU get no endpoint\. Some resolvers.*To avoid that, use a drain/,
-    );
-  });
+      const refused = await runVerb(site, "force", "down", "europe");
+      assert.match(
+        refused.err,
+        /the clients of EU get no endpoint\. Some resolvers.*To avoid that, use a drain/,
+      );
+    },
+  );
 
-  await t.test("Europe's empty answer takes no address from others behind Unbound", async () => {
-    assert.equal((await runVerb(site, "force", "down", "europe", "--force")).code, 0);
-    await until("Europe is down", async () => {
-      return (await ask(v4, "fenced.plain.test", "A", `${GERMAN}/24`)).length === 0;
-    });
+  await t.test(
+    "behind Unbound an empty answer for Europe does not affect other clients",
+    async () => {
+      assert.equal((await runVerb(site, "force", "down", "europe", "--force")).code, 0);
+      await until("Europe is down", async () => {
+        return (await ask(v4, "fenced.plain.test", "A", `${GERMAN}/24`)).length === 0;
+      });
 
-    const askInTurn = async (resolver, name) => {
-      const answers = [];
-      for (const network of [AMERICAN, GERMAN, AMERICAN, JAPANESE])
-        answers.push(await resolver.ask(name, "A", network));
-      return answers.map(({ verdict, values }) => `${verdict} ${values}`.trim());
-    };
-    for (const [zone, verdict] of [
-      ["signed.test", "secure"],
-      ["plain.test", "insecure"],
-    ]) {
-      const address = `${verdict} 192.0.2.9`;
-      assert.deepEqual(await askInTurn(unbound, `fenced.${zone}`), [
-        address,
-        verdict,
-        address,
-        address,
-      ]);
-      // The reason for the warnings. Remove them when the Recursor respects the scope of a denial.
-      assert.equal((await askInTurn(recursor, `fenced.${zone}`)).at(-1), verdict);
-    }
-  });
+      const askInTurn = async (resolver, name) => {
+        const answers = [];
+        for (const network of [AMERICAN, GERMAN, AMERICAN, JAPANESE])
+          answers.push(await resolver.ask(name, "A", network));
+        return answers.map(({ verdict, values }) => `${verdict} ${values}`.trim());
+      };
+      for (const [zone, verdict] of [
+        ["signed.test", "secure"],
+        ["plain.test", "insecure"],
+      ]) {
+        const address = `${verdict} 192.0.2.9`;
+        assert.deepEqual(await askInTurn(unbound, `fenced.${zone}`), [
+          address,
+          verdict,
+          address,
+          address,
+        ]);
+        // The reason for the warnings. Remove them when the Recursor respects the scope of a denial.
+        assert.equal((await askInTurn(recursor, `fenced.${zone}`)).at(-1), verdict);
+      }
+    },
+  );
 });

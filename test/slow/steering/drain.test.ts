@@ -83,7 +83,7 @@ const planned = (server: TestDaemon) =>
     return !warnings.some((one: string) => /still preparing its policies/.test(one));
   });
 
-test("a POP is drained, over a restart too, and comes back by itself or by a verb", async (t) => {
+test("a drain of a POP survives a restart, and ends on time or by command", async (t) => {
   const { site, fra } = await createPlace(t);
   let server = await startTestDaemon(site);
   await allUp(server);
@@ -99,7 +99,7 @@ test("a POP is drained, over a restart too, and comes back by itself or by a ver
     assert.deepEqual((await server.api("/api/v1/forced")).body, []);
   });
 
-  await t.test("the answers have moved when the verb is done", async () => {
+  await t.test("the answers have changed when the command returns", async () => {
     const reason = "kernel \u00fcpdate";
     const done = runAzimuth(site, ["drain", "fra", "--for", "2h", "--reason", reason]);
     assert.deepEqual([await done.ended, done.stderr()], [0, ""]);
@@ -137,7 +137,7 @@ test("a POP is drained, over a restart too, and comes back by itself or by a ver
     assert.equal(body[0].addresses[0].status, "up");
   });
 
-  await t.test("it holds over a restart", async () => {
+  await t.test("the drain survives a restart", async () => {
     await server.stop();
     server = await startTestDaemon(site);
     assert.equal((await statusesOf(server))["edge/fra1"], "draining");
@@ -159,7 +159,7 @@ test("a POP is drained, over a restart too, and comes back by itself or by a ver
     assert.equal(await german(server), IAD);
   });
 
-  await t.test("its end puts it back into service", async () => {
+  await t.test("the POP returns to service when the drain ends", async () => {
     assert.equal((await azimuth(site, "undrain", "fra")).code, 0);
     assert.equal(await german(server), FRA);
     assert.equal((await azimuth(site, "drain", "fra", "--for", "1s")).code, 0);
@@ -208,7 +208,7 @@ test("clients leave gradually, also across a restart, and the status shows the e
   await until("all have left", async () => (await german(server)) === IAD);
 });
 
-test("with manualResume a POP that failed waits for its operator, over a restart too", async (t) => {
+test("with manualResume a failed POP stays out until it is resumed, also after a restart", async (t) => {
   const { site, fra } = await createPlace(t, { manualResume: true });
   let server = await startTestDaemon(site);
   await allUp(server);
@@ -245,7 +245,7 @@ test("with manualResume a POP that failed waits for its operator, over a restart
   );
 });
 
-test("a state whose time ends while the server is stopped is gone", async (t) => {
+test("a forced state that expires while the server is stopped is removed", async (t) => {
   const { site } = await createPlace(t);
   let server = await startTestDaemon(site);
   await allUp(server);
@@ -291,14 +291,14 @@ test("the preview of a forced change matches the answers that clients get", asyn
   assert.equal(await german(server), undefined);
 });
 
-test("a dead endpoint is forced up, and the last living one stays in service", async (t) => {
+test("a dead endpoint can be forced up, and the last healthy one stays in service", async (t) => {
   const { site, fra, sections } = await createPlace(t);
   const server = await startTestDaemon(site);
   await allUp(server);
   await fra.become("gone");
   await until("the answers moved", async () => (await german(server)) === IAD);
 
-  await t.test("the last living site is refused, unless it is meant", async () => {
+  await t.test("draining the last healthy POP is refused without --force", async () => {
     const refused = await azimuth(site, "drain", "iad");
     assert.equal(refused.code, 1);
     assert.match(
@@ -335,20 +335,23 @@ test("a dead endpoint is forced up, and the last living one stays in service", a
     assert.equal((await azimuth(site, "drain", "a b")).code, 2);
   });
 
-  await t.test("drain: true of the configuration, and a verb on top of it", async () => {
-    await until("fra serves", async () => (await german(server)) === FRA);
-    site.configure(sections(true));
-    await until("it is drained", async () => (await german(server)) === IAD);
-    const [listed] = (await server.api("/api/v1/forced")).body;
-    assert.deepEqual([listed.subject, listed.source], ["pop:fra", "configuration"]);
-    const kept = await azimuth(site, "undrain", "fra");
-    assert.equal(kept.code, 1);
-    assert.match(kept.err, /drained by the configuration/);
-    assert.equal((await azimuth(site, "force", "up", "fra")).code, 0);
-    assert.equal(await german(server), FRA);
-    assert.equal((await azimuth(site, "force", "auto", "fra")).code, 1, "it is still drained");
-    assert.equal(await german(server), IAD);
-    site.configure(sections());
-    await until("it is back", async () => (await german(server)) === FRA);
-  });
+  await t.test(
+    "drain: true in the configuration applies, and a command can override it",
+    async () => {
+      await until("fra serves", async () => (await german(server)) === FRA);
+      site.configure(sections(true));
+      await until("it is drained", async () => (await german(server)) === IAD);
+      const [listed] = (await server.api("/api/v1/forced")).body;
+      assert.deepEqual([listed.subject, listed.source], ["pop:fra", "configuration"]);
+      const kept = await azimuth(site, "undrain", "fra");
+      assert.equal(kept.code, 1);
+      assert.match(kept.err, /drained by the configuration/);
+      assert.equal((await azimuth(site, "force", "up", "fra")).code, 0);
+      assert.equal(await german(server), FRA);
+      assert.equal((await azimuth(site, "force", "auto", "fra")).code, 1, "it is still drained");
+      assert.equal(await german(server), IAD);
+      site.configure(sections());
+      await until("it is back", async () => (await german(server)) === FRA);
+    },
+  );
 });

@@ -41,7 +41,7 @@ function become(expected: readonly string[], answers: () => Promise<string[]>): 
   );
 }
 
-test("the example of a CDN survives what its page kills", {
+test("the CDN example survives the failures that its README describes", {
   skip: await portInUse(PORTS),
 }, async (t) => {
   const { child, said, ended } = runScript("example:cdn");
@@ -59,24 +59,24 @@ test("the example of a CDN survives what its page kills", {
     assert.ok(WAW.includes(staff!), staff);
   });
 
-  await t.test("a machine that is lost leaves its clients to its neighbours", async () => {
+  await t.test("clients of a failed machine move to the other machines of its POP", async () => {
     await order("stop/fra1");
     await become(FRA.slice(1), germans);
     const { text } = await httpRequest("http://127.0.0.1:8311/");
     assert.match(text, /^fra {5}fra1 down, fra2 up, fra3 up$/m);
   });
 
-  await t.test("a POP that is lost leaves them to the next POP", async () => {
+  await t.test("clients of a failed POP move to the next POP", async () => {
     await order("stop/fra");
     await become(LHR, germans);
   });
 
-  await t.test("a continent that is lost leaves them to the nearest POP that lives", async () => {
+  await t.test("clients of a failed continent move to the nearest healthy POP", async () => {
     await order("stop/EU");
     await become(IAD, germans);
   });
 
-  await t.test("the backup answers only for the service of which nothing lives", async () => {
+  await t.test("the backup answers only for a service whose endpoints are all down", async () => {
     await order("stop/www");
     await become(BACKUP, americans);
     await become(IAD, () => answersOf("8.8", "video.example.org."));

@@ -56,7 +56,7 @@ test("a dry run predicts the traffic and the load that POPs get", async (t) => {
     }
   };
 
-  await t.test("regions are in the order of their traffic", async () => {
+  await t.test("regions are sorted by traffic", async () => {
     const policies = (await cdn.api("/api/v1/policies")).body;
     const rate = (id: string) => policies.find(({ policy }) => policy === id).queriesPerSecond;
     assert.ok(Math.abs(rate("www") / rate("video") - 11 / 4) < 0.3);
@@ -66,7 +66,7 @@ test("a dry run predicts the traffic and the load that POPs get", async (t) => {
     assert.ok(Math.abs(regions[0].queriesPerSecond / rate("www") - 0.12) < 0.02);
   });
 
-  await t.test("a drain whose receiver overflows", async () => {
+  await t.test("the prediction holds for a drain that overloads the receiving POP", async () => {
     const { out } = await runVerb(cdn.site, "drain", "lhr", "--dry-run");
     assert.match(out, /^POLICY .*\nwww +lhr .* EU\/GB\b/m);
     assert.match(out, /^lhr +[\d.]+ +0 +\d+ % +0 %$/m);
@@ -76,11 +76,14 @@ test("a dry run predicts the traffic and the load that POPs get", async (t) => {
     await compare(impact, "drain");
   });
 
-  await t.test("a change of a resource, while the reports still lag", async () => {
-    const change = ["/api/v1/resources/pops/nrt", "PATCH", { set: { drain: true } }] as const;
-    const { impact } = (await cdn.api(`${change[0]}?dryRun=true`, change[1], change[2])).body;
-    assert.equal(impact.moves[0].regions[0].region, "AS/JP");
-    assert.equal((await cdn.api(...change)).status, 200);
-    await compare(impact, "resource");
-  });
+  await t.test(
+    "the prediction holds for a resource change while the load reports still lag",
+    async () => {
+      const change = ["/api/v1/resources/pops/nrt", "PATCH", { set: { drain: true } }] as const;
+      const { impact } = (await cdn.api(`${change[0]}?dryRun=true`, change[1], change[2])).body;
+      assert.equal(impact.moves[0].regions[0].region, "AS/JP");
+      assert.equal((await cdn.api(...change)).status, 200);
+      await compare(impact, "resource");
+    },
+  );
 });

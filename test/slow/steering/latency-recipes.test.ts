@@ -84,6 +84,9 @@ async function sendReport(localAddress: string, more = {}, pops = ["frankfurt", 
   return { status: reply.statusCode, text: (await reply.toArray()).join("") };
 }
 
+/**
+ * Checks in Chromium the manual's recipes for browser measurements, and the usual mistakes in them.
+ */
 async function testBrowsers(t: TestContext, ns1: Tutorial): Promise<void> {
   const { site, run, read, frankfurt } = ns1;
   const token = (await run(quote("token add"))).trim();
@@ -120,19 +123,22 @@ async function testBrowsers(t: TestContext, ns1: Tutorial): Promise<void> {
   const listPops = ({ latencies = [] }: { latencies?: { pop: string }[] }) =>
     latencies.map(({ pop }) => pop).sort();
 
-  await t.test("a page measures its POPs, also with the policy of the manual", async () => {
-    await frankfurt.serve(proxy + quote("add_header"));
-    await visit(quote("<h1>"), 1);
-    for (const pop of ["frankfurt", "iad"])
-      await awaitMeasurement(ns1, { pop, source: "browsers", region: "net/browser" });
-  });
+  await t.test(
+    "a page measures its POPs, also with the manual's Content-Security-Policy",
+    async () => {
+      await frankfurt.serve(proxy + quote("add_header"));
+      await visit(quote("<h1>"), 1);
+      for (const pop of ["frankfurt", "iad"])
+        await awaitMeasurement(ns1, { pop, source: "browsers", region: "net/browser" });
+    },
+  );
 
-  await t.test("the server chooses the POPs", async () => {
+  await t.test("the server chooses the POPs that a page measures", async () => {
     const [report] = await visit(quote("data-url"), 1);
     assert.deepEqual(listPops(report!), ["frankfurt", "iad"]);
   });
 
-  await t.test("a POP that refuses connections is a failure", async () => {
+  await t.test("a POP that refuses connections is reported as a failed fetch", async () => {
     await run(quote("reachability={}"));
     const page = quote("data-failures").replace("iad.cdn.example.org", "$&:444");
     await frankfurt.serve(proxy);
@@ -143,15 +149,18 @@ async function testBrowsers(t: TestContext, ns1: Tutorial): Promise<void> {
     assert.equal(await readTroubles(ns1, "browser-reports"), "");
   });
 
-  await t.test("a POP that the page's policy forbids is a trouble, and no failure", async () => {
-    await frankfurt.serve(proxy + quote("add_header").replace("*.cdn", "frankfurt.cdn"));
-    const reports = await visit(quote("data-failures"), 2, 5);
-    for (const report of reports.filter((one) => listPops(one).length > 0))
-      assert.deepEqual(report["reachability"], { failed: [] });
-    await awaitCause(ns1, /URL of "iad": allow it in connect/);
-  });
+  await t.test(
+    "a POP blocked by the page's security policy raises a trouble, and is not counted as failed",
+    async () => {
+      await frankfurt.serve(proxy + quote("add_header").replace("*.cdn", "frankfurt.cdn"));
+      const reports = await visit(quote("data-failures"), 2, 5);
+      for (const report of reports.filter((one) => listPops(one).length > 0))
+        assert.deepEqual(report["reachability"], { failed: [] });
+      await awaitCause(ns1, /URL of "iad": allow it in connect/);
+    },
+  );
 
-  await t.test("behind a CDN, reports are a trouble until real_ip is set", async () => {
+  await t.test("behind a CDN, reports raise a trouble until real_ip is set", async () => {
     const forwarded = { "x-forwarded-for": "85.214.0.7" };
     for (const _ of range(20)) await sendReport(CDN, forwarded);
     await awaitCause(ns1, /address of a proxy or CDN/);
@@ -170,48 +179,52 @@ async function testBrowsers(t: TestContext, ns1: Tutorial): Promise<void> {
     ["the page's origin", proxy.replace(/.*Origin.*/, ""), /403: .* remove the header Origin/],
     ["no client", proxy.replace("?client=$remote_addr", ""), /400: `client` is missing/],
   ] as const) {
-    await t.test(`reports with ${mistake} are a trouble`, async () => {
+    await t.test(`reports with ${mistake} raise a trouble`, async () => {
       await frankfurt.serve(wrong);
       for (const _ of range(10)) await sendReport(CLIENTS.de);
       await awaitCause(ns1, cause);
     });
   }
 
-  await t.test("a wrong policy for targets is a trouble", async () => {
+  await t.test("a wrong policy for the measurement targets raises a trouble", async () => {
     await frankfurt.serve(proxy.replace("policy=www.example.org", "policy=www"));
     for (const _ of range(5)) await fetch(`http://${FRANKFURT}/azimuth/targets`);
     await awaitCause(ns1, /404: there is no policy "www"/);
   });
 
-  await t.test("a follower with its API on loopback shows its troubles to all", async () => {
-    const join = splitCommand(/azimuth join .*/.exec(await run("azimuth invite follower"))![0]);
-    const own = ["--name", "ns2", "--listen", "127.0.0.1:5300", "--api", "127.0.0.1:8444"];
-    const ns2 = await setUpServer(t, [...join, ...own], { "latencies.csv": OWN_LATENCIES });
-    const local = composeProxy(ns2).replaceAll(`${NS1}:8443`, "127.0.0.1:8444");
+  await t.test(
+    "the troubles of a follower with its API on loopback are visible on other servers",
+    async () => {
+      const join = splitCommand(/azimuth join .*/.exec(await run("azimuth invite follower"))![0]);
+      const own = ["--name", "ns2", "--listen", "127.0.0.1:5300", "--api", "127.0.0.1:8444"];
+      const ns2 = await setUpServer(t, [...join, ...own], { "latencies.csv": OWN_LATENCIES });
+      const local = composeProxy(ns2).replaceAll(`${NS1}:8443`, "127.0.0.1:8444");
 
-    await frankfurt.serve(local.replace(/.*Authorization.*/, ""));
-    for (const _ of range(5)) assert.equal((await sendReport(CLIENTS.de)).status, 403);
-    await awaitCause(ns2, /403: their role is too low/);
+      await frankfurt.serve(local.replace(/.*Authorization.*/, ""));
+      for (const _ of range(5)) assert.equal((await sendReport(CLIENTS.de)).status, 403);
+      await awaitCause(ns2, /403: their role is too low/);
 
-    await frankfurt.serve(local);
-    assert.equal((await fetch(`http://${FRANKFURT}/azimuth/beacon.js`)).status, 200);
-    for (const _ of range(10)) {
-      const { text } = await sendReport(CLIENTS.de, {}, ["fra", "iad"]);
-      assert.deepEqual(JSON.parse(text), { ok: true, reasons: ['There is no POP "fra".'] });
-    }
-    await awaitCause(ns2, /lost\nreports name "fra", .*; the POPs are frankfurt, iad$/);
-    await until("the voter lists it", async () => {
-      const { troubles } = await read("troubles?scope=cluster");
-      return troubles.find(({ id }) => id === "browser-reports")?.servers.includes("ns2");
-    });
+      await frankfurt.serve(local);
+      assert.equal((await fetch(`http://${FRANKFURT}/azimuth/beacon.js`)).status, 200);
+      for (const _ of range(10)) {
+        const { text } = await sendReport(CLIENTS.de, {}, ["fra", "iad"]);
+        assert.deepEqual(JSON.parse(text), { ok: true, reasons: ['There is no POP "fra".'] });
+      }
+      await awaitCause(ns2, /lost\nreports name "fra", .*; the POPs are frankfurt, iad$/);
+      await until("the voter lists it", async () => {
+        const { troubles } = await read("troubles?scope=cluster");
+        return troubles.find(({ id }) => id === "browser-reports")?.servers.includes("ns2");
+      });
 
-    for (const i of range(10)) await sendReport(i % 2 === 0 ? CLIENTS.de : CLIENTS.us);
-    await awaitCause(ns2, /"fra"/, assert.doesNotMatch);
-    await ns2.run("azimuth stop");
-  });
+      for (const i of range(10)) await sendReport(i % 2 === 0 ? CLIENTS.de : CLIENTS.us);
+      await awaitCause(ns2, /"fra"/, assert.doesNotMatch);
+      await ns2.run("azimuth stop");
+    },
+  );
   await browser.context().browser()!.close();
 }
 
+/** Checks the manual's recipes for measurements by agents, on a host and in a container. */
 async function testAgents(t: TestContext, ns1: Tutorial): Promise<void> {
   const { site, run, frankfurt, washington } = ns1;
   const install = async (name: string, words: readonly string[], under: string[] = []) => {
@@ -243,14 +256,17 @@ async function testAgents(t: TestContext, ns1: Tutorial): Promise<void> {
     await awaitMeasurement(ns1, { pop: "frankfurt", source: "agents", region: "net/de" });
   });
 
-  await t.test("an agent in the namespace of a container measures that", async () => {
-    await openConnection(WASHINGTON, CLIENTS.us);
-    const line = quote("nsenter").replace(/"\$\(docker .*\)"/, String(washington.pid));
-    const [under, command] = line.replace("TOKEN", AGENT_TOKEN).split(/(?=azimuth)/);
-    const { err } = await install("container", splitCommand(command!), under!.trim().split(" "));
-    assert.equal(err, "");
-    await awaitMeasurement(ns1, { pop: "iad", source: "agents", region: "net/us" });
-  });
+  await t.test(
+    "an agent in a container's namespace measures the connections of that container",
+    async () => {
+      await openConnection(WASHINGTON, CLIENTS.us);
+      const line = quote("nsenter").replace(/"\$\(docker .*\)"/, String(washington.pid));
+      const [under, command] = line.replace("TOKEN", AGENT_TOKEN).split(/(?=azimuth)/);
+      const { err } = await install("container", splitCommand(command!), under!.trim().split(" "));
+      assert.equal(err, "");
+      await awaitMeasurement(ns1, { pop: "iad", source: "agents", region: "net/us" });
+    },
+  );
 
   await t.test("install-agent warns if it cannot see the web server", async () => {
     const alone = await install("a", [...recipe, "--listen", "*:8081", "--ports", "8000"]);
@@ -267,7 +283,7 @@ async function testAgents(t: TestContext, ns1: Tutorial): Promise<void> {
     beside.stop();
   });
 
-  await t.test("a rotated log is a trouble until the agent has the group adm", async () => {
+  await t.test("a rotated log raises a trouble until the agent is in the group adm", async () => {
     const moveLog = (text: string) => text.replaceAll("/var/log/nginx", frankfurt.folder);
     await frankfurt.serve("", moveLog(quote("log_format")));
     await openConnection(FRANKFURT, CLIENTS.at);
@@ -314,12 +330,12 @@ async function applyFile({ site, run }: Tutorial): Promise<void> {
 }
 
 if (isAlone) {
-  test("the recipes on the tutorial's server", async (t) => {
+  test("the latency recipes work on the tutorial's server", async (t) => {
     const ns1 = await startTutorial(t);
     await ns1.run(quote("learn=on"));
     await applyFile(ns1);
 
-    await t.test("a file of measurements", () =>
+    await t.test("latencies are read from a file of measurements", () =>
       untilPasses("explain has them", async () => {
         const text = await ns1.run("azimuth explain www.example.org --subnet 85.214.0.0/24");
         assert.match(text, /iad .* 95 ms, by /);
@@ -327,7 +343,7 @@ if (isAlone) {
     );
     await testBrowsers(t, ns1);
     await testAgents(t, ns1);
-    await t.test("the probes of a name server that knows its place", () =>
+    await t.test("a name server with a known location measures latency with its probes", () =>
       awaitMeasurement(ns1, { source: "probes", region: "EU/DE" }),
     );
   });

@@ -32,7 +32,7 @@ const USERS = 40;
 const noUnbound = findDaemon("unbound") === null && "unbound is not installed";
 const skip = isAlone || skipBrowser || noUnbound || netnsReason();
 
-test("in a namespace of its own, a browser shows what its resolver is", { skip }, async (t) => {
+test("in a separate network namespace, a browser reveals its resolver", { skip }, async (t) => {
   const { code, text } = await runAlone(t, fileURLToPath(import.meta.url), [`${RESOLVER}/32`]);
   assert.equal(code, 0, text);
 });

@@ -58,7 +58,9 @@ const sections = (learn) => ({
   zones: { "a.test": { file: "zone", dnssec: "on", steer: { www: "www" } } },
 });
 
-test("a preview shows the gain, and one line takes it", { skip: noValidators }, async (t) => {
+test("a preview shows the gain from learning, and one line of configuration enables it", {
+  skip: noValidators,
+}, async (t) => {
   const site = createSite(t, sections("preview"));
   site.write("zone", zoneText(1));
   const { v4, api, metrics, stop } = await startTestDaemon(site);

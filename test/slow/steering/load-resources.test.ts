@@ -95,7 +95,7 @@ test("bandwidth limits a POP that has room for requests, also after a restart", 
   assert.match(await explained(), /fra uses 140 % of its bandwidth/);
 });
 
-test("what-if and test show the fullest resource of the POPs that take over", async (t) => {
+test("what-if and test show the most utilised resource of the POPs that take over", async (t) => {
   const { site, verb } = siteWith(t, {}, [{ capacities: { bandwidth: 2000 } }, {}]);
   const words = "what-if azimuth.yaml --load 50 --down fra";
   assert.match(await verb(words), /lhr .* 50.0 %/);
@@ -107,7 +107,7 @@ test("what-if and test show the fullest resource of the POPs that take over", as
   assert.match(await misspelt.verb("check"), /no entry in loads defines the resource bandwith/);
 });
 
-test("an agent pushes both resources; a report of 0 is doubted until it fits again", async (t) => {
+test("an agent pushes both resources; a report of 0 is doubted until it is plausible again", async (t) => {
   const { site, verb } = siteWith(t, { format: "push" }, [{}, {}]);
   const daemon = await startTestDaemon(site);
   const port = await listen(t, async (request, response) => {

@@ -29,7 +29,7 @@ import { runVerb } from "../../support/verbs.ts";
 
 const RELEASE = RELEASES["0.4.0"];
 
-test("many policies answer as in 0.4.0, and are counted and explained apart", {
+test("many policies answer as in 0.4.0, and are counted and explained separately", {
   skip: lacksCommit(RELEASE),
 }, async (t) => {
   const web = createServer((_, response) => response.end()).listen(0, "127.0.0.1");
@@ -116,7 +116,7 @@ test("many policies answer as in 0.4.0, and are counted and explained apart", {
   await untilAnswers(changed);
 });
 
-test("a server whose spare rows run out takes new ones, and keeps them over a restart", async (t) => {
+test("a server that runs out of spare rows allocates more, and keeps them across a restart", async (t) => {
   const sections = createSections(270, 250);
   for (const policy of Object.values(sections.policies)) policy.ttlSecs = 4321;
   Object.assign(sections.pools.pool1.endpoints.e9, { probes: ["web"], probeAddress: "127.0.0.1" });

@@ -40,7 +40,7 @@ const named = (rows: readonly string[][], buildEpochSecs = 1_700_000_000) =>
     })),
   });
 
-test("the built-in map", async (t) => {
+test("the built-in map locates clients, and can be overridden and updated", async (t) => {
   const site = createSite(t, sections());
   site.write("zone", zoneText(1));
   const server = await startTestDaemon(site);
@@ -51,7 +51,7 @@ test("the built-in map", async (t) => {
     return out + err;
   };
 
-  await t.test("it is used without a section maps, and knows states", async () => {
+  await t.test("it is used without a maps section, and resolves states", async () => {
     await until("it steers", async () => (await popOf(STANFORD)) === "sjc");
     assert.equal(await popOf(MIT), "iad");
     const expect = [["iad", "sjc"], ["iad"]].map((from) => ({
@@ -64,7 +64,7 @@ test("the built-in map", async (t) => {
     assert.match(await run("explain", "www.example.org", "--region", "California"), /NA\/US\/CA/);
   });
 
-  await t.test("a geofeed overrides it, and a cut one does not count", async () => {
+  await t.test("a geofeed overrides it, and a truncated geofeed is refused", async () => {
     const lines = [`${MIT},US,US-CA,Palo Alto,`, `${STANFORD},SA,SA-01,Riyadh,`, "44.0.0.0/24,DE"];
     site.write("feed.csv", [...lines, "44.0.1.0/24,Germany", ""].join("\n"));
     site.configure(sections({ maps: { world: { database: "builtin", geofeeds: ["feed.csv"] } } }));
@@ -86,7 +86,7 @@ test("the built-in map", async (t) => {
   });
 
   await t.test(
-    "codes match a database with names, and check names a row without clients",
+    "state codes match a database with state names, and check reports a row without clients",
     async () => {
       site.write(
         "names.mmdb",
@@ -111,47 +111,50 @@ test("the built-in map", async (t) => {
     },
   );
 
-  await t.test("so do the codes of other countries, or check names the remedy", async () => {
-    const states = [
-      ["DE", "Bavaria"],
-      ["KR", "Gyeonggi-do"],
-      ["FR", "Picardy"],
-      ["UA", "Kyiv"],
-      ["UA", "Kyiv City"],
-      ["DE", "Hamburg"],
-      ["DE", "Free and Hanseatic City of Hamburg"],
-      ["MX", "Mexico City"],
-    ];
-    const networks = states.map(([country_code, state1], i) => ({
-      prefix: `44.0.${i}.0/24`,
-      data: { country_code, state1, latitude: 50, longitude: 5 },
-    }));
-    site.write("other.mmdb", writeMmdb({ networks }));
-    const all = sections({ maps: { world: { database: "other.mmdb" } } });
-    all.pools.far = { endpoints: { bom: { pop: "bom", v4: "192.0.2.3" } } };
-    const rows = [
-      "EU/DE/BY",
-      "EU/DE/HH",
-      "NA/MX/CMX",
-      "AS/KR/41",
-      "EU/FR/HDF",
-      "EU/UA/30",
-      "EU/PL/14",
-    ];
-    all.policies.web = {
-      match: { ...Object.fromEntries(rows.map((row) => [row, "far"])), default: "web" },
-    };
-    site.configure(all);
-    const warnings = await run("reload");
-    const pops = await Promise.all(networks.map(({ prefix }) => popOf(prefix)));
-    assert.deepEqual(pops, ["bom", "bom", "lhr", "lhr", "lhr", "bom", "bom", "bom"]);
-    assert.match(warnings, /is in EU\/FR\/HDF; .* write its name: Picardy/);
-    assert.match(warnings, /is in EU\/UA\/30; .* write its name: Kyiv, Kyiv City/);
-    assert.match(warnings, /is in EU\/PL\/14; .* no states in PL: write EU\/PL/);
-  });
+  await t.test(
+    "subdivision codes of other countries match too, or check suggests a fix",
+    async () => {
+      const states = [
+        ["DE", "Bavaria"],
+        ["KR", "Gyeonggi-do"],
+        ["FR", "Picardy"],
+        ["UA", "Kyiv"],
+        ["UA", "Kyiv City"],
+        ["DE", "Hamburg"],
+        ["DE", "Free and Hanseatic City of Hamburg"],
+        ["MX", "Mexico City"],
+      ];
+      const networks = states.map(([country_code, state1], i) => ({
+        prefix: `44.0.${i}.0/24`,
+        data: { country_code, state1, latitude: 50, longitude: 5 },
+      }));
+      site.write("other.mmdb", writeMmdb({ networks }));
+      const all = sections({ maps: { world: { database: "other.mmdb" } } });
+      all.pools.far = { endpoints: { bom: { pop: "bom", v4: "192.0.2.3" } } };
+      const rows = [
+        "EU/DE/BY",
+        "EU/DE/HH",
+        "NA/MX/CMX",
+        "AS/KR/41",
+        "EU/FR/HDF",
+        "EU/UA/30",
+        "EU/PL/14",
+      ];
+      all.policies.web = {
+        match: { ...Object.fromEntries(rows.map((row) => [row, "far"])), default: "web" },
+      };
+      site.configure(all);
+      const warnings = await run("reload");
+      const pops = await Promise.all(networks.map(({ prefix }) => popOf(prefix)));
+      assert.deepEqual(pops, ["bom", "bom", "lhr", "lhr", "lhr", "bom", "bom", "bom"]);
+      assert.match(warnings, /is in EU\/FR\/HDF; .* write its name: Picardy/);
+      assert.match(warnings, /is in EU\/UA\/30; .* write its name: Kyiv, Kyiv City/);
+      assert.match(warnings, /is in EU\/PL\/14; .* no states in PL: write EU\/PL/);
+    },
+  );
 
   await t.test(
-    "a geofeed is downloaded, unless it is none or moves too many clients",
+    "a geofeed is downloaded, unless it is invalid or moves too many clients",
     async (t) => {
       let text = `${MIT},US,US-CA`;
       const vendor = createServer((_, response) => response.end(text));
@@ -210,7 +213,7 @@ for (const [watch, staysInFiles] of [
   [false, true],
   [true, false],
 ]) {
-  test(`a map of the API gets a restored database (watch ${watch}, in the files ${staysInFiles})`, async (t) => {
+  test(`a map made by API gets a restored database (watch ${watch}, in the files ${staysInFiles})`, async (t) => {
     const database = named([[STANFORD, "California", "-121"]]);
     const configure = (world: object) => ({
       ...sections({ node: { watch }, maps: { world } }),

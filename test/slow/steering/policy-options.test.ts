@@ -176,7 +176,7 @@ for (const key of policyFields.keyof().options) {
   });
 }
 
-test("learn has a warning where it cannot work, and so has a preset that is overridden", () => {
+test("learn gets a warning where it cannot work, and so does an overridden preset", () => {
   for (const [options, wanted] of [
     [{ learn: "on", sticky: { v4: 12 } }, /^$/],
     [{ learn: "preview" }, /^$/],
@@ -198,7 +198,7 @@ test("learn has a warning where it cannot work, and so has a preset that is over
   assert.match(load({}, { policies }).warnings, /no effect on the pools of policy inner/);
 });
 
-test("learning resolvers in a signed zone has a warning, which an unsigned child zone ends", () => {
+test("learning resolvers in a signed zone gets a warning, unless an unsigned child zone is used", () => {
   const node = { reportAgent: "Who.example.org" };
   const maps = { world: { default: "EU", resolvers: "learned" } };
   const zones = { "example.org": { file: "zone", dnssec: "on" } };

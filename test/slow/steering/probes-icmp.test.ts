@@ -34,7 +34,9 @@ const PROGRAM = `
   console.log(JSON.stringify({ reasons, during, after: open() - before }));
 `;
 
-test("ping sockets, raw sockets, and neither", { skip }, (t) => {
+test("ICMP probes work with ping sockets or raw sockets, and report when neither is allowed", {
+  skip,
+}, (t) => {
   const net = createNet(t);
   const run = (...command: string[]) => {
     const [program, args] = net.inside(net.server, ...command);

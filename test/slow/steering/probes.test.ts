@@ -15,7 +15,7 @@ const [FRA, IAD] = ["192.0.2.1", "198.51.100.1"];
 // The endpoints run in this process, which a busy machine may hold up for seconds.
 const PACE = { intervalMs: 200, timeoutMs: 30_000, retries: 0, rise: 1 };
 
-test("probes of several kinds steer together, and one that observes does not", async (t) => {
+test("probes of several kinds steer together, and an observing probe does not steer", async (t) => {
   const now = { token: "secret-one", state: "ok", banner: "220 ready", toCdn: new Set<unknown>() };
   const web = await serveHttp(t, ({ headers, url }, response) => {
     if (url === "/cdn") now.toCdn.add(`${headers.host} ${headers.authorization}`);
@@ -119,7 +119,9 @@ test("probes of several kinds steer together, and one that observes does not", a
 
 const skip = icmpObstacle() ?? false;
 
-test("the round trip of a ping counts as latency, unless it only observes", { skip }, async (t) => {
+test("the round trip of a ping counts as latency, unless the probe only observes", {
+  skip,
+}, async (t) => {
   const site = createSite(t, {
     node: { location: "EU/DE", resolvers: [`127.0.0.1:${await deadPort()}`] },
     pops: { fra: { latitude: 50, longitude: 8 }, iad: { latitude: 39, longitude: -77 } },

@@ -54,7 +54,7 @@ function openClient(t: TestContext, star: Star) {
   };
 }
 
-test("a POP that the servers of one region cannot reach is left out for that region alone", {
+test("a POP that the servers of one region cannot reach is excluded for that region only", {
   skip: skipTls || netnsReason(),
 }, async (t) => {
   const star = createStar(t, NAMES);

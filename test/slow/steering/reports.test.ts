@@ -70,7 +70,7 @@ const writeSections = (port: number) => ({
   },
 });
 
-test("reports beside the answers", async (t) => {
+test("troubles, previews and explanations agree with the answers that clients get", async (t) => {
   const fra1 = await startWeb(t, FRA1);
   const [fra2, iad] = [await startWeb(t, FRA2, fra1.port), await startWeb(t, IAD, fra1.port)];
   const six = await startWeb(t, "::1", fra1.port);
@@ -99,7 +99,7 @@ test("reports beside the answers", async (t) => {
     });
   await untilAllUp();
 
-  await t.test("a drained POP that serves everybody is no idle one", async () => {
+  await t.test("a drained POP that still serves clients is not reported as idle", async () => {
     await run("drain fra");
     await untilTroubles((troubles) => {
       assert.equal(troubles["drained:pop:fra"].effect, "Clients are sent elsewhere.");
@@ -125,7 +125,7 @@ test("reports beside the answers", async (t) => {
   });
 
   await t.test(
-    "a failed machine has the names of its own pool, and minUpRatio is named",
+    "the trouble of a failed machine lists only the names of its pool, and cites minUpRatio",
     async () => {
       await run("drain other/fra");
       await fra2.become("ill");
@@ -151,7 +151,7 @@ test("reports beside the answers", async (t) => {
     },
   );
 
-  await t.test("a drain that takes a pool below minUpRatio is a trouble too", async () => {
+  await t.test("a drain that takes a pool below minUpRatio also raises a trouble", async () => {
     for (const flag of [" --dry-run", ""])
       assert.match(await run(`drain own/fra2${flag}`), /because pool own is below its minUpRatio/);
     await untilServed("own", GERMAN, SPARE);
@@ -164,7 +164,7 @@ test("reports beside the answers", async (t) => {
   });
 
   await t.test(
-    "a policy that has lost IPv6 is named, and nobody is said to take over",
+    "a policy that has lost IPv6 is reported, without claiming that another POP takes over",
     async () => {
       await six.become("ill");
       await untilTroubles((troubles) => {
@@ -200,7 +200,7 @@ test("reports beside the answers", async (t) => {
     },
   );
 
-  await t.test("dead endpoints that are still answered are reported so", async () => {
+  await t.test("dead endpoints that are still in answers are reported as such", async () => {
     for (const machine of [fra1, iad]) await machine.become("ill");
     await untilTroubles((troubles) => {
       assert.match(troubles["pop-degraded:iad"].effect, /^Some clients still get addresses that/);
@@ -211,33 +211,39 @@ test("reports beside the answers", async (t) => {
     await untilAllUp();
   });
 
-  await t.test("a machine that does not run yet moves nobody, as its preview says", async () => {
-    const preview = await run(`endpoint add own ${SILENT}@fra --yes`);
-    assert.match(preview, /failed: /);
-    assert.doesNotMatch(preview, /Clients of \d+ regions? move/);
-    await untilTroubles((troubles) => assert.ok(troubles["pop-degraded:fra"]));
-    assert.deepEqual((await ask(server.v4, "own.a.test", "A", GERMAN)).sort(), [FRA1, FRA2]);
-    await run("undo --yes");
+  await t.test(
+    "adding a machine that is not running yet moves no clients, as its preview predicts",
+    async () => {
+      const preview = await run(`endpoint add own ${SILENT}@fra --yes`);
+      assert.match(preview, /failed: /);
+      assert.doesNotMatch(preview, /Clients of \d+ regions? move/);
+      await untilTroubles((troubles) => assert.ok(troubles["pop-degraded:fra"]));
+      assert.deepEqual((await ask(server.v4, "own.a.test", "A", GERMAN)).sort(), [FRA1, FRA2]);
+      await run("undo --yes");
 
-    const newPop = await run(`endpoint add www.a.test ${SILENT}@sin --dry-run`);
-    assert.match(newPop, /^No client moves at present\.\n\nBy networks, with all endpoints up:/m);
-    const replaced = await run(`endpoint replace ${IAD} ${SILENT} --dry-run`);
-    assert.match(replaced, /^www +iad +fra .*net\/us/m);
-  });
+      const newPop = await run(`endpoint add www.a.test ${SILENT}@sin --dry-run`);
+      assert.match(newPop, /^No client moves at present\.\n\nBy networks, with all endpoints up:/m);
+      const replaced = await run(`endpoint replace ${IAD} ${SILENT} --dry-run`);
+      assert.match(replaced, /^www +iad +fra .*net\/us/m);
+    },
+  );
 
-  await t.test("what only the API uses is not called unused", async () => {
+  await t.test("a resource that only the API uses is not reported as unused", async () => {
     const readWarnings = (troubles) => troubles["configuration-warnings"].details.join();
     await untilTroubles((troubles) => assert.match(readWarnings(troubles), /policy later is not/));
     await run("steer add later.a.test policy=later");
     await untilTroubles((troubles) => assert.doesNotMatch(readWarnings(troubles), /policy later/));
   });
 
-  await t.test("a name on the pool of another has its settings", async () => {
-    const text = await run("steer add video.a.test --pool www.a.test --yes");
-    assert.match(text, /Its policy is a copy of the policy www\./);
-    assert.match(await run("policy show video.a.test"), /ttlSecs: 77\n[\s\S]*learn: on/);
-    assert.match(await run("policy set video.a.test ttlSecs=88 --yes"), /^Changed policy/m);
-  });
+  await t.test(
+    "a name steered to another name's pool gets a copy of that name's policy",
+    async () => {
+      const text = await run("steer add video.a.test --pool www.a.test --yes");
+      assert.match(text, /Its policy is a copy of the policy www\./);
+      assert.match(await run("policy show video.a.test"), /ttlSecs: 77\n[\s\S]*learn: on/);
+      assert.match(await run("policy set video.a.test ttlSecs=88 --yes"), /^Changed policy/m);
+    },
+  );
 
   await t.test("the removal of a name warns of the CNAME records that point to it", async () => {
     await run("zone add b.test --nameservers ns1.a.test");
@@ -249,30 +255,36 @@ test("reports beside the answers", async (t) => {
     assert.doesNotMatch(await run("steer remove other.a.test --dry-run"), /CNAME/);
   });
 
-  await t.test("a zone is removed with what only it has used, and comes back whole", async () => {
-    await run("steer add img.b.test 192.0.2.9@Lima --yes");
-    await run("steer add cdn.b.test policy=www");
-    await run("zone add c.test --nameservers ns1.a.test");
-    await run("record set c.test c1 CNAME img.b.test.");
-    await run("record set b.test own CNAME img.b.test.");
-    const listResources = async () =>
-      (await server.api("/api/v1/resources")).body.map(({ kind, id }) => `${kind} ${id}`);
-    const before = await listResources();
+  await t.test(
+    "removing a zone also removes the resources that only it used, and all can be restored",
+    async () => {
+      await run("steer add img.b.test 192.0.2.9@Lima --yes");
+      await run("steer add cdn.b.test policy=www");
+      await run("zone add c.test --nameservers ns1.a.test");
+      await run("record set c.test c1 CNAME img.b.test.");
+      await run("record set b.test own CNAME img.b.test.");
+      const listResources = async () =>
+        (await server.api("/api/v1/resources")).body.map(({ kind, id }) => `${kind} ${id}`);
+      const before = await listResources();
 
-    const limited = await requesterOf(server, "own")("DELETE", "/api/v1/zones/b.test?prune=true");
-    assert.match(limited.text, /`prune` needs a token that is not limited/);
-    assert.match(await run("zone remove b.test --prune --dry-run"), /POP lima would be deleted/);
-    assert.deepEqual(await listResources(), before);
+      const limited = await requesterOf(server, "own")("DELETE", "/api/v1/zones/b.test?prune=true");
+      assert.match(limited.text, /`prune` needs a token that is not limited/);
+      assert.match(await run("zone remove b.test --prune --dry-run"), /POP lima would be deleted/);
+      assert.deepEqual(await listResources(), before);
 
-    const removed = await run("zone remove b.test --prune --yes");
-    assert.match(removed, /The policy img\.b\.test is deleted/);
-    assert.match(removed, /c1\.c\.test\.: the CNAME target img\.b\.test\. is in a zone that is no/);
-    assert.doesNotMatch(removed, /own\.b\.test/);
-    const left = before.filter((title) => !/b\.test|lima/.test(title));
-    assert.deepEqual(await listResources(), left);
+      const removed = await run("zone remove b.test --prune --yes");
+      assert.match(removed, /The policy img\.b\.test is deleted/);
+      assert.match(
+        removed,
+        /c1\.c\.test\.: the CNAME target img\.b\.test\. is in a zone that is no/,
+      );
+      assert.doesNotMatch(removed, /own\.b\.test/);
+      const left = before.filter((title) => !/b\.test|lima/.test(title));
+      assert.deepEqual(await listResources(), left);
 
-    await run("undo --yes");
-    assert.deepEqual(await listResources(), before);
-    assert.deepEqual(await ask(server.v4, "img.b.test", "A"), ["192.0.2.9"]);
-  });
+      await run("undo --yes");
+      assert.deepEqual(await listResources(), before);
+      assert.deepEqual(await ask(server.v4, "img.b.test", "A"), ["192.0.2.9"]);
+    },
+  );
 });

@@ -66,7 +66,7 @@ test("shares hold for any pools, and clients keep their branch while endpoints c
 });
 
 for (const size of [20, 300]) {
-  test(`among ${size} machines names follow the weights, and a new machine takes about its part`, () => {
+  test(`among ${size} machines names follow the weights, and a new machine gets about its share`, () => {
     const NAMES = 20_000;
     const weightOf = (i: number): number => (i % 2 === 0 ? 100 : 170);
     const caches = (count: number) =>
@@ -88,7 +88,7 @@ for (const size of [20, 300]) {
   });
 }
 
-test("clients keep their POP when the first of its discovered endpoints goes", () => {
+test("clients keep their POP when its first discovered endpoint disappears", () => {
   const all = machines(100, (i) => ({ pop: i < 50 ? "near" : "next", from: { source: "eu" } }));
   const [before, after] = [all, all.slice(1)].map((endpoints) => {
     const policies = [{ id: "www", order: "nearest", spread: 2 }] as const;
@@ -109,7 +109,7 @@ async function run(site: Site, words: readonly string[]) {
   return { code: await ended, stdout: stdout(), stderr: stderr() };
 }
 
-test("a server shares 90 to 10, sends the rest to rented while its POPs are full, and takes it back", async (t) => {
+test("a server splits 90 to 10, and overflows to the rented pool only while its POPs are full", async (t) => {
   /** What all clients ask for. Each POP can take 100. */
   let demand = 50;
   let picks: readonly string[] = [];
@@ -199,7 +199,7 @@ test("a server shares 90 to 10, sends the rest to rented while its POPs are full
   await see("the overflow is back", () => picks.join() === larger.join());
 });
 
-test("what-if and test go by name", async (t) => {
+test("what-if and test support the picker by name", async (t) => {
   const sections = (count: number) => ({
     pops: POPS,
     maps: MAPS,
@@ -234,7 +234,7 @@ test("what-if and test go by name", async (t) => {
   assert.equal(passed.length, 2, tested.stdout + tested.stderr);
 });
 
-test("the examples of the manual print what it says", { skip: noDig }, async (t) => {
+test("the examples of the manual print the documented output", { skip: noDig }, async (t) => {
   const stage = await openStage(t);
   const zone = zoneOf(readPage("docs/steer.md"));
   const examples = examplesOf(readPage("docs/policies.md"));

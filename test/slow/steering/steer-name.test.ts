@@ -72,7 +72,7 @@ test("an empty server gets a signed, steered and probed name", async (t) => {
   });
 
   await t.test(
-    "the preview shows who goes where, and nothing is saved unless confirmed",
+    "the preview shows where clients go, and nothing is saved unless confirmed",
     async () => {
       const shown = await run(steer, 1, "n");
       assert.match(
@@ -103,19 +103,22 @@ test("an empty server gets a signed, steered and probed name", async (t) => {
     }
   });
 
-  await t.test("they leave an address that fails, also after a restart, and return", async () => {
-    await world.server.stop();
-    world.server = await startTestDaemon(world.site);
-    await washington.become("ill");
-    await serves(FRANKFURT, FRANKFURT);
-    assert.match(washington.last(), /^GET www\.example\.org(:\d+)? \/health$/);
-    await run("policy set www.example.org slowStartSecs=0");
-    await washington.become("well");
-    await serves(FRANKFURT, WASHINGTON);
-    await run("undo --yes");
-  });
+  await t.test(
+    "clients leave a failing address, also after a restart, and return when it recovers",
+    async () => {
+      await world.server.stop();
+      world.server = await startTestDaemon(world.site);
+      await washington.become("ill");
+      await serves(FRANKFURT, FRANKFURT);
+      assert.match(washington.last(), /^GET www\.example\.org(:\d+)? \/health$/);
+      await run("policy set www.example.org slowStartSecs=0");
+      await washington.become("well");
+      await serves(FRANKFURT, WASHINGTON);
+      await run("undo --yes");
+    },
+  );
 
-  await t.test("one undo takes all of it back", async () => {
+  await t.test("one undo reverts the whole change", async () => {
     assert.match(await run(`${steer} --yes`, 1), /^azimuth: .* is steered already: .*\n$/);
     await run("undo --yes");
     assert.deepEqual(await ids(), []);
@@ -123,7 +126,7 @@ test("an empty server gets a signed, steered and probed name", async (t) => {
     assert.deepEqual(await answers("www", "AAAA"), ["2001:db8::1", "2001:db8::1"]);
   });
 
-  await t.test("a person who has read the warning needs no force", async () => {
+  await t.test("confirming the warning at the prompt needs no --force", async () => {
     await run(steer, 0, "y");
     assert.deepEqual(await answers("www", "AAAA"), ["", ""]);
     await run("undo --yes");
@@ -173,7 +176,7 @@ test("an empty server gets a signed, steered and probed name", async (t) => {
   });
 });
 
-test("the API steers a name beside the steering of the files", async (t) => {
+test("the API steers a name alongside the steering from the configuration files", async (t) => {
   const { server, answers, ids, run } = await startWorld(t, {
     pops: { main: { latitude: 50.1, longitude: 8.7 }, iad: { latitude: 1, longitude: 104 } },
     pools: { "a.example.org": { endpoints: { one: { pop: "main", v4: "192.0.2.1" } } } },
@@ -187,29 +190,32 @@ test("the API steers a name beside the steering of the files", async (t) => {
     { address: WASHINGTON, place: "IAD" },
   ];
 
-  await t.test("a dry run proposes places from addresses, and has the regions", async () => {
-    const located = [
-      { address: "141.1.1.1" },
-      { address: "18.9.22.1" },
-      { address: "2a01:4f8::1" },
-    ];
-    const { body } = await server.api(`${PATH}?dryRun=true`, "POST", {
-      name: "a.example.org",
-      addresses: [...located, { address: "192.0.2.9", place: "iad" }],
-    });
-    assert.deepEqual(
-      body.addresses.map(({ pop, isProposed }) => `${pop} ${isProposed}`),
-      ["de true", "us-ma true", "de true", "iad false"],
-    );
-    const { pops } = body.destinations.find(({ regions }) =>
-      regions.some(({ region }) => region === "NA/US/TX"),
-    );
-    assert.deepEqual(
-      pops.map(({ pop, family }) => `${family} ${pop}`),
-      ["IPv4 us-ma", "IPv6 de"],
-    );
-    assert.deepEqual(await ids(), first);
-  });
+  await t.test(
+    "a dry run proposes locations from the addresses, and lists the regions",
+    async () => {
+      const located = [
+        { address: "141.1.1.1" },
+        { address: "18.9.22.1" },
+        { address: "2a01:4f8::1" },
+      ];
+      const { body } = await server.api(`${PATH}?dryRun=true`, "POST", {
+        name: "a.example.org",
+        addresses: [...located, { address: "192.0.2.9", place: "iad" }],
+      });
+      assert.deepEqual(
+        body.addresses.map(({ pop, isProposed }) => `${pop} ${isProposed}`),
+        ["de true", "us-ma true", "de true", "iad false"],
+      );
+      const { pops } = body.destinations.find(({ regions }) =>
+        regions.some(({ region }) => region === "NA/US/TX"),
+      );
+      assert.deepEqual(
+        pops.map(({ pop, family }) => `${family} ${pop}`),
+        ["IPv4 us-ma", "IPv6 de"],
+      );
+      assert.deepEqual(await ids(), first);
+    },
+  );
 
   await t.test("a probe needs the role admin", async () => {
     const request = { name: "a.example.org", addresses, probe: "/health" };
@@ -217,22 +223,32 @@ test("the API steers a name beside the steering of the files", async (t) => {
     assert.deepEqual([status, await ids()], [403, first], body.detail);
   });
 
-  await t.test("only-adds, also with several requests at once", async () => {
-    const replies = await Promise.all(
-      ["a", "b", "b"].map((one) =>
-        server.api(PATH, "POST", { name: `${one}.example.org`, addresses }),
-      ),
-    );
-    assert.deepEqual(replies.map(({ status }) => status).sort(), [200, 200, 409]);
-    assert.equal(replies[0]!.body.policy, "a.example.org-2");
-    for (const label of ["a", "b"]) assert.deepEqual(await answers(label), [FRANKFURT, WASHINGTON]);
-    assert.deepEqual(await answers("old"), ["192.0.2.1", "192.0.2.1"]);
-    const shared = (await ids()).filter((id) => /^(pops|maps)/.test(id)).sort();
-    assert.deepEqual(shared, ["maps world", "maps world-2", "pops iad", "pops iad-2", "pops main"]);
-    assert.equal((await server.api("/api/v1/reload", "POST")).status, 200);
-    assert.doesNotMatch(await run("check"), /ALIAS/);
-    const made = replies.flatMap(({ body }) => body.change ?? []).sort((a, b) => b - a);
-    for (const id of made) await run(`undo ${id} --yes`);
-    assert.deepEqual(await ids(), first);
-  });
+  await t.test(
+    "only-adds: no existing resource is changed, also by concurrent requests",
+    async () => {
+      const replies = await Promise.all(
+        ["a", "b", "b"].map((one) =>
+          server.api(PATH, "POST", { name: `${one}.example.org`, addresses }),
+        ),
+      );
+      assert.deepEqual(replies.map(({ status }) => status).sort(), [200, 200, 409]);
+      assert.equal(replies[0]!.body.policy, "a.example.org-2");
+      for (const label of ["a", "b"])
+        assert.deepEqual(await answers(label), [FRANKFURT, WASHINGTON]);
+      assert.deepEqual(await answers("old"), ["192.0.2.1", "192.0.2.1"]);
+      const shared = (await ids()).filter((id) => /^(pops|maps)/.test(id)).sort();
+      assert.deepEqual(shared, [
+        "maps world",
+        "maps world-2",
+        "pops iad",
+        "pops iad-2",
+        "pops main",
+      ]);
+      assert.equal((await server.api("/api/v1/reload", "POST")).status, 200);
+      assert.doesNotMatch(await run("check"), /ALIAS/);
+      const made = replies.flatMap(({ body }) => body.change ?? []).sort((a, b) => b - a);
+      for (const id of made) await run(`undo ${id} --yes`);
+      assert.deepEqual(await ids(), first);
+    },
+  );
 });

@@ -31,7 +31,7 @@ const MAPS = { world: { country: "country.mmdb", default: "EU" } };
 
 const CONFIRMS = { ask: async () => "y" };
 
-test("the page of routine tasks runs as it stands", { skip: noDig }, async (t) => {
+test("the commands of the routine tasks page run as written", { skip: noDig }, async (t) => {
   // `azimuth init` sets `requireForce`.
   const site = createSite(t, { node: { requireForce: true }, maps: MAPS, zones: {} });
   site.write("country.mmdb", countryMmdb({ "85.214.0.0/16": "DE", "202.166.0.0/16": "SG" }));
@@ -81,7 +81,7 @@ test("the page of routine tasks runs as it stands", { skip: noDig }, async (t) =
       });
   }
 
-  await t.test("one undo takes back each task", async () => {
+  await t.test("one undo reverts each task", async () => {
     for (const resources of earlier.toReversed()) {
       await run("azimuth undo");
       assert.deepEqual(await listResources(), resources);
@@ -90,7 +90,7 @@ test("the page of routine tasks runs as it stands", { skip: noDig }, async (t) =
   });
 });
 
-test("the tasks beside the steering of the files", async (t) => {
+test("the tasks work alongside the steering from the configuration files", async (t) => {
   const [OLD, NEW, OTHER] = ["127.0.0.21", "127.0.0.22", "127.0.0.23"];
   const machine = await startWeb(t, NEW, undefined, "/health");
   const site = createSite(t, {
@@ -131,20 +131,23 @@ test("the tasks beside the steering of the files", async (t) => {
   const readValue = async (path: string) =>
     (await server.api(`/api/v1/resources/${path}`)).body.value;
 
-  await t.test("the drain of one endpoint names the others with its address", async () => {
-    const text = await run("drain a/old");
-    assert.match(
-      text,
-      /127.0.0.21 is still in service as b\/old; to take it out of service in all pools, run `azimuth drain 127.0.0.21`/,
-    );
-    assert.deepEqual(await answers(), [OTHER, OLD]);
-    assert.doesNotMatch(await run(`drain ${OLD}`), /still in service/);
-    assert.deepEqual(await answers(), [OTHER, OTHER]);
-    assert.match(await run(`drain ${OTHER}`, 1), /127.0.0.23 was not changed: some clients/);
-  });
+  await t.test(
+    "the drain of one endpoint lists the other endpoints with the same address",
+    async () => {
+      const text = await run("drain a/old");
+      assert.match(
+        text,
+        /127.0.0.21 is still in service as b\/old; to take it out of service in all pools, run `azimuth drain 127.0.0.21`/,
+      );
+      assert.deepEqual(await answers(), [OTHER, OLD]);
+      assert.doesNotMatch(await run(`drain ${OLD}`), /still in service/);
+      assert.deepEqual(await answers(), [OTHER, OTHER]);
+      assert.match(await run(`drain ${OTHER}`, 1), /127.0.0.23 was not changed: some clients/);
+    },
+  );
 
   await t.test(
-    "a replacement keeps the settings and not the drain, which an undo finds",
+    "a replaced endpoint keeps its settings but not its drain, and undo restores the drain",
     async () => {
       await run("endpoint set a/old drain=true");
       await run(`endpoint replace ${OLD} ${NEW} 2001:db8::22 --yes --json`);
@@ -197,7 +200,7 @@ test("the tasks beside the steering of the files", async (t) => {
     await run("undrain b/old");
   });
 
-  await t.test("admin-only: a preview sends probes for nobody else", async () => {
+  await t.test("admin-only: a preview sends trial probes only for an admin", async () => {
     const value = { probes: ["web"], endpoints: { a: { pop: "fra", v4: NEW } } };
     const { body } = await server.api("/api/v1/resources/pools/c?dryRun=true", "PUT", { value });
     assert.deepEqual([body.probes[0].outcome, machine.seen()], ["untried", 0]);
@@ -238,11 +241,14 @@ test("the tasks beside the steering of the files", async (t) => {
     assert.equal(await run("resource changes"), before);
   });
 
-  await t.test("names of the files are pruned, and come back", async () => {
-    await run("steer remove both.example.org --prune --yes --json");
-    const text = await run("steer remove a.example.org --prune --yes");
-    assert.match(text, /name a.example.org.\nDeleted policy a.\nDeleted pool a.\n`azimuth undo`/);
-    await run("undo --yes");
-    assert.deepEqual(await answers(), [OLD, OLD]);
-  });
+  await t.test(
+    "--prune deletes the policy and pool of a name from the files, and undo restores them",
+    async () => {
+      await run("steer remove both.example.org --prune --yes --json");
+      const text = await run("steer remove a.example.org --prune --yes");
+      assert.match(text, /name a.example.org.\nDeleted policy a.\nDeleted pool a.\n`azimuth undo`/);
+      await run("undo --yes");
+      assert.deepEqual(await answers(), [OLD, OLD]);
+    },
+  );
 });

@@ -27,7 +27,9 @@ const nextSample = () => pause(4);
 const names = (rows) => rows.map(({ name }) => name);
 
 for (const { plane, skip } of PLANES) {
-  test(`kernel ${plane.kernel}`, { skip }, async (t) => {
+  test(`queries appear in the counters, the history and the busiest names (kernel ${plane.kernel})`, {
+    skip,
+  }, async (t) => {
     const site = createSite(t, sections(plane));
     site.write("org", zoneText(1, "mail A 192.0.2.2"));
     site.write("country.mmdb", countryMmdb({ "44.0.0.0/16": "DE" }));

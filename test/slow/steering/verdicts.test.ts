@@ -62,7 +62,7 @@ const untilAnswer = (port: number, address: string, name = "www") =>
     return (await ask({ host: "127.0.0.1", port }, `${name}.example.org.`)).join() === address;
   });
 
-test("verdicts by API: k of n, observers, roles, audit log and restart", async (t) => {
+test("verdicts by API respect k of n, observers and roles, are audited, and survive a restart", async (t) => {
   const sha256 = createHash("sha256").update(TOKEN).digest("hex");
   const probes = {
     a: { kind: "push", otherwise: "up" },
@@ -117,7 +117,7 @@ test("verdicts by API: k of n, observers, roles, audit log and restart", async (
   await untilAnswer(next.v4.port, FRA);
 });
 
-test("5,000 verdicts by gRPC are one transaction, and their renewals none", async (t) => {
+test("5,000 verdicts by gRPC take one transaction, and renewing them takes none", async (t) => {
   const site = siteWith(t, { a: { kind: "push" } });
   const server = await startTestDaemon(site);
   const proto = join(import.meta.dirname, "../../../docs/reference/gen/azimuth.proto");
@@ -202,77 +202,81 @@ test("a command decides by its exit code, and is killed with its children", asyn
   await until("nothing outlives the server", () => hasEnded(last) && hasEnded(launcher));
 });
 
-longTest("in a cluster with wrong clocks a verdict counts everywhere, and ends", async (t) => {
-  const names = ["ns1", "ns2", "ns3"];
-  const all = [...names, "edge"];
-  const clocks: Record<string, number> = { ns3: -720_000, edge: 720_000 };
-  const probes = {
-    api: { kind: "push" },
-    file: { kind: "file", file: "verdicts", intervalMs: 200 },
-  };
-  const site = siteWith(t, probes);
-  const inside = (name: string, [node = "", ...rest]: readonly string[]): readonly string[] => {
-    site.write(
-      `${name}.cjs`,
-      `const { now } = Date; Date.now = () => now() + ${clocks[name] ?? 0};`,
-    );
-    return [node, "--require", site.path(`${name}.cjs`), ...rest];
-  };
-  const options = { folder: site.path("servers"), names, inside };
-  const cluster = await createCluster({ ...options, profile: "wan" }, ["edge"]);
-  site.atEnd(cluster.endAll);
-  makeSubscriber(cluster, "edge", { follow: ["ns1"] });
-  for (const name of all) cluster.start(name);
-  await cluster.until("ns1", isWhole);
-  await runVerb(site, "apply", "azimuth.yaml", "--yes", "-c", cluster.config("ns1"));
-  const api = (name: string, path: string, body?: object) => {
-    const socket = join(stateFolder(cluster, name), "control.sock");
-    return httpRequest(`http://localhost/api/v1/${path}`, body ? "POST" : "GET", socket, body);
-  };
-  const send = (name: string, state: string, duration: string) =>
-    api(name, "verdicts/api", { verdicts: [{ subject: "www/fra1", state }], for: duration });
-  const untilStatus = async (servers: readonly string[], status: string) => {
-    for (const name of servers) {
-      await until(
-        `${name} has ${status}`,
-        async () => (await api(name, "endpoints")).body[0].status === status,
+longTest(
+  "in a cluster with wrong clocks a verdict applies on all servers, and expires",
+  async (t) => {
+    const names = ["ns1", "ns2", "ns3"];
+    const all = [...names, "edge"];
+    const clocks: Record<string, number> = { ns3: -720_000, edge: 720_000 };
+    const probes = {
+      api: { kind: "push" },
+      file: { kind: "file", file: "verdicts", intervalMs: 200 },
+    };
+    const site = siteWith(t, probes);
+    const inside = (name: string, [node = "", ...rest]: readonly string[]): readonly string[] => {
+      site.write(
+        `${name}.cjs`,
+        `const { now } = Date; Date.now = () => now() + ${clocks[name] ?? 0};`,
       );
+      return [node, "--require", site.path(`${name}.cjs`), ...rest];
+    };
+    const options = { folder: site.path("servers"), names, inside };
+    const cluster = await createCluster({ ...options, profile: "wan" }, ["edge"]);
+    site.atEnd(cluster.endAll);
+    makeSubscriber(cluster, "edge", { follow: ["ns1"] });
+    for (const name of all) cluster.start(name);
+    await cluster.until("ns1", isWhole);
+    await runVerb(site, "apply", "azimuth.yaml", "--yes", "-c", cluster.config("ns1"));
+    const api = (name: string, path: string, body?: object) => {
+      const socket = join(stateFolder(cluster, name), "control.sock");
+      return httpRequest(`http://localhost/api/v1/${path}`, body ? "POST" : "GET", socket, body);
+    };
+    const send = (name: string, state: string, duration: string) =>
+      api(name, "verdicts/api", { verdicts: [{ subject: "www/fra1", state }], for: duration });
+    const untilStatus = async (servers: readonly string[], status: string) => {
+      for (const name of servers) {
+        await until(
+          `${name} has ${status}`,
+          async () => (await api(name, "endpoints")).body[0].status === status,
+        );
+      }
+    };
+    const writeFiles = (text: string) => {
+      for (const name of ["ns1", "ns2"])
+        writeFileSync(join(cluster.folder(name), "verdicts"), text);
+    };
+
+    await untilStatus(all, "unknown");
+    writeFiles(`${FRA} => DOWN`);
+    await untilStatus(all, "down");
+    writeFiles("{}");
+    await untilStatus(all, "unknown");
+
+    assert.equal((await send("edge", "down", "5m")).status, 503);
+    await until("the verdict counts on the servers with right clocks", async () => {
+      await send("ns3", "none", "5m");
+      await send("ns3", "down", "5m");
+      return (await api("ns1", "verdicts")).body.length === 1;
+    });
+    await untilStatus(all, "down");
+    for (const name of all) await untilAnswer(cluster.port(name), IAD);
+
+    assert.equal((await send("ns2", "down", "4s")).status, 200);
+    await untilStatus(all, "unknown");
+
+    // Without a majority no lease ends, and each server goes by what it is sent.
+    const secs = 30;
+    assert.equal((await send("ns2", "down", `${secs}s`)).status, 200);
+    await untilStatus(all, "down");
+    for (const name of ["ns1", "ns2"]) await cluster.end(name);
+    await pause(1000 * (secs + 1));
+    for (const name of ["ns3", "edge"]) {
+      assert.equal((await api(name, "endpoints")).body[0].status, "down", name);
+      assert.equal((await send(name, "none", "5m")).status, 503);
+      await untilStatus([name], "unknown");
     }
-  };
-  const writeFiles = (text: string) => {
-    for (const name of ["ns1", "ns2"]) writeFileSync(join(cluster.folder(name), "verdicts"), text);
-  };
-
-  await untilStatus(all, "unknown");
-  writeFiles(`${FRA} => DOWN`);
-  await untilStatus(all, "down");
-  writeFiles("{}");
-  await untilStatus(all, "unknown");
-
-  assert.equal((await send("edge", "down", "5m")).status, 503);
-  await until("the verdict counts on the servers with right clocks", async () => {
-    await send("ns3", "none", "5m");
-    await send("ns3", "down", "5m");
-    return (await api("ns1", "verdicts")).body.length === 1;
-  });
-  await untilStatus(all, "down");
-  for (const name of all) await untilAnswer(cluster.port(name), IAD);
-
-  assert.equal((await send("ns2", "down", "4s")).status, 200);
-  await untilStatus(all, "unknown");
-
-  // Without a majority no lease ends, and each server goes by what it is sent.
-  const secs = 30;
-  assert.equal((await send("ns2", "down", `${secs}s`)).status, 200);
-  await untilStatus(all, "down");
-  for (const name of ["ns1", "ns2"]) await cluster.end(name);
-  await pause(1000 * (secs + 1));
-  for (const name of ["ns3", "edge"]) {
-    assert.equal((await api(name, "endpoints")).body[0].status, "down", name);
-    assert.equal((await send(name, "none", "5m")).status, 503);
-    await untilStatus([name], "unknown");
-  }
-});
+  },
+);
 
 const GDNSD = findDaemon("gdnsd");
 

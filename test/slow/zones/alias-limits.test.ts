@@ -25,7 +25,7 @@ const plain: Resolved = {
   answers: [{ location: "default", addresses: [] }],
 };
 
-test("more ALIAS records than shares can number do not refuse all steering", () => {
+test("more ALIAS records than shares can number do not disable all steering", () => {
   const state = stateOf({
     pools: { own: { discover: "eu" }, other: { discover: "eu" } },
     policies: { www: { shares: { own: 1, other: 1 } } },
@@ -92,7 +92,7 @@ test("a server refuses the zone or the change that exceeds a limit, and no other
   assert.equal(faults.filter(({ key }) => key === "ZONE_ALIAS_LIMIT").length, 1);
 });
 
-test("a circle through a name elsewhere neither grows nor spins", async (t) => {
+test("an ALIAS loop through a remote name neither grows nor causes a busy loop", async (t) => {
   const socket = createSocket("udp4");
   await new Promise<void>((resolve) => socket.bind(0, "127.0.0.1", resolve));
   t.after(() => socket.close());

@@ -90,23 +90,26 @@ test("ALIAS records are answered, changed and reported", async (t) => {
   const server = await startTestDaemon(site);
   const { v4, api } = server;
 
-  await t.test("remote targets, with the lower TTL; the record itself is never sent", async () => {
-    await sees(v4, "a.test", "60 198.51.100.1 198.51.100.2");
-    await sees(v4, "four.a.test", "60 198.51.100.4");
-    await sees(v4, "below.a.test", "60 198.51.100.6");
-    assert.equal(await answer(v4, "a.test", "AAAA"), "60 2001:db8::1");
-    assert.equal(await answer(v4, "short.a.test", "AAAA"), "20 2001:db8::1");
-    assert.equal(await answer(v4, "x.w.a.test", "AAAA"), "60 2001:db8::1");
-    assert.equal(await answer(v4, "four.a.test", "AAAA"), "NODATA");
-    assert.equal(await answer(v4, "a.test", "ALIAS"), "NODATA");
-    assert.equal(await answer(v4, "a.test", "TXT"), '300 "beside"');
-    assert.equal(await answer(v4, "dead.a.test"), "SERVFAIL");
-    assert.match(await answer(v4, "gone.a.test"), /^(SERVFAIL|NODATA)$/);
-    assert.equal(await answer(v4, "old.a.test", "ALIAS"), "300 x.");
-    assert.equal(await answer(v4, "old.a.test"), "300 192.0.2.8");
-  });
+  await t.test(
+    "a remote target is answered with the lower TTL, and the ALIAS itself is never sent",
+    async () => {
+      await sees(v4, "a.test", "60 198.51.100.1 198.51.100.2");
+      await sees(v4, "four.a.test", "60 198.51.100.4");
+      await sees(v4, "below.a.test", "60 198.51.100.6");
+      assert.equal(await answer(v4, "a.test", "AAAA"), "60 2001:db8::1");
+      assert.equal(await answer(v4, "short.a.test", "AAAA"), "20 2001:db8::1");
+      assert.equal(await answer(v4, "x.w.a.test", "AAAA"), "60 2001:db8::1");
+      assert.equal(await answer(v4, "four.a.test", "AAAA"), "NODATA");
+      assert.equal(await answer(v4, "a.test", "ALIAS"), "NODATA");
+      assert.equal(await answer(v4, "a.test", "TXT"), '300 "beside"');
+      assert.equal(await answer(v4, "dead.a.test"), "SERVFAIL");
+      assert.match(await answer(v4, "gone.a.test"), /^(SERVFAIL|NODATA)$/);
+      assert.equal(await answer(v4, "old.a.test", "ALIAS"), "300 x.");
+      assert.equal(await answer(v4, "old.a.test"), "300 192.0.2.8");
+    },
+  );
 
-  await t.test("regions are asked with their subnets", async () => {
+  await t.test("the target is resolved for each region with its client subnet", async () => {
     await sees(v4, "geo.a.test", "60 198.51.100.11", "A", "80.0.3.0/24");
     await sees(v4, "geo.a.test", "60 198.51.100.12", "A", "90.9.9.0/24");
     assert.equal(await answer(v4, "geo.a.test", "A", "70.0.0.0/24"), "60 198.51.100.10");
@@ -152,7 +155,7 @@ test("ALIAS records are answered, changed and reported", async (t) => {
     assert.deepEqual((await api(`${RECORDS}/swap.a.test/ANAME`)).body.data, alias.data);
   });
 
-  await t.test("what does not fit an ALIAS is refused", async () => {
+  await t.test("a change that conflicts with an ALIAS is refused", async () => {
     const put = (path: string, ...data: string[]) =>
       api(`${RECORDS}/${path}`, "PUT", { ttl: 60, data });
     assert.match((await put("swap.a.test/AAAA", "2001:db8::9")).text, /ALIAS conflicts with AAAA/);
@@ -164,7 +167,7 @@ test("ALIAS records are answered, changed and reported", async (t) => {
     assert.equal(await answer(v4, "swap.a.test"), "30 198.51.100.5");
   });
 
-  await t.test("operators see records and targets, and nothing hidden", async () => {
+  await t.test("operators see ALIAS records and targets, but no internal resources", async () => {
     const file = (await api("/api/v1/zones/a.test/file")).text;
     assert.match(file, /^short.a.test. 20 IN ALIAS cdn.example.$/m);
     assert.match(file, /^old.a.test. 300 IN TYPE65401 \\# 3 017800$/m);
@@ -223,7 +226,7 @@ test("ALIAS records are answered, changed and reported", async (t) => {
     assert.match(text, /^old.a.test. 300 IN TYPE65401 /m);
   });
 
-  await t.test("the last addresses survive a restart beside a dead resolver", async () => {
+  await t.test("the last addresses survive a restart while the resolver is down", async () => {
     await server.stop();
     resolver.names.clear();
     const again = await startTestDaemon(site);
@@ -242,7 +245,9 @@ test("ALIAS records are answered, changed and reported", async (t) => {
 const missing = ["nsd", "dig"].find((name) => findDaemon(name) === null);
 const skip = noValidators || (missing !== undefined && `needs ${missing}`);
 
-test("signed and unsigned zones before a validator and at NSD", { skip }, async (t) => {
+test("ALIAS answers of signed and unsigned zones work with a validator and an NSD secondary", {
+  skip,
+}, async (t) => {
   const resolver = await startAliasResolver(t, { "cdn.example.": CDN.slice(0, 2) });
   const [own, ...ports] = [await freePort(), await freePort(), await freePort()];
   const sent = ["plain.test.", "sent.test."];
@@ -362,7 +367,7 @@ test("a secondary follows the endpoints of a source in a flattened zone", { skip
 });
 
 for (const kernel of ["ts", "native"]) {
-  test(`an ALIAS has the machines of its target: ${kernel}`, {
+  test(`an ALIAS is answered with the same machines as its target: ${kernel}`, {
     skip: kernel === "native" && nativeForTests().reason,
   }, async (t) => {
     const endpoints = Object.fromEntries(

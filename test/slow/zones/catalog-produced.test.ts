@@ -89,7 +89,9 @@ for (const kind of ["knot", "bind"] as const) {
   });
 }
 
-test("a cluster has one serial, which rises by a rollback too", { skip: noDig }, async (t) => {
+test("a cluster serves one catalog serial, which a rollback also raises", {
+  skip: noDig,
+}, async (t) => {
   const names = ["a", "b", "c"];
   const folder = mkdtempSync(join(tmpdir(), "azimuth-catalog-"));
   const cluster = await createCluster({ folder, names });

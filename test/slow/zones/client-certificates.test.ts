@@ -36,7 +36,7 @@ const untilServed = (port: number) =>
     return addresses.length > 0;
   });
 
-test("a primary that demands a certificate gives its zone once the remote has one", {
+test("a primary that demands a certificate transfers its zone once the remote is given one", {
   skip,
 }, async (t) => {
   const site = createSite(t, {});
@@ -127,22 +127,28 @@ for (const pump of ["auto", "dgram"]) {
       ["a certificate of another authority", show(newCertificate(SECONDARY)), Rcode.REFUSED],
     ] as const;
     for (const [what, options, rcode] of clients) {
-      await t.test(`a client with ${what}, also in a resumed session`, async () => {
-        const query = await askOverTls("SOA", options);
-        assert.equal(query.rcode, Rcode.NOERROR);
-        assert.equal((await askOverTls("AXFR", options)).rcode, rcode);
+      await t.test(
+        `a client with ${what} gets the same AXFR result in a new and a resumed session`,
+        async () => {
+          const query = await askOverTls("SOA", options);
+          assert.equal(query.rcode, Rcode.NOERROR);
+          assert.equal((await askOverTls("AXFR", options)).rcode, rcode);
 
-        const resumed = await askOverTls("AXFR", { session: query.session });
-        assert.deepEqual([resumed.isResumed, resumed.rcode], [true, rcode]);
-      });
+          const resumed = await askOverTls("AXFR", { session: query.session });
+          assert.deepEqual([resumed.isResumed, resumed.rcode], [true, rcode]);
+        },
+      );
     }
 
-    await t.test("`any` accepts each name, but only of the authority", async () => {
-      const rcodes = [];
-      for (const [, options] of clients)
-        rcodes.push((await askOverTls("AXFR", options, "example.com.")).rcode);
-      assert.deepEqual(rcodes, [Rcode.NOERROR, Rcode.REFUSED, Rcode.NOERROR, Rcode.REFUSED]);
-    });
+    await t.test(
+      "`any` accepts every name, but only in a certificate from the trusted CA",
+      async () => {
+        const rcodes = [];
+        for (const [, options] of clients)
+          rcodes.push((await askOverTls("AXFR", options, "example.com.")).rcode);
+        assert.deepEqual(rcodes, [Rcode.NOERROR, Rcode.REFUSED, Rcode.NOERROR, Rcode.REFUSED]);
+      },
+    );
 
     await t.test("HTTPS asks for no certificate", async () => {
       const isAsked = async (at: number): Promise<boolean> => {

@@ -40,7 +40,7 @@ const createSteering = (b = {}) => ({
   policies: { www: { match: { "net/office": ["staging", "www"], default: ["www"] } } },
 });
 
-test("Knot, BIND and NSD follow drains and schedules, without office and standby", {
+test("Knot, BIND and NSD follow drains and schedules, and get no office or standby addresses", {
   skip,
 }, async (t) => {
   const own = await freePort();
@@ -122,7 +122,7 @@ test("a drain names the secondary zones whose serial it cannot raise", { skip },
   assert.doesNotMatch(office.out + office.err, /secondaries/);
 });
 
-test("a secondary that is refused or misses an edit is a trouble until that is mended", {
+test("a secondary that is refused or misses an edit raises a trouble until it is fixed", {
   skip,
 }, async (t) => {
   const zone = { file: "zone", steer: { www: "www" }, allowTransfer: ["127.0.0.1"] };

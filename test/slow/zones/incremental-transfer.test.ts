@@ -27,6 +27,7 @@ import { APEX } from "../../support/zones/transfers.ts";
 const RELEASE = "9f1ebea6";
 const noPrlimit = spawnSync("prlimit", ["--version"]).status !== 0 && "needs prlimit";
 
+/** Starts a secondary and a mock IXFR primary, with helpers to publish and verify versions. */
 async function createStory(t: TestContext, signing: Signing) {
   const owners = hostsOf(signing === "unsigned" ? 3000 : 700);
   /** By serial. */
@@ -92,7 +93,7 @@ async function createStory(t: TestContext, signing: Signing) {
   return story;
 }
 
-test("differences of a signed zone are served, passed on and kept", async (t) => {
+test("IXFR differences of a signed zone are served, passed on and saved", async (t) => {
   const story = await createStory(t, "nsec3");
   const { primary, file, change, serves, differences } = story;
 
@@ -120,14 +121,17 @@ test("differences of a signed zone are served, passed on and kept", async (t) =>
     assert.deepEqual([differences(), story.wholeTransfers()], [4, 1]);
   });
 
-  await t.test("half a difference is ignored, and the next version is written whole", async () => {
-    await story.kill();
-    appendFileSync(file, `;;IXFR-difference at ${statSync(file).size} from 5 to 6\n;= h1.exa`);
-    await story.start();
-    await serves();
-    await change("h6");
-    assert.deepEqual([differences(), story.wholeTransfers()], [0, 1]);
-  });
+  await t.test(
+    "a partly written difference is ignored, and the next version is saved in full",
+    async () => {
+      await story.kill();
+      appendFileSync(file, `;;IXFR-difference at ${statSync(file).size} from 5 to 6\n;= h1.exa`);
+      await story.start();
+      await serves();
+      await change("h6");
+      assert.deepEqual([differences(), story.wholeTransfers()], [0, 1]);
+    },
+  );
 
   await t.test("a file that lacks its last difference is fetched again", async () => {
     await change("h7");
@@ -139,29 +143,33 @@ test("differences of a signed zone are served, passed on and kept", async (t) =>
     await serves();
   });
 
-  await t.test("a disk that takes a part of a difference", { skip: noPrlimit }, async () => {
-    const limit = (size: number | string) =>
-      execFileSync("prlimit", [`--pid=${story.server.child.pid}`, `--fsize=${size}:`]);
-    await change("h10");
-    limit(statSync(file).size + 100);
-    await change(
-      "big",
-      ...[..."abcdefghijklmnopqrstuvwxyz"].map((one) => `TXT ${one.repeat(250)}`),
-    );
-    assert.match(story.server.stderr(), /the zone cannot be saved/);
-    await change("h11");
-    limit("unlimited");
-    await until("it is saved", () => story.server.stderr().includes("the zone is saved again"));
-    await change("h12");
-    assert.equal(differences(), 1);
-    await story.kill();
-    primary.isDown = true;
-    await story.start();
-    await serves();
-    primary.isDown = false;
-  });
+  await t.test(
+    "saving recovers after the disk has accepted only part of a difference",
+    { skip: noPrlimit },
+    async () => {
+      const limit = (size: number | string) =>
+        execFileSync("prlimit", [`--pid=${story.server.child.pid}`, `--fsize=${size}:`]);
+      await change("h10");
+      limit(statSync(file).size + 100);
+      await change(
+        "big",
+        ...[..."abcdefghijklmnopqrstuvwxyz"].map((one) => `TXT ${one.repeat(250)}`),
+      );
+      assert.match(story.server.stderr(), /the zone cannot be saved/);
+      await change("h11");
+      limit("unlimited");
+      await until("it is saved", () => story.server.stderr().includes("the zone is saved again"));
+      await change("h12");
+      assert.equal(differences(), 1);
+      await story.kill();
+      primary.isDown = true;
+      await story.start();
+      await serves();
+      primary.isDown = false;
+    },
+  );
 
-  await t.test("other NSEC3 parameters are fetched with the whole zone", async () => {
+  await t.test("a change of NSEC3 parameters causes a full transfer", async () => {
     const before = story.wholeTransfers();
     story.publish("h9");
     primary.steps.at(-1)!.added.push(...recordsOfLines(["@ 300 NSEC3PARAM 1 0 0 ff"]));
@@ -171,7 +179,7 @@ test("differences of a signed zone are served, passed on and kept", async (t) =>
   });
 });
 
-test("differences that bring findings, or do not fit", async (t) => {
+test("a difference with findings is checked, and one that does not apply causes a full transfer", async (t) => {
   const story = await createStory(t, "unsigned");
   const { primary, change, differences } = story;
 
@@ -197,7 +205,9 @@ test("differences that bring findings, or do not fit", async (t) => {
   assert.equal(differences(), 0);
 });
 
-test("a rollback, and the upgrade after it", { skip: lacksCommit(RELEASE) }, async (t) => {
+test("a zone with saved differences survives a downgrade and the next upgrade", {
+  skip: lacksCommit(RELEASE),
+}, async (t) => {
   const story = await createStory(t, "unsigned");
   const { primary, site, change, serves, differences } = story;
   await change("new", "A 192.0.2.1");

@@ -86,7 +86,7 @@ const STEERING = {
   policies: { www: { pools: ["www"] } },
 };
 
-test("a list applies at once: to a signed zone, while its file has an error, and after a stop", {
+test("an access list applies at once, also to a signed zone, with a broken file, and after a stop", {
   skip,
 }, async (t) => {
   const port = await freePort();
@@ -122,7 +122,7 @@ test("a list applies at once: to a signed zone, while its file has an error, and
   }
 });
 
-test("ALIAS records and the routes that choose an endpoint show nothing to other clients", {
+test("ALIAS records and endpoint selection routes reveal no private data to other clients", {
   skip,
 }, async (t) => {
   const sections = (allowQuery: string[], ofAlias?: string[]) => ({
@@ -216,7 +216,9 @@ test("a catalog and its members are private unless the template says otherwise",
     assert.equal(await dig(port, OUTSIDE, "catalog.test", "SOA"), "REFUSED");
 });
 
-test("voters and followers follow the list of a zone that is made by API", { skip }, async (t) => {
+test("voters and followers apply the access list of a zone that is made by API", {
+  skip,
+}, async (t) => {
   const world = await createRecordCluster(t, { names: ["ns1"] }, ["edge"]);
   const { cluster } = world;
   makeSubscriber(cluster, "edge", { follow: ["ns1"] });
@@ -299,7 +301,7 @@ zone:
 };
 
 for (const [kind, describe] of Object.entries(PEERS)) {
-  test(`the import of ${kind} answers the clients that ${kind} answers`, { skip }, async (t) => {
+  test(`the import of ${kind} answers the same clients as ${kind}`, { skip }, async (t) => {
     const [site, port] = [createSite(t, {}), await freePort()];
     const {
       command: [program, ...args],

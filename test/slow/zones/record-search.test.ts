@@ -28,7 +28,7 @@ test("a search ends when its client has gone", () => {
   assert.equal([...whileWanted(endless, { isGone: () => steps === 3 })].length, 4);
 });
 
-test("records for editors", async (t) => {
+test("the API offers record search and conditional changes for editors", async (t) => {
   const site = createSite(t, {
     node: { resolvers: ["127.0.0.1:9"] },
     pops: { fra: { latitude: 50.11, longitude: 8.68 } },
@@ -104,7 +104,7 @@ test("records for editors", async (t) => {
     assert.equal(command.stdout(), "mail.example.org. 300 IN AAAA 2001:db8::25\n");
   });
 
-  await t.test("records of signing come only when they are asked for", async () => {
+  await t.test("DNSSEC records are listed only on request", async () => {
     await until("it is signed", async () => (await get("signed.test/version")).signed);
     assert.deepEqual(await found({}, "signed.test"), [
       "@ SOA",
@@ -121,7 +121,7 @@ test("records for editors", async (t) => {
   });
 
   await t.test(
-    "ifTag is about one set: of two writers one fails, and others do not matter",
+    "ifTag covers one RRset: one of two writers fails, and changes to other RRsets do not matter",
     async () => {
       const [{ tag }] = await get("example.org/search?name=mail.example.org&type=A");
       const { digest } = await get("example.org/version");

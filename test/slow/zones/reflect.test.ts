@@ -161,7 +161,7 @@ test("a record that is added by command is served, explained, transferred and ex
     assert.match(out, /^policy +none: a REFLECT record shows.*\sA\s+192\.0\.2\.9$/ms);
   });
 
-  await t.test("a secondary answers it, and saves it by its number", async (t) => {
+  await t.test("a secondary answers it, and saves it under its type number", async (t) => {
     const secondary = createSite(t, {
       remotes: { primary: { addresses: [`127.0.0.1:${v4.port}`] } },
       zones: { "a.test": { primaries: ["primary"] } },
@@ -178,7 +178,7 @@ test("a record that is added by command is served, explained, transferred and ex
     assert.match(readFileSync(saved, "utf8"), /^who\.a\.test\. \d+ IN TYPE65453 \\# 2 0405$/m);
   });
 
-  await t.test("an export has the line", async () => {
+  await t.test("an export contains the record", async () => {
     const { code, err } = await runVerb(site, "export", "exported");
     assert.equal(code, 0, err);
     const [file] = globSync(site.path("exported/**/*.zone"));

@@ -15,7 +15,7 @@ const listLines = (serial: number, records: readonly string[]): string[] => [
   ...records,
 ];
 
-test("steering covers the records of the primary, which return when it ends", async (t) => {
+test("steering hides the records of the primary, which return when it ends", async (t) => {
   const shop = "shop.example.org. 60 A 192.0.2.2";
   const www = "www.example.org. 60 A 192.0.2.1";
   const versions = [listLines(1, [shop])];
@@ -50,18 +50,21 @@ test("steering covers the records of the primary, which return when it ends", as
   };
   await answers("serial", "10.0.0.1");
 
-  await t.test("while nothing is covered, differences are enough", async () => {
+  await t.test("no full transfer is needed while steering hides no record", async () => {
     const before = wholeTransfers;
     await publish(shop);
     assert.equal(wholeTransfers, before);
   });
 
-  await t.test("a record that comes later does not stop the zone", async () => {
-    await publish(shop, www);
-    await answers("www", "198.51.100.1");
-  });
+  await t.test(
+    "a record that later arrives at a steered name does not block the zone",
+    async () => {
+      await publish(shop, www);
+      await answers("www", "198.51.100.1");
+    },
+  );
 
-  await t.test("steer add covers a record, and deletes none", async () => {
+  await t.test("steer add hides a record, and deletes none", async () => {
     const added = await runVerb(site, "steer", "add", "shop.example.org", "198.51.100.2@fra", "-y");
     assert.equal(added.code, 0, added.err);
     assert.match(added.out + added.err, /in place of these records of the primary: shop/);
@@ -69,7 +72,7 @@ test("steering covers the records of the primary, which return when it ends", as
     await answers("shop", "198.51.100.2");
   });
 
-  await t.test("a covered record survives later versions", async () => {
+  await t.test("a hidden record survives later versions", async () => {
     await publish(shop, www);
     site.configure(sections({}));
     assert.equal((await server.api("/api/v1/reload", "POST")).status, 200);
@@ -77,10 +80,13 @@ test("steering covers the records of the primary, which return when it ends", as
     await answers("shop", "198.51.100.2");
   });
 
-  await t.test("undo does not warn that the covered name loses its address", async () => {
-    const undone = await runVerb(site, "undo", "-y");
-    assert.equal(undone.code, 0, undone.out + undone.err);
-    assert.doesNotMatch(undone.out + undone.err, /no IPv4 address/);
-    await answers("shop", "192.0.2.2");
-  });
+  await t.test(
+    "undo does not warn that the name of a hidden record loses its address",
+    async () => {
+      const undone = await runVerb(site, "undo", "-y");
+      assert.equal(undone.code, 0, undone.out + undone.err);
+      assert.doesNotMatch(undone.out + undone.err, /no IPv4 address/);
+      await answers("shop", "192.0.2.2");
+    },
+  );
 });

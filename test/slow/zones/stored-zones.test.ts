@@ -43,7 +43,7 @@ const steering = (v4: string) => ({
 const pathOf = (zone: string, name: string, type: string): string =>
   `/api/v1/zones/${zone}.example/records/${name}${zone}.example/${type}`;
 
-test("records of a single server", async (t) => {
+test("a single server stores and serves changes of records", async (t) => {
   const sections = (steer: object) => ({
     node: { watch: false },
     ...steering("198.51.100.1"),
@@ -59,7 +59,7 @@ test("records of a single server", async (t) => {
     server.api(pathOf(zone, name, type), "PUT", { ttl: 60, data: [data] });
   const reload = async () => assert.equal((await server.api("/api/v1/reload", "POST")).status, 200);
 
-  await t.test("only the steered types of a name are closed", async () => {
+  await t.test("only the steered types of a name are refused for changes", async () => {
     assert.equal((await put("cdn", "", "MX", "10 mail.example.net.")).status, 200);
     assert.equal((await put("cdn", "", "TXT", "v=spf1 -all")).status, 200);
     assert.match((await put("cdn", "", "A", "192.0.2.9")).body.detail, /answered by a policy \(A/);
@@ -69,16 +69,19 @@ test("records of a single server", async (t) => {
     assert.equal(text.match(/"updated"/g)?.length, 2, "neither has compiled the whole zone");
   });
 
-  await t.test("a row rests while a policy answers in its place", async () => {
-    await put("cdn", "app.", "A", "192.0.2.7");
-    site.configure(sections({ "@": "near", app: "near" }));
-    await reload();
-    assert.deepEqual(await ask(server.v4, "app.cdn.example."), ["198.51.100.1"]);
-    assert.equal((await put("cdn", "app.", "TXT", "beside")).status, 200);
-    site.configure(sections({ "@": "near" }));
-    await reload();
-    assert.deepEqual(await ask(server.v4, "app.cdn.example."), ["192.0.2.7"]);
-  });
+  await t.test(
+    "a stored record is hidden while a policy answers for it, and returns afterwards",
+    async () => {
+      await put("cdn", "app.", "A", "192.0.2.7");
+      site.configure(sections({ "@": "near", app: "near" }));
+      await reload();
+      assert.deepEqual(await ask(server.v4, "app.cdn.example."), ["198.51.100.1"]);
+      assert.equal((await put("cdn", "app.", "TXT", "beside")).status, 200);
+      site.configure(sections({ "@": "near" }));
+      await reload();
+      assert.deepEqual(await ask(server.v4, "app.cdn.example."), ["192.0.2.7"]);
+    },
+  );
 
   await t.test("a change that removes an obstacle has the zone compiled again", async () => {
     const state = async () => (await server.api("/api/v1/zones/cdn.example")).body.state;
@@ -108,7 +111,7 @@ test("records of a single server", async (t) => {
     );
   });
 
-  await t.test("the store follows an edit without a further change", async () => {
+  await t.test("a file edit is committed to the store without a further change", async () => {
     const folded = 'azimuth_update_journal_total{event="folded"}';
     await until("it is committed", async () => (await server.metrics()).get(folded) === 1);
     await server.stop();
@@ -120,7 +123,7 @@ test("records of a single server", async (t) => {
     assert.equal((await put("plain", "x.", "TXT", "x")).body.serial, 6);
   });
 
-  await t.test("changes go on after a start beside a file with errors", async () => {
+  await t.test("changes still work after a start with a zone file that has errors", async () => {
     await server.stop();
     site.write("plain.zone", "broken");
     server = await startTestDaemon(site);
@@ -129,40 +132,46 @@ test("records of a single server", async (t) => {
     site.write("plain.zone", zoneText(1, "www A 192.0.2.1"));
   });
 
-  await t.test("also after a crash, whose saved table lacks the last changes", async () => {
-    await server.stop();
-    const table = readFileSync(site.path("state/table.azimuth"));
-    server = await startTestDaemon(site);
-    const { serial } = (await put("plain", "late.", "A", "192.0.2.6")).body;
-    await server.stop();
-    site.replace("state/table.azimuth", table);
-    site.write("plain.zone", "broken");
-    server = await startTestDaemon(site);
-    await dynamicZone(server.v4, "plain").serves("late", ["192.0.2.6"]);
-    assert.equal((await put("plain", "later.", "A", "192.0.2.7")).body.serial, serial + 1);
-    site.write("plain.zone", zoneText(1, "www A 192.0.2.1"));
-  });
+  await t.test(
+    "changes also work after a crash whose saved table lacks the last changes",
+    async () => {
+      await server.stop();
+      const table = readFileSync(site.path("state/table.azimuth"));
+      server = await startTestDaemon(site);
+      const { serial } = (await put("plain", "late.", "A", "192.0.2.6")).body;
+      await server.stop();
+      site.replace("state/table.azimuth", table);
+      site.write("plain.zone", "broken");
+      server = await startTestDaemon(site);
+      await dynamicZone(server.v4, "plain").serves("late", ["192.0.2.6"]);
+      assert.equal((await put("plain", "later.", "A", "192.0.2.7")).body.serial, serial + 1);
+      site.write("plain.zone", zoneText(1, "www A 192.0.2.1"));
+    },
+  );
 
-  await t.test("with a damaged store the saved table serves, and never the bare file", async () => {
-    await server.stop();
-    const good = readFileSync(site.path("state/store.db"));
-    writeFileSync(site.path("state/store.db"), Buffer.alloc(good.length, 7));
-    rmSync(site.path("state/store.db-wal"), { force: true });
-    const check = await runVerb(site, "check", site.configFile);
-    assert.match(check.out + check.err, /ZONE_STORE_UNREADABLE/);
-    server = await startTestDaemon(site);
-    const state = async () => (await server.api("/api/v1/zones/plain.example")).body.state;
-    await until("the zone is stale", async () => (await state()) === "stale");
-    assert.deepEqual(await ask(server.v4, "new.plain.example."), ["192.0.2.5"]);
-    assert.equal((await put("plain", "y.", "TXT", "y")).status, 503);
-    await server.stop();
-    rmSync(site.path("state/table.azimuth"));
-    server = await startTestDaemon(site);
-    const { message } = await askUdp(server.v4, { name: "www.plain.example.", type: "A" });
-    assert.equal(message.rcode, Rcode.SERVFAIL);
-    site.replace("state/store.db", good);
-    await until("it is loaded without a restart", async () => (await state()) === "loaded");
-  });
+  await t.test(
+    "with a damaged store the saved table is served, never the zone file alone",
+    async () => {
+      await server.stop();
+      const good = readFileSync(site.path("state/store.db"));
+      writeFileSync(site.path("state/store.db"), Buffer.alloc(good.length, 7));
+      rmSync(site.path("state/store.db-wal"), { force: true });
+      const check = await runVerb(site, "check", site.configFile);
+      assert.match(check.out + check.err, /ZONE_STORE_UNREADABLE/);
+      server = await startTestDaemon(site);
+      const state = async () => (await server.api("/api/v1/zones/plain.example")).body.state;
+      await until("the zone is stale", async () => (await state()) === "stale");
+      assert.deepEqual(await ask(server.v4, "new.plain.example."), ["192.0.2.5"]);
+      assert.equal((await put("plain", "y.", "TXT", "y")).status, 503);
+      await server.stop();
+      rmSync(site.path("state/table.azimuth"));
+      server = await startTestDaemon(site);
+      const { message } = await askUdp(server.v4, { name: "www.plain.example.", type: "A" });
+      assert.equal(message.rcode, Rcode.SERVFAIL);
+      site.replace("state/store.db", good);
+      await until("it is loaded without a restart", async () => (await state()) === "loaded");
+    },
+  );
 });
 
 longTest(
@@ -194,7 +203,7 @@ longTest(
   },
 );
 
-test("records of a cluster", { skip: skipTls }, async (t) => {
+test("a cluster stores and serves changes of records", { skip: skipTls }, async (t) => {
   const names = ["ns1", "ns2", "ns3"];
   const folder = mkdtempSync(join(tmpdir(), "azimuth-records-"));
   const cluster = await createCluster({ folder, names, profile: "wan" });

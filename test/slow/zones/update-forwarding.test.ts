@@ -106,7 +106,7 @@ test("a secondary forwards updates", { skip }, async (t) => {
     assert.equal((await server.api("/api/v1/reload", "POST")).status, 200);
   };
 
-  await t.test("with a key that it does not know, past a dead primary", async () => {
+  await t.test("an update with an unknown key is forwarded, skipping a dead primary", async () => {
     assert.equal(await add(port, "knot.example", "a", DHCP), "");
     assert.equal(await add(port, "bind.example", "a", DHCP), "");
     assert.deepEqual([await knot.has("a"), await bind.has("a")], [true, true]);
@@ -128,7 +128,7 @@ test("a secondary forwards updates", { skip }, async (t) => {
     assert.equal(await add(port, "any.example", "c", DHCP), "");
   });
 
-  await t.test("others than those of the list are refused", async () => {
+  await t.test("clients that are not in the list are refused", async () => {
     assert.match(await add(port, "off.example", "d", null), /REFUSED/);
     assert.match(await add(port, "off.example", "d", DHCP), /BADKEY/);
 
@@ -148,7 +148,7 @@ test("a secondary forwards updates", { skip }, async (t) => {
     assert.match(await add(port, "loop.example", "g", DHCP), /SERVFAIL/);
   });
 
-  await t.test("only so many wait for a silent primary", async () => {
+  await t.test("the number of updates that wait for a silent primary is limited", async () => {
     // A connection may have only 16 requests under way.
     const streams = await Promise.all(Array.from({ length: 11 }, () => openStream(server.v4)));
     const send = (id: number) =>

@@ -167,5 +167,9 @@ async function compare(t: TestContext, kind: "bind" | "knot"): Promise<void> {
 
 for (const kind of ["bind", "knot"] as const) {
   const skip = missing(kind) || (findDaemon("dig") === null && "no dig here");
-  test(`the imported rules of ${kind} give its verdicts`, { skip }, (t) => compare(t, kind));
+  test(
+    `the imported rules of ${kind} accept and refuse the same updates as the original`,
+    { skip },
+    (t) => compare(t, kind),
+  );
 }

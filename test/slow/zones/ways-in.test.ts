@@ -31,12 +31,12 @@ const cases = Object.entries(CASES).flatMap(([key, found], i): Case[] =>
 const normalize = (text: string): string =>
   text.replace(/\.w\d\d\.example/g, "").replace(/ at (line |\S*:)\d+/g, "");
 
-test("each finding about zones has a case", () => {
+test("each zone finding has a test case", () => {
   const keys = Object.keys(faults).filter((key) => /^(ZONE|DNSSEC)_/.test(key));
   assert.deepEqual(Object.keys(CASES).sort(), keys.sort());
 });
 
-test("each way in gives the findings of check", async (t) => {
+test("every way of loading zone data gives the same findings as check", async (t) => {
   const world = await openWorld(t);
   const details = await checkCases(world);
 
@@ -49,7 +49,7 @@ test("each way in gives the findings of check", async (t) => {
     );
   });
 
-  await t.test("import of another server", async () => {
+  await t.test("an import from another server reports every finding", async () => {
     const plain = cases.filter(({ settings }) => settings === undefined);
     const zones = plain.map((found) => makeZone(`${found.label}.w00`, found));
     const entries = zones.map(
@@ -87,7 +87,9 @@ test("each way in gives the findings of check", async (t) => {
   await t.test("an ALIAS that leaves its name with addresses is only a warning", () =>
     addIdleAlias(world),
   );
-  await t.test("a signed zone without the delegation of its child", () => removeDelegation(world));
+  await t.test("the findings cover a signed zone that lacks the delegation of its child", () =>
+    removeDelegation(world),
+  );
 
   // The log is complete only when the server has ended.
   world.server.child.kill("SIGTERM");

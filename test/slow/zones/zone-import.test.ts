@@ -10,7 +10,7 @@ import { ask } from "../../support/daemon-client.ts";
 import { route53List, route53Set } from "../../support/migration/exports.ts";
 import { runVerb } from "../../support/verbs.ts";
 
-test("any member takes an import and its undo, and a follower serves them", async (t) => {
+test("any member accepts an import and its undo, and a follower serves them", async (t) => {
   const site = createSite(t, {});
   const all = ["ns1", "ns2", "edge"];
   const options = { folder: site.path("servers"), names: ["ns1", "ns2"], profile: "wan" } as const;

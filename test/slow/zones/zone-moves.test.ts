@@ -105,7 +105,7 @@ async function startGate(t: TestContext, to: number): Promise<Gate> {
   return gate;
 }
 
-test("zones move as configured", async (t) => {
+test("zone refresh, retransfer and notify trigger transfers as configured", async (t) => {
   const ours = await freePort();
   const here = PRIMARY_KINDS.filter((kind) => missing(kind) === false);
   const peers = new Map<PrimaryKind, { above: number; below: number; gate: Gate }>();
@@ -152,7 +152,7 @@ test("zones move as configured", async (t) => {
 
   for (const kind of PRIMARY_KINDS) {
     await t.test(
-      `${kind}: refresh brings a new serial, retransfer another zone of the same`,
+      `${kind}: refresh fetches a new serial, and retransfer fetches new data with the same serial`,
       {
         skip: missing(kind),
       },

@@ -45,6 +45,9 @@ async function startResolver(t: TestContext): Promise<TestDaemon> {
   return startTestDaemon(site);
 }
 
+/**
+ * Moves zones from each role to each other and back, by reload or restart, and checks the answers.
+ */
 async function changeRoles(t: TestContext, restarts: boolean): Promise<void> {
   let roles = new Map<string, Role>();
   const lasting = await startSimplePrimary(t, { serial: 5, times: "2 1 86400" });
@@ -208,7 +211,7 @@ test("secondaries follow their primary on a full and on a read-only disk", async
   assert.ok(restarts.length > 0 && restarts.every(([, count]) => count === 0), String(restarts));
 });
 
-test("a secondary for the second time keeps the data of its file until a transfer", async (t) => {
+test("a zone that becomes a secondary again keeps the data of its file until a transfer", async (t) => {
   const primary = await startSimplePrimary(t, { serial: 5, times: "2 1 86400" });
   const site = createSite(t, {});
   const configure = (row: object): void =>

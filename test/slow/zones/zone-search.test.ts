@@ -10,7 +10,7 @@ const NAMES = Array.from({ length: 1200 }, (_, i) => `z${1000 + i}.test.`);
 const STEERED = Array.from({ length: 300 }, (_, i) => `n${100 + i}`);
 const BY_TYPE = ["AAAA", "A"].map((type) => ({ policy: "web", types: [type] }));
 
-test("zones over the API", async (t) => {
+test("the API searches, pages and creates zones", async (t) => {
   const tokens = tokensOf({ tenant: [{ zones: ["z1500.test"] }] });
   const site = createSite(t, {
     node: { resolvers: ["127.0.0.1:9"], apiAccess: { tokens } },
@@ -31,21 +31,24 @@ test("zones over the API", async (t) => {
   site.replace("breaks", zoneText(2, "a A x"));
   await until("one is stale", async () => (await search("state=stale")).matched === 1);
 
-  await t.test("pages have each zone once: the named one, trouble, the rest", async () => {
-    const found: string[] = [];
-    for (
-      let cursor = "", limit = 1;
-      found.length === 0 || cursor !== "";
-      limit = Math.min(10 * limit, 1000)
-    ) {
-      const page = await search(`find=TEST&limit=${limit}&cursor=${cursor}`);
-      assert.deepEqual([page.total, page.matched, page.troubled], [1202, 1202, 1]);
-      found.push(...page.zones.map(({ zone }) => zone));
-      cursor = page.next;
-    }
-    assert.deepEqual(found, ["test.", "zz.test.", ...NAMES]);
-    assert.equal((await server.api("/api/v1/zone-search?cursor=x")).status, 400);
-  });
+  await t.test(
+    "pages list each zone once: the exact match first, then zones in trouble, then the rest",
+    async () => {
+      const found: string[] = [];
+      for (
+        let cursor = "", limit = 1;
+        found.length === 0 || cursor !== "";
+        limit = Math.min(10 * limit, 1000)
+      ) {
+        const page = await search(`find=TEST&limit=${limit}&cursor=${cursor}`);
+        assert.deepEqual([page.total, page.matched, page.troubled], [1202, 1202, 1]);
+        found.push(...page.zones.map(({ zone }) => zone));
+        cursor = page.next;
+      }
+      assert.deepEqual(found, ["test.", "zz.test.", ...NAMES]);
+      assert.equal((await server.api("/api/v1/zone-search?cursor=x")).status, 400);
+    },
+  );
 
   await t.test("a token learns nothing of other zones", async () => {
     const get = async (path: string) =>

@@ -35,7 +35,7 @@ const untilHas = (port: number, name: string) =>
     return (await ask({ host, port }, name).catch(() => [])).length > 0;
   });
 
-test("zones are verified on request", { skip }, async (t) => {
+test("ZONEMD digests are verified when configured", { skip }, async (t) => {
   const site = createSite(t, {});
   const [listen, port] = [await freePort(), await freePort()];
   const knot = await startPrimary("knot", {
@@ -79,7 +79,7 @@ test("zones are verified on request", { skip }, async (t) => {
   const server = await startTestDaemon(site);
   const readStatus = async () => (await server.api("/api/v1/zones/example.org")).body;
 
-  await t.test("after AXFR and IXFR", async () => {
+  await t.test("the digest is verified after AXFR and IXFR", async () => {
     await untilHas(listen, "h1.example.org.");
     knot.update(zoneText(10, ...LINES, "new A 192.0.2.1"));
     await untilHas(listen, "new.example.org.");
@@ -115,7 +115,7 @@ test("zones are verified on request", { skip }, async (t) => {
   });
 });
 
-test("digests are generated on request", { skip }, async (t) => {
+test("ZONEMD digests are generated when configured", { skip }, async (t) => {
   const site = createSite(t, {});
   const [listen, port] = [await freePort(), await freePort()];
   const file = "zone";
@@ -158,7 +158,7 @@ test("digests are generated on request", { skip }, async (t) => {
     assert.equal(code, 0, out + err);
   };
 
-  await t.test("for unsigned and signed zones, also after a change", async () => {
+  await t.test("unsigned and signed zones get a digest, also after a change", async () => {
     for (const zone of ["plain.example.", "nsec.example.", "nsec3.example."]) {
       if (zone !== "plain.example.") await until(`${zone} is signed`, () => has(zone, "DNSKEY"));
       await verify(zone);
