@@ -24,6 +24,9 @@ type Jobs = Map<string, (fails: Failure) => void>;
 const SIGNED = signOrder(newKey());
 const LOST = fault("COMPILER_FAILED", { file: "", line: 0, column: 0 }, "its thread was lost");
 
+/**
+ * Builds fake compilers whose zone, map and signing jobs end or fail only when the test decides.
+ */
 function createHeldCompilers(jobs: Jobs, patience: Map<string, number>) {
   const hold = (name: string, end: (fails: Failure) => void): void => {
     assert.ok(name.startsWith("map") || !jobs.has(name), `one-job-per-zone: ${name}`);
@@ -62,6 +65,7 @@ function createHeldCompilers(jobs: Jobs, patience: Map<string, number>) {
   };
 }
 
+/** Builds a real loop and table with held compilers, and helpers to control time and jobs. */
 export function createChangeWorld(t: TestContext, folder: string) {
   const jobs: Jobs = new Map();
   const patience = new Map<string, number>();

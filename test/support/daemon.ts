@@ -86,6 +86,7 @@ export type Sections = Readonly<Record<string, unknown>> & {
   readonly node?: Readonly<Record<string, unknown>>;
 };
 
+/** Creates a temporary folder with a configuration, and cleans up when the test ends. */
 export function createSite(t: Pick<TestContext, "after">, sections: Sections): Site {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-e2e-"));
   const cleanUps: (() => Promise<unknown>)[] = [];

@@ -21,6 +21,7 @@ export interface Star {
   join(name: string): void;
 }
 
+/** Creates a network namespace for each name, all joined by a router that can cut each one off. */
 export function createStar(t: TestContext, names: readonly string[]): Star {
   const ip = (...args: readonly string[]): void => void execFileSync("ip", args);
   const of = (name: string): string => `azimuth-${name}-${process.pid}`;

@@ -87,6 +87,7 @@ export interface Stage {
   run(example: Example, zone: string): Promise<readonly string[]>;
 }
 
+/** Starts a server on which the configurations and commands of a documentation page can be run. */
 export async function openStage(t: TestContext): Promise<Stage> {
   const api = String(await freePort());
   const site = createSite(t, { node: { api: `127.0.0.1:${api}` }, zones: {} });

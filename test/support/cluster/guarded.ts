@@ -47,6 +47,7 @@ async function startEcho(t: TestContext) {
   return { port, url: `http://127.0.0.1:${port}`, requests };
 }
 
+/** Builds a voter and a follower with a distinct secret in every place that can hold one. */
 export async function createGuarded(t: TestContext) {
   const echo = await startEcho(t);
   const [voter, follower] = await Promise.all(

@@ -101,6 +101,7 @@ export function runWorld(options: WorldOptions): Outcome {
   return world.outcome();
 }
 
+/** Builds a seeded simulation of a Raft cluster with an unreliable network and unreliable disks. */
 function createWorld({ core, seed, servers: count, stormMs }: WorldOptions) {
   const prng = createPrng(seed);
   const random = (): number => nextRandom(prng) / 2 ** 32;

@@ -19,6 +19,7 @@ const SHARED = {
   zones: { "example.org": { file: "zone", steer: { www: "all" } } },
 };
 
+/** Builds a cluster with one zone, and helpers to change its records and query each server. */
 export async function createRecordCluster(
   t: TestContext,
   options: Pick<ClusterOptions, "names" | "more" | "etcd" | "api">,

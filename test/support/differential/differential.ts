@@ -66,6 +66,7 @@ export function runDifferential(input: RunInput): Promise<RunResult> {
   return withServers(input, tell, (servers) => compare(input, servers, tell));
 }
 
+/** Sends random questions to Azimuth and the other servers, and tallies how the answers differ. */
 async function compare(
   input: RunInput,
   { zones, peers, own }: Servers,

@@ -80,6 +80,10 @@ function packetOf(grammar: Grammar, bent: boolean): Uint8Array {
   return slab.u8.slice(slot.PACKET_SLOT_SIZE, slot.PACKET_SLOT_SIZE + size);
 }
 
+/**
+ * Checks that Azimuth's reply to a raw packet is well formed, and compares its rcode with the
+ * majority of the other servers.
+ */
 async function judge({ peers, own }: Servers, packet: Uint8Array, result: RawResult) {
   const { octets: reply, slow } = own(packet);
   result.sent += 1;

@@ -54,6 +54,7 @@ zones: { example.org: { file: example.org.zone, steer: { www: web }, dnssec: on 
 
 export const COMPILER = new URL("../../../workers/compiler.ts", import.meta.url);
 
+/** Builds control loops that sign or receive a zone, on a clock that the test controls. */
 export function createLoops(t: TestContext, tableMiB = 32, compilerEntry = COMPILER) {
   const clock = { ms: 0 };
   const now = (): number => clock.ms;

@@ -81,6 +81,7 @@ const steering = builtSteering(
   maps,
 );
 
+/** Builds a table with one zone that can be signed repeatedly, and counts the signatures made. */
 export function signedTable(signer: Signer = hashSigner, size = 1 << 20) {
   const image = newImage(size);
   let revision = 1;

@@ -31,6 +31,9 @@ export const quickZone = (serial: number, ...lines: readonly string[]): string =
 
 export type SigningServer = Awaited<ReturnType<typeof startSigning>>;
 
+/**
+ * Starts a signing server, with helpers to query it, validate answers, run commands and restart.
+ */
 export async function startSigning(
   t: TestContext,
   sections: Sections,

@@ -61,6 +61,9 @@ const SOA = "@ 300 SOA ns1 hostmaster 1 7200 1800 259200 120";
 /** Sets of addresses whose answers end just below, at and above every limit. */
 const sizes = [1, 2, 13, 25, 26, 27, 28, 29, 30, 31, 60, 73, 74, 75, 76, 120, 250, 253, 300];
 
+/**
+ * Returns a zone with edge cases: large RRsets, alias chains and loops, wildcards and delegations.
+ */
 function bigZone(): string {
   const lines = [SOA, "@ NS ns1", "@ NS ns.example.net.", "@ MX 10 mail", "@ TXT apex"];
   lines.push(

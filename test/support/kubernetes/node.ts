@@ -89,6 +89,7 @@ function startScript({ name, folder, kubeconfig, addresses, allPodNetworks }: No
   ].join("\n");
 }
 
+/** Writes the CNI, containerd and kubelet configuration files of a node. */
 function writeConfigs({ folder, podNetworks, resolver }: NodeSpec): void {
   const ipam = {
     type: "host-local",

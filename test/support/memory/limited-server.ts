@@ -59,6 +59,7 @@ function createSections(port: number): Record<Section, Record<string, unknown>> 
 
 export type LimitedServer = Awaited<ReturnType<typeof startLimitedServer>>;
 
+/** Starts a server in a cgroup with a memory limit, and waits until it serves the steered name. */
 export async function startLimitedServer(t: Pick<TestContext, "after">, limitMiB: number) {
   const address = { host: "127.0.0.1", port: await freePort() };
   const sections = createSections(address.port);

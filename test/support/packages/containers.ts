@@ -51,6 +51,7 @@ export interface Container {
 
 export type Containers = ReturnType<typeof createContainers>;
 
+/** Builds a private network in which commands run as they would in containers of the image. */
 export function createContainers(t: TestContext) {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-containers-"));
   const started: Container[] = [];
@@ -143,6 +144,9 @@ function setUpScript(root: string, hosts: string, spec: ContainerSpec): string {
   ].join("\n");
 }
 
+/**
+ * Spawns the process of a container, and returns a handle to read its log, exec in it and stop it.
+ */
 function run(command: readonly string[], own: ContainerSpec["env"], address: string): Container {
   const env = { PATH: `${dirname(process.execPath)}:/usr/sbin:/usr/bin`, ...own };
   const child = spawn(command[0]!, command.slice(1), { env, detached: true, stdio: "pipe" });

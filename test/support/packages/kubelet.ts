@@ -25,6 +25,7 @@ interface RunningPod {
 
 const TURN_MS = 400;
 
+/** Starts a fake kubelet that runs the pods, reports their state and publishes their DNS names. */
 export function startKubelet(t: TestContext, api: Api) {
   /** By uid. */
   const running = new Map<string, RunningPod>();
@@ -71,6 +72,7 @@ export function startKubelet(t: TestContext, api: Api) {
   };
 }
 
+/** Prepares the volumes of a pod, runs its init containers, and starts its main container. */
 async function startPod(containers: Containers, api: Api, pod: KubeObject): Promise<Container> {
   const { metadata, spec } = pod;
   const sources = new Map<string, string>();

@@ -213,6 +213,7 @@ const CLUSTER = splitLines(`
   clients near
 `);
 
+/** Returns the configurations and scripts on which the last release and this program must agree. */
 export function listScripts(webPort: number, mapFile: string): readonly Script[] {
   const steering = createSteering(webPort, mapFile);
   const { pops, maps, pools, policies } = steering;

@@ -66,7 +66,7 @@ async function answerTo(server: BoundAddress, question: string): Promise<string>
 }
 
 if (import.meta.filename === process.argv[1]) {
-  test("the releases are recorded", async (t) => {
+  test("the answers of each earlier release are recorded", async (t) => {
     const record = async (version: string, commit: string): Promise<void> => {
       const launcher = earlierProgram(commit);
       const versions = Object.keys(RELEASES);

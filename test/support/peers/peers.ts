@@ -57,6 +57,10 @@ export async function startPeer(
   }
 }
 
+/**
+ * Makes one attempt to start a third-party server with these zones, and throws if it does not
+ * answer.
+ */
 async function tryPeer(
   kind: PeerKind,
   folder: string,

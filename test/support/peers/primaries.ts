@@ -64,6 +64,7 @@ export function missing(kind: PrimaryKind): string | false {
   return findDaemon(name) === null ? `no ${name} here: scripts/install-peers.sh` : false;
 }
 
+/** Starts NSD, Knot or BIND as the primary of one zone, and waits until it listens. */
 export async function startPrimary(kind: PrimaryKind, options: PrimaryOptions): Promise<Primary> {
   const port = options.port ?? (await freePort());
   const { folder } = options;

@@ -54,6 +54,7 @@ export async function startKnotProducer(
   };
 }
 
+/** Returns a knot.conf that generates a catalog of these members and notifies the consumer. */
 function knotConfig(
   folder: string,
   port: number,

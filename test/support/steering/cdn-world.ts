@@ -32,6 +32,7 @@ export function kindOfRank(rank: number): string {
   return policies[rank % (policies.length + 1)]?.id ?? "delegation";
 }
 
+/** Builds a small version of the benchmark's CDN, with its zone, POPs, pools, map and policies. */
 export function cdnWorld(memory?: Memory): World {
   const owners = Array.from({ length: SMALL_CDN_NAMES }, (_, rank) => {
     return { owner: cdnOwner(rank), kind: kindOfRank(rank) };

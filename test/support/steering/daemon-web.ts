@@ -17,6 +17,7 @@ export interface WebEndpoint {
   readonly last: () => string;
 }
 
+/** Starts an HTTP endpoint that a test can make healthy, failing, silent or unreachable. */
 export async function startWeb(
   t: TestContext,
   host = "127.0.0.1",

@@ -41,6 +41,7 @@ interface Running {
 
 const COUNT_SECS = 5;
 
+/** Runs the real control core in simulated time, with state files that survive its restarts. */
 export async function openLoopCore(
   one: LoopCase,
   folder: string,

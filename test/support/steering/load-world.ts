@@ -59,6 +59,7 @@ const CROWD_AT = 1800;
 const END_AT = 2400;
 const REPORT_SECS = 5;
 
+/** Simulates the load of the POPs through a POP failure and a regional surge in demand. */
 export function runLoadWorld(options: LoadWorld): LoadCourse {
   const { seed, ttlSecs = 60, wrongBy = 0, reportDelaySecs = 5 } = options;
   const { fresh = 0.15, balanced = true } = options;

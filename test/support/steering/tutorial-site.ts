@@ -71,6 +71,7 @@ export async function startTutorial(t: TestContext) {
   return { ...ns1, frankfurt, washington };
 }
 
+/** Sets up an nginx web server for one POP, which a test can restart with other directives. */
 async function startWebServer(site: Site, name: string, address: string) {
   const folder = site.path(name);
   const { certificate, key } = newCertificate();

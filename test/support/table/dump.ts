@@ -12,6 +12,7 @@ import { typeText } from "../../../src/dns/protocol/iana.ts";
 import { nameToText } from "../../../src/dns/protocol/names.ts";
 import { signaturesAt, type TableViews, variantsAt } from "../../../src/serving/table/reader.ts";
 
+/** Returns the table as text without offsets, so that equal tables give equal dumps. */
 export function dumpTable(v: TableViews, root: number): string {
   const lines: string[] = [];
   const u32 = (offset: number): number => v.u32[offset >> 2]!;

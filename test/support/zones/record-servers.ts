@@ -102,6 +102,9 @@ export async function startServer(
   return server;
 }
 
+/**
+ * Builds a server on the shared store with its own zone file, and helpers to change its records.
+ */
 function createServer(t: TestContext, shared: SharedStore, options: ServerOptions) {
   const { write } = createFolder(t);
   const writeFile = (serial: number, ...lines: readonly string[]): string =>
@@ -162,6 +165,7 @@ function createServer(t: TestContext, shared: SharedStore, options: ServerOption
   };
 }
 
+/** Builds the table memory, store, control loop and captured log of one server. */
 function createParts(
   t: TestContext,
   shared: SharedStore,

@@ -24,6 +24,7 @@ export interface StepPrimary {
 
 const MESSAGE_RECORDS = 200;
 
+/** Starts a mock primary that answers transfers with the zone and IXFR steps that the test sets. */
 export async function startStepPrimary(first: readonly ResourceRecord[]): Promise<StepPrimary> {
   const sockets = new Set<Socket>();
   const listener = createServer((socket) => {

@@ -83,6 +83,7 @@ export type Judge = (text: string) => readonly Fault[] | null | "silence";
 /** No compilers here: the thread is to see for itself. */
 const NOBODY: Judge = () => null;
 
+/** Starts the real transfer thread over a table that the test publishes. */
 export async function startTransferThread(
   t: TestContext,
   judge: Judge = NOBODY,
@@ -169,6 +170,7 @@ export async function startTransferThread(
   return thread;
 }
 
+/** Starts the transfer worker, and connects mock control and reader ports to it. */
 async function begin(
   folder: string,
   memory: Memory,

@@ -165,6 +165,7 @@ function oncePerBatch(send: (batch: readonly TestZone[]) => Promise<Outcome>): W
   };
 }
 
+/** Lists the commands by which zone data can reach the server. */
 function listCommands({ site, run, writeFiles, serveEmpty }: World): Way[] {
   const writeInput = ({ file, octets }: TestZone): string => {
     site.write(`input/${file}`, octets);
@@ -212,6 +213,7 @@ function listCommands({ site, run, writeFiles, serveEmpty }: World): Way[] {
   ];
 }
 
+/** Lists the DNS operations by which zone data can reach the server: UPDATE and transfer. */
 async function listDnsWays(t: TestContext, { server, api }: World): Promise<Way[]> {
   const zones = new Map<string, string[]>();
   const primary = await startSimplePrimary(t, { lines: (apex) => zones.get(apex)! });
@@ -248,6 +250,7 @@ async function listDnsWays(t: TestContext, { server, api }: World): Promise<Way[
   ];
 }
 
+/** Lists the REST and gRPC calls by which zone data can reach the server. */
 function listApiWays(t: TestContext, { server, api }: World): Way[] {
   const Client = makeClientConstructor(
     loadSync(PROTO)["azimuth.v1.Azimuth"] as ServiceDefinition,
@@ -292,6 +295,7 @@ function listApiWays(t: TestContext, { server, api }: World): Way[] {
   ];
 }
 
+/** Lists the PowerDNS API calls by which zone data can reach the server. */
 function listPowerDnsWays({ server, api }: World): Way[] {
   const pdns = clientOf(server.url);
   const listRRsets = ({ sets }: TestZone) =>
