@@ -71,7 +71,7 @@ async function refusalOf({ line, inText }: Written): Promise<string> {
 
 const pages = ["README.md", ...filesIn("docs", ".md"), ...filesIn("examples", ".md")];
 
-test("every command in the documentation can be typed as it stands", async () => {
+test("every command in the documentation parses as written", async () => {
   const written = pages.filter((page) => !page.includes("/gen/")).flatMap(commandsOf);
   assert.ok(written.filter(({ inText }) => !inText).length > 50, "commands are no longer found");
   const wrong: string[] = [];
@@ -82,7 +82,7 @@ test("every command in the documentation can be typed as it stands", async () =>
   assert.equal(wrong.length, 0, `\n  ${wrong.join("\n  ")}`);
 });
 
-test("a command that lacks something, or has too much, is found", async () => {
+test("a command with missing or extra arguments is detected", async () => {
   const refused = [
     ...["select _sip._udp.example.org SRV", "stauts", "drain fra --fro 2h", "drain --untill"],
     ...["explain www.example.org --at soon", "zone chek example.org"],

@@ -28,7 +28,7 @@ interface Manifest {
 const manifest = JSON.parse(read("package.json")) as Manifest;
 const dockerfile = read("Dockerfile");
 
-test("a Dockerfile is read as an engine reads it, and what is not known is an error", () => {
+test("the Dockerfile is parsed as a container engine does, and unknown syntax is an error", () => {
   const text = `# a remark
 ARG BASE=debian
 FROM \${BASE} AS one
@@ -100,7 +100,7 @@ test("one build argument leaves the addon out, and nothing else changes", () => 
   assert.match(dockerfile, /^ARG ADDON=on$/m);
 });
 
-test("the image runs as a user, with one right, and its health is asked by the command line", () => {
+test("the image runs as non-root with one capability, and its health check uses the command line", () => {
   const { name, instructions } = readStages(dockerfile, {}).at(-1)!;
   assert.equal(name, "runtime");
   const of = (word: string) => instructions.filter((one) => one.word === word);
@@ -116,7 +116,7 @@ test("the image runs as a user, with one right, and its health is asked by the c
   assert.deepEqual(health, [...entry, "status", "--config", config]);
 });
 
-test("a checkout builds the addon when it is installed, and names no package of a platform", () => {
+test("installing a checkout builds the addon, and needs no platform-specific package", () => {
   assert.equal(manifest.scripts["prepare"], "node scripts/prepare.mjs");
   const { binaryName, packageName, targets } = manifest.napi;
   assert.equal(binaryName, "azimuth");
@@ -133,7 +133,7 @@ test("a checkout builds the addon when it is installed, and names no package of 
   assert.ok(!read("package-lock.json").includes(`"node_modules/${packageName}`));
 });
 
-test("image, unit and pages start the server in the same way", () => {
+test("the image, the systemd unit and the manual start the server in the same way", () => {
   const command = /^CMD (\[.*\])$/m.exec(read("Dockerfile"))![1]!;
   assert.deepEqual(JSON.parse(command), ["serve", "/etc/azimuth/azimuth.yaml"]);
   assert.match(read("Dockerfile"), /^ENTRYPOINT \["node", "\/azimuth\/bin\/azimuth\.mjs"\]$/m);
@@ -157,7 +157,7 @@ test("the unit hands over the key files that the guide names", () => {
   assert.ok(read("docs/install.md").includes(`/run/credentials/azimuth.service/${name}_`));
 });
 
-test("only a systemd that can hand over a folder of keys is asked to", (t) => {
+test("a folder of keys is passed only on a systemd version that supports it", (t) => {
   for (const unit of ["azimuth", "azimuth-agent"]) {
     assert.doesNotMatch(read(`deploy/${unit}.service`), /^LoadCredential=/m);
   }
@@ -180,7 +180,7 @@ test("only a systemd that can hand over a folder of keys is asked to", (t) => {
   }
 });
 
-test("the unit of the agent starts it, and goes along with the package", () => {
+test("the agent's systemd unit starts the agent, and is shipped in the package", () => {
   const unit = read("deploy/azimuth-agent.service");
   assert.match(
     unit,
@@ -190,7 +190,7 @@ test("the unit of the agent starts it, and goes along with the package", () => {
   assert.ok(read("docs/load.md").includes("/run/credentials/azimuth-agent.service/keys_"));
 });
 
-test("the unit of the announcer runs beside the server, and goes along with the package", () => {
+test("the announcer's systemd unit runs beside the server, and is shipped in the package", () => {
   const unit = read("deploy/azimuth-announce.service");
   const server = read("deploy/azimuth.service");
   const [, command] = /^ExecStart=(.*) serve /m.exec(server)!;

@@ -42,7 +42,7 @@ function mentions(page: string): readonly Mention[] {
     });
 }
 
-test("every path in the documentation exists, unless its line says that it is to come", () => {
+test("every path in the documentation exists, unless it is marked as planned", () => {
   const wrong = pages
     .flatMap(mentions)
     .filter(({ path, toCome, where }) => {
@@ -54,7 +54,7 @@ test("every path in the documentation exists, unless its line says that it is to
   assert.equal(wrong.length, 0, list(wrong));
 });
 
-test("a newcomer finds where to change what is changed most", () => {
+test("the documentation shows where to make the most common changes", () => {
   const section = /^### Where to change …$([\s\S]*?)^#/m.exec(read("ARCHITECTURE.md"))![1]!;
   const rows = [...section.matchAll(/^\| (.+?) \| (.+?) \| (.+?) \|$/gm)].slice(1);
   const questions = [/TTL/, /idle TCP/, /metric/, /RR type/, /probe/, /API route/, /NOTIFY/];
@@ -70,7 +70,7 @@ test("a newcomer finds where to change what is changed most", () => {
   assert.equal(wrong.length, 0, list(wrong));
 });
 
-test("what is said to come is not there yet", () => {
+test("a path that is marked as planned does not exist yet", () => {
   const byLine = Map.groupBy(
     pages.flatMap(mentions).filter((mention) => mention.toCome),
     (mention) => mention.where,
@@ -101,7 +101,7 @@ function anchorsOf(page: string): ReadonlySet<string> {
   );
 }
 
-test("every link to a heading leads to one", () => {
+test("every link to a heading points to an existing heading", () => {
   const wrong: string[] = [];
   for (const page of pages) {
     for (const [, path = "", anchor = ""] of read(page).matchAll(/\]\(([^):#\s]*)#([^)\s]+)\)/g)) {
@@ -132,7 +132,7 @@ test("the manual explains every alert", () => {
   );
 });
 
-test("every result that a page cites is there", () => {
+test("every result that a page cites exists", () => {
   const cited = pages.flatMap(
     (page) => read(page).match(/\b\d{4}-\d\d-\d\dT\d{6}-[\w-]+\.json\b/g) ?? [],
   );
@@ -171,7 +171,7 @@ test("metrics, commands and options of the node in the manual exist", () => {
   assert.equal(wrong.length, 0, list(wrong));
 });
 
-test("every decision is listed in the order of its number", () => {
+test("every decision is listed in numerical order", () => {
   const decisions = filesIn("docs/internals/decisions", ".md").filter((path) =>
     /\/\d{4}-/.test(path),
   );
@@ -185,7 +185,7 @@ test("every decision is listed in the order of its number", () => {
   assert.equal(wrong.length, 0, `not in docs/internals/decisions/README.md:${list(wrong)}`);
 });
 
-test("every complete configuration in a page is taken without a finding", () => {
+test("every complete configuration in a page loads without a finding", () => {
   let count = 0;
   for (const page of pages) {
     for (const [, text = ""] of read(page).matchAll(/^```yaml\n([\s\S]*?)^```/gm)) {

@@ -70,7 +70,7 @@ test("the command line runs in this process, with its arguments and its exit cod
   assert.equal(result.status, 7);
 });
 
-test("sources go before what was compiled, which may be older", (t) => {
+test("sources take precedence over compiled code, which may be older", (t) => {
   assert.equal(said(run(tree(t, { source: true, dist: true }), "0").stdout).name, "source");
   assert.equal(said(run(tree(t, { dist: true }), "0").stdout).name, "compiled");
   // Node reads no types there.
@@ -78,13 +78,13 @@ test("sources go before what was compiled, which may be older", (t) => {
   assert.equal(said(run(installed, "0").stdout).name, "compiled");
 });
 
-test("an old Node starts the packaged one and hands on its exit code", (t) => {
+test("an old Node starts the packaged Node and passes on its exit code", (t) => {
   const result = run("--import", OLD, tree(t, { source: true, node: true }), "5");
   assert.notEqual(said(result.stdout).pid, result.pid);
   assert.equal(result.status, 5);
 });
 
-test("the descriptors of a server that takes over reach the Node that is started instead", (t) => {
+test("descriptors inherited in a takeover are passed on to the packaged Node", (t) => {
   const script = tree(t, { source: true, node: true });
   const { output } = spawnSync(process.execPath, ["--import", OLD, script, "0"], {
     stdio: ["ignore", "pipe", "inherit", "pipe"],
@@ -93,7 +93,7 @@ test("the descriptors of a server that takes over reach the Node that is started
   assert.equal(String(output[3]), "here");
 });
 
-test("an old Node alone says what to do about it", (t) => {
+test("an old Node without a packaged one prints what to do", (t) => {
   const refusal = (script: string): string => {
     const result = run("--import", OLD, script, "0");
     assert.deepEqual([result.status, result.stdout], [1, ""]);
@@ -115,7 +115,7 @@ test("an old Node alone says what to do about it", (t) => {
   assert.equal(run(typeless, tree(t, { dist: true }), "0").status, 0);
 });
 
-test("a tree without a command line is explained and not a stack trace", (t) => {
+test("a tree without the command line gives an explanation, not a stack trace", (t) => {
   const result = run(tree(t, {}), "0");
   assert.equal(result.status, 1);
   assert.match(
@@ -124,7 +124,7 @@ test("a tree without a command line is explained and not a stack trace", (t) => 
   );
 });
 
-test("signals reach the Node that was started instead", async (t) => {
+test("signals are forwarded to the packaged Node", async (t) => {
   const script = tree(t, { source: true, node: true });
   const child = spawn(process.execPath, ["--import", OLD, script, "wait", "3"], {
     stdio: ["ignore", "pipe", "inherit"],
@@ -141,7 +141,7 @@ test("signals reach the Node that was started instead", async (t) => {
   assert.equal(code, 3);
 });
 
-test("the Node that was started instead ends when the launcher is killed", async (t) => {
+test("the packaged Node exits when the launcher is killed", async (t) => {
   const script = tree(t, { source: true, node: true });
   const child = spawn(process.execPath, ["--import", OLD, script, "wait", "3"], {
     stdio: ["ignore", "pipe", "inherit"],

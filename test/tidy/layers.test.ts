@@ -28,7 +28,7 @@ test("every file of src lies in a folder of a part", () => {
   assert.equal(lost.length, 0, `outside the parts:${list(lost)}`);
 });
 
-test("imports point down", () => {
+test("imports point only to lower layers", () => {
   const wrong: string[] = [];
   for (const i of imports.filter((each) => each.local)) {
     const from = folderOf(i.from)!;
@@ -99,7 +99,7 @@ function assertNeverReaches(starts: readonly string[], folders: readonly string[
   assert.equal(wrong.length, 0, list(wrong));
 }
 
-test("imports form no circle, not even through types", () => {
+test("imports form no cycle, not even through types", () => {
   const wrong = sources().flatMap((start) => {
     const via = reachedFrom(start, allImports);
     if (!via.has(start)) return [];
@@ -111,7 +111,7 @@ test("imports form no circle, not even through types", () => {
   assert.equal(wrong.length, 0, `circles of imports:${list(wrong)}`);
 });
 
-test("the data plane knows tables, not intentions", () => {
+test("the data plane imports no planning, configuration or compiler code", () => {
   const hot = sources().filter(
     (path) => folderOf(path) === "serving/answer" || /^workers\/(udp|stream)\//.test(path),
   );
@@ -126,7 +126,7 @@ test("the data plane knows tables, not intentions", () => {
   ]);
 });
 
-test("the control plane is handed its plug-ins and does not fetch them", () => {
+test("the control plane receives its plug-ins and does not import them", () => {
   assertNeverReaches(
     sources().filter((path) => folderOf(path) === "steering/planning"),
     ["steering/plugins"],
@@ -178,7 +178,7 @@ test("the console takes only types and pure basics from the server", () => {
   assert.equal(wrong.length, 0, list(wrong));
 });
 
-test("the agent knows nothing of the server", () => {
+test("the agent imports no server code", () => {
   const wrong = imports
     .filter((i) => i.local && folderOf(i.from) === "steering/agent")
     .filter((i) => !["steering/agent", "base/common"].includes(folderOf(i.to) ?? ""))
@@ -212,7 +212,7 @@ const BANNED: readonly (readonly [RegExp, string])[] = [
   [/(?<![\w$])Buffer\b/, "Uint8Array works everywhere, Buffer only in Node"],
 ];
 
-test("the core has no clock, no chance, no outside", () => {
+test("the core uses no clock, no randomness and no I/O", () => {
   const wrong: string[] = [];
   for (const path of sources().filter(isCore)) {
     codeOf(read(path))

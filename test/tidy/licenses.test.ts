@@ -89,7 +89,7 @@ test("the headers in the addon are credited", () => {
   assertCredited(read("CMakeLists.txt").match(/node_modules\/[\w@/-]+/g) ?? [], "node-addon-api");
 });
 
-test("each package has an allowed licence, and its licence file agrees", () => {
+test("each package has an allowed licence that matches its licence file", () => {
   const wrong = [...credits].filter(([, { licence, text }]) => {
     const words = ALLOWED[licence];
     return words === undefined || !(words.test(text) || text.includes("has no licence file"));

@@ -21,7 +21,7 @@ test("every metric that the program names is in the reference", () => {
   );
 });
 
-test("no metric is described anywhere but in its row", () => {
+test("each metric is described only in its row", () => {
   // These turn the rows of the data plane and of the agent into metrics.
   const allowed = [
     "src/features/status/metrics.ts",

@@ -11,7 +11,7 @@ import { ROOT } from "./tree.ts";
 
 const missing = ["cmake", "c++"].filter((name) => spawnSync(name, ["--version"]).status !== 0);
 
-test("both languages hold the same layout", {
+test("C++ and TypeScript agree on the memory layout", {
   skip: missing.length > 0 && `not installed: ${missing.join(", ")}`,
 }, (t) => {
   const build = mkdtempSync(join(tmpdir(), "azimuth-native-"));

@@ -33,7 +33,7 @@ test("every source file names its licence in the first line", () => {
   assert.equal(wrong.length, 0, `without "${SPDX}":${list(wrong)}`);
 });
 
-test("every file of the program has a head that says what it is and why", () => {
+test("every source file has a head comment", () => {
   const wrong = sources().filter((path) => !/^\/\/ SPDX[^\n]*\n\/\*\* ?\S?/.test(read(path)));
   assert.equal(wrong.length, 0, `no /** */ after the licence line:${list(wrong)}`);
 });
@@ -124,7 +124,7 @@ test("every source folder has a README", () => {
   assert.deepEqual(missing, []);
 });
 
-test("what is left to do stands in docs/reference/features.md and not in comments", () => {
+test("TODOs are in docs/reference/features.md and not in comments", () => {
   const word = new RegExp(`\\b(${["TO" + "DO", "FIX" + "ME", "HA" + "CK"].join("|")})\\b`);
   const wrong = ours.filter((path) => word.test(read(path)));
   assert.equal(wrong.length, 0, list(wrong));

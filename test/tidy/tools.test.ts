@@ -22,7 +22,7 @@ function assertPasses(program: string, ...args: readonly string[]): void {
 
 const bin = (name: string) => join(ROOT, "node_modules/.bin", name);
 
-test("generated files are what their rows say", () => {
+test("generated files match their source rows", () => {
   assertPasses(process.execPath, "scripts/gen.ts", "--check");
 });
 
@@ -36,12 +36,12 @@ test("types are those of the oldest Node that is supported", () => {
   assert.match(devDependencies["@types/node"]!, new RegExp(`^~${oldest}\\.\\d+$`));
 });
 
-test("types are sound", () => {
+test("the type check passes", () => {
   assertPasses(bin("tsc"), "-p", ".", "--noEmit");
   assertPasses(bin("tsc"), "-p", "src/app/console", "--noEmit");
 });
 
-test("lint and format have no complaint", () => {
+test("the lint and format checks pass", () => {
   assertPasses(bin("biome"), "check", "--max-diagnostics=60", ".");
 });
 
